@@ -8,7 +8,7 @@ import (
 
 const interval = 50 * time.Millisecond
 
-// Until calls check until it returns true or fails. After the limit it returns late.
+// Until calls check until it returns true or fails. If that takes longer than limit, Until returns the error late.
 func Until(ctx context.Context, limit time.Duration, late error, check func() (bool, error)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, late)
 	defer cancel()

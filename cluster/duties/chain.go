@@ -10,7 +10,8 @@ import (
 
 // Chain has the parameters of a beacon chain.
 type Chain struct {
-	GenesisTime int64 `json:"genesisTime"` // Unix seconds
+	// GenesisTime is in Unix seconds.
+	GenesisTime int64 `json:"genesisTime"`
 	// GenesisValidatorsRoot is 0x and 64 hexadecimal digits.
 	GenesisValidatorsRoot string `json:"genesisValidatorsRoot"`
 	SecondsPerSlot        int64  `json:"secondsPerSlot"`
@@ -25,8 +26,7 @@ func (c Chain) Start(slot int64) time.Time {
 	return time.Unix(c.GenesisTime+slot*c.SecondsPerSlot, 0)
 }
 
-// Attestation is the request to sign the vote that all validators of a slot share. Other votes
-// have another variant.
+// Attestation returns the request to sign an attestation for a slot. Requests with different variants vote for different blocks.
 func (c Chain) Attestation(slot int64, variant byte) []byte {
 	return c.AttestationSince(max(slot/c.SlotsPerEpoch, 1)-1, slot, variant)
 }

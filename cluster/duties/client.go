@@ -20,7 +20,8 @@ type Client struct {
 	urls           []string
 	user, password string
 	http           *http.Client
-	last           atomic.Int32 // node that answered last
+	// last is the index of the node that was asked last. The next request begins with it.
+	last atomic.Int32
 }
 
 // New returns a client of the signers at these URLs. The user is NAMESPACE/POD/UID, the password an
@@ -50,7 +51,7 @@ func (c *Client) Sign(ctx context.Context, pubkey string, message []byte) (signa
 	return signature, err
 }
 
-// SignAt is Sign that asks this node first. It returns the node that was asked last.
+// SignAt is like Sign, but begins with the node at index first. It also returns the index of the node that was asked last.
 func (c *Client) SignAt(ctx context.Context, first int, pubkey string, message []byte) (signature string, node int, err error) {
 	for i := range c.urls {
 		node = (first + i) % len(c.urls)
@@ -72,7 +73,8 @@ func (c *Client) try(ctx context.Context, url, pubkey string, message []byte) (s
 	}
 	if status != http.StatusOK {
 		refused := Refused{Status: status, Message: string(body)}
-		_ = json.Unmarshal(body, &refused) // else the text
+		// If the body is not JSON, its text remains the message.
+		_ = json.Unmarshal(body, &refused)
 		return "", status < http.StatusInternalServerError, &refused
 	}
 	var answer struct{ Signature string }

@@ -81,8 +81,8 @@ func whyNotReady(r wire.Readiness) string {
 	return strings.Join(reasons, "; ")
 }
 
-// awaitMembers waits until the cluster has a leader, all API addresses and a feature level, which a
-// new cluster gets once its members know each other's versions.
+// awaitMembers waits until the cluster has a leader, knows the API addresses of all members, and has a feature level. A
+// new cluster gets its feature level once its members know each other's versions.
 func awaitMembers(ctx context.Context, s *site) (wire.Cluster, error) {
 	var cluster wire.Cluster
 	c, err := s.newClient(s.tokens.Viewer, s.apiURLs()...)

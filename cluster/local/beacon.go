@@ -2,13 +2,14 @@ package local
 
 import "github.com/keysteward/keysteward/cluster/duties"
 
-// beaconChainAge is the age in seconds of a new beacon chain: the first epochs are special.
+// beaconChainAge is how many seconds in the past the genesis of a new simulated chain lies. This avoids the first epochs,
+// which have special rules.
 const beaconChainAge = 3600
 
-// beacon is a chain with short slots and epochs, so that every key has a duty within seconds.
+// beacon returns the simulated beacon chain. Its slots and epochs are short, so that every key has a duty within seconds.
 func (s *site) beacon() duties.Chain {
 	return duties.Chain{
-		GenesisTime: s.folder.memory.GenesisTime, SecondsPerSlot: 2, SlotsPerEpoch: 4,
+		GenesisTime: s.folder.saved.GenesisTime, SecondsPerSlot: 2, SlotsPerEpoch: 4,
 		GenesisValidatorsRoot: "0x6b657973746577617264206c6f63616c2064657620636861696e000000000000",
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/client/pki"
 )
 
-// certificates are the files of a cluster with TLS; the zero value is for one without.
+// certificates locates the certificate files of a cluster. The zero value stands for a cluster without TLS.
 type certificates struct{ folder string }
 
 // openCertificates creates missing CAs, and new certificates for all nodes.
@@ -40,7 +40,7 @@ func (c certificates) scheme() string {
 	return "https"
 }
 
-// ca returns the path of the API's CA, empty without TLS.
+// ca returns the path of the API's CA, or an empty string without TLS.
 func (c certificates) ca() string {
 	if c.folder == "" {
 		return ""

@@ -25,27 +25,30 @@ type ClusterFile struct {
 	AdminTokenFile string `json:"adminTokenFile"`
 	// MnemonicFile contains the mnemonic of the cluster's seed.
 	MnemonicFile string `json:"mnemonicFile"`
-	// CAFile contains the CA of the nodes' APIs; empty without TLS.
+	// CAFile contains the CA of the nodes' APIs. The field is empty without TLS.
 	CAFile string `json:"caFile,omitempty"`
 }
 
 // ClusterNode has the addresses of a running node.
 type ClusterNode struct {
 	// ID is the node's ID in GET /v1/cluster.
-	ID   string `json:"id"`
-	API  string `json:"api"`  // URL
-	Raft string `json:"raft"` // host:port
+	ID string `json:"id"`
+	// API is the URL of the node's API.
+	API string `json:"api"`
+	// Raft is the host:port at which other members reach the node.
+	Raft string `json:"raft"`
 	// Signer is the URL of the remote signer.
 	Signer string `json:"signer"`
-	// PID is that of the latest process.
+	// PID is the process ID of the node's latest process.
 	PID int `json:"pid"`
 }
 
 // ClusterChain is the development chain.
 type ClusterChain struct {
-	RPC     string `json:"rpc"` // URL of its JSON-RPC
+	// RPC is the URL of the chain's JSON-RPC endpoint.
+	RPC     string `json:"rpc"`
 	ChainID uint64 `json:"chainId"`
-	// DepositContract and FundedAddress are addresses, ForkVersion has 4 bytes: hex with 0x.
+	// DepositContract, ForkVersion (4 bytes) and FundedAddress are hexadecimal, with the prefix 0x.
 	DepositContract string `json:"depositContract"`
 	ForkVersion     string `json:"forkVersion"`
 	FundedAddress   string `json:"fundedAddress"`
@@ -73,7 +76,7 @@ func (c ClusterFile) write(dir string) error {
 	return writeFile(filepath.Join(dir, ClusterFileName), append(raw, '\n'))
 }
 
-// tlsConfig trusts the CA of the nodes; it is nil for plain HTTP.
+// tlsConfig returns a configuration that trusts the CA of the nodes, or nil for plain HTTP.
 func (c ClusterFile) tlsConfig() (*tls.Config, error) {
 	if c.CAFile == "" {
 		return nil, nil

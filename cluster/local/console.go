@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-// console prints steps, and other lines in between.
+// console prints one line for each step of the launcher, and lets other output appear between those lines.
 type console struct {
-	mu   sync.Mutex
-	out  io.Writer
-	step string // whose line is not finished
+	mu  sync.Mutex
+	out io.Writer
+	// step is the label of the step whose line is not finished yet.
+	step string
 }
 
 // printf prints lines below the current step.
@@ -22,7 +23,7 @@ func (c *console) printf(format string, args ...any) {
 	fmt.Fprintf(c.out, format, args...)
 }
 
-// run prints the result of a step: "chain … ok 0.3s".
+// run runs a step and prints its result, such as "chain … ok 0.3s".
 func (c *console) run(name string, step func() error) error {
 	begun := time.Now()
 	c.mu.Lock()
@@ -34,7 +35,8 @@ func (c *console) run(name string, step func() error) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.step == "" { // other lines were printed meanwhile
+	if c.step == "" {
+		// Other lines were printed during the step, so its label is printed again.
 		fmt.Fprintf(c.out, "%-22s ", name+" …")
 	}
 	c.step = ""

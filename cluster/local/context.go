@@ -11,11 +11,12 @@ import (
 
 // savedContext is the result of --context, for the summary.
 type savedContext struct {
-	name string // empty if none was saved
+	// name is empty if no context was saved.
+	name string
 	note string
 }
 
-// saveContext does not fail: the cluster works without a context.
+// saveContext saves the context that --context names. A failure only becomes a note, because the cluster works without a context.
 func (l *launcher) saveContext(ctx context.Context) savedContext {
 	if l.options.Context == "" {
 		return savedContext{}
@@ -25,7 +26,8 @@ func (l *launcher) saveContext(ctx context.Context) savedContext {
 	})
 }
 
-// saveContext neither replaces a context of another kind of cluster, nor switches away from one.
+// saveContext stores c and makes it the current context. It never replaces the context of a real cluster, and never
+// switches away from one.
 func saveContext(ctx context.Context, path string, c contexts.Context) savedContext {
 	note := c.Name + ", now the current one in " + path
 	err := contexts.Update(ctx, path, func(f *contexts.File) error {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Errors about the data folder. It was not changed.
+// After one of these errors, the data folder is unchanged.
 var (
 	ErrForeignDir = errors.New("not a data folder of keysteward-local")
 	ErrDirInUse   = errors.New("in use by another keysteward-local")
@@ -26,7 +26,7 @@ const (
 type folder struct {
 	path   string
 	lock   *os.File
-	memory savedSettings
+	saved  savedSettings
 	fresh  bool
 	claims claims
 }
@@ -36,10 +36,11 @@ type savedSettings struct {
 	Version int   `json:"version"`
 	Nodes   int   `json:"nodes"`
 	Ports   ports `json:"ports"`
-	// FundingETH is the initial balance of the funding account; 0 means plenty.
+	// FundingETH is the initial balance of the funding account. 0 means the development chain's large default.
 	FundingETH uint64 `json:"fundingEth,omitempty"`
-	TLS        bool   `json:"tls,omitempty"` // on both ports
-	// GenesisTime is that of the beacon chain whose duties example validators simulate.
+	// TLS applies to both the API port and the Raft port.
+	TLS bool `json:"tls,omitempty"`
+	// GenesisTime is the genesis of the simulated beacon chain, in Unix seconds.
 	GenesisTime int64 `json:"genesisTime,omitempty"`
 }
 
@@ -89,10 +90,10 @@ func (f *folder) recognize() error {
 		return fmt.Errorf("--dir: %w", err)
 	}
 	f.fresh = false
-	if err := json.Unmarshal(raw, &f.memory); err != nil {
+	if err := json.Unmarshal(raw, &f.saved); err != nil {
 		return fmt.Errorf("--dir %s: cannot read %s: %w: %w", f.path, settingsFile, ErrForeignDir, err)
 	}
-	if f.memory.Version != settingsVersion || !f.memory.Ports.fit(f.memory.Nodes) {
+	if f.saved.Version != settingsVersion || !f.saved.Ports.fit(f.saved.Nodes) {
 		return fmt.Errorf("--dir %s: %s has another version: %w", f.path, settingsFile, ErrForeignDir)
 	}
 	return nil
@@ -107,7 +108,7 @@ func (f *folder) checkEmpty() error {
 		return fmt.Errorf("--dir: %w", err)
 	}
 	for _, e := range entries {
-		// An interrupted start can leave these.
+		// An interrupted start can leave the lock file and an unfinished settings file.
 		if e.Name() != lockFile && e.Name() != settingsFile+".new" {
 			return fmt.Errorf("--dir %s: contains %q but no %s: %w", f.path, e.Name(), settingsFile, ErrForeignDir)
 		}
@@ -121,7 +122,7 @@ func (f *folder) save(m savedSettings) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", settingsFile, err)
 	}
-	f.memory = m
+	f.saved = m
 	return writeFile(f.in(settingsFile), append(raw, '\n'))
 }
 
@@ -129,13 +130,13 @@ func (f *folder) nodes(wanted int) (int, error) {
 	switch {
 	case f.fresh && wanted == 0:
 		return DefaultNodes, nil
-	case f.fresh || wanted == f.memory.Nodes:
+	case f.fresh || wanted == f.saved.Nodes:
 		return wanted, nil
 	case wanted == 0:
-		return f.memory.Nodes, nil
+		return f.saved.Nodes, nil
 	}
 	return 0, fmt.Errorf("%w: --nodes %d: the cluster in %s was created with %d: omit the flag, or use another --dir",
-		ErrUsage, wanted, f.path, f.memory.Nodes)
+		ErrUsage, wanted, f.path, f.saved.Nodes)
 }
 
 func (f *folder) in(elements ...string) string {

@@ -26,7 +26,7 @@ func TestFolderIsCreatedAndReopened(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, again.fresh)
 	want.Version = settingsVersion
-	require.Equal(t, want, again.memory)
+	require.Equal(t, want, again.saved)
 	require.NoError(t, again.close())
 }
 
@@ -104,7 +104,7 @@ func TestFolderIsUsableAfterAKilledStart(t *testing.T) {
 func TestNumberOfNodes(t *testing.T) {
 	t.Parallel()
 	fresh := &folder{fresh: true}
-	used := &folder{memory: savedSettings{Nodes: 5}}
+	used := &folder{saved: savedSettings{Nodes: 5}}
 	for name, c := range map[string]struct {
 		folder       *folder
 		wanted, have int

@@ -49,7 +49,8 @@ func keepFile(path string, create func() (string, error)) (string, error) {
 // randomHex returns 32 bytes in hexadecimal.
 func randomHex() (string, error) {
 	var secret [32]byte
-	_, _ = rand.Read(secret[:]) // never fails
+	// rand.Read never fails.
+	_, _ = rand.Read(secret[:])
 	return hex.EncodeToString(secret[:]), nil
 }
 

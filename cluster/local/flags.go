@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Names of flags that error messages repeat.
+// These flag names are constants because error messages repeat them.
 const (
 	flagAPIPort   = "api-port"
 	flagRaftPort  = "raft-port"
@@ -29,7 +29,7 @@ is killed, all its processes end.
 WARNING: --dir contains all secrets of the cluster unencrypted. Never use it for
 real deposits.`
 
-// Command returns the launcher's command line. Signals delivers SIGINT, SIGTERM and SIGHUP.
+// Command returns the launcher's root command. The channel signals must deliver SIGINT, SIGTERM and SIGHUP.
 func Command(version string, signals <-chan os.Signal) *cobra.Command {
 	o := Options{
 		APIPort:   Port{Number: DefaultAPIPort},

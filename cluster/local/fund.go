@@ -53,7 +53,7 @@ func fundCommand() *cobra.Command {
 	return cmd
 }
 
-// fund waits for the transaction and returns the account's new balance in ETH.
+// fund sends ETH from the faucet to the funding account, waits for the transaction, and returns the new balance in ETH.
 func fund(ctx context.Context, dir string, eth uint64) (balance string, to common.Address, err error) {
 	file, err := ReadClusterFile(dir)
 	if err != nil {
@@ -100,7 +100,7 @@ func openFaucet(dir string) (*keystore.Key, error) {
 	return key, nil
 }
 
-// send waits for the receipt.
+// send transfers wei to an account, and waits for a successful receipt.
 func send(ctx context.Context, chain *ethclient.Client, from *keystore.Key, to common.Address, wei *big.Int) error {
 	id, err := chain.ChainID(ctx)
 	if err != nil {

@@ -14,10 +14,12 @@ import (
 	"github.com/google/uuid"
 )
 
-// funding is the funding account as nodes get it.
+// funding describes the funding account by the files that the nodes are given.
 type funding struct {
-	Keystore string // go-ethereum keystore file
-	Password string // file
+	// Keystore is the path of a go-ethereum keystore file.
+	Keystore string
+	// Password is the path of the file with its password.
+	Password string
 	Address  common.Address
 }
 
@@ -49,7 +51,7 @@ func fundingIn(dir string) funding {
 	return funding{Keystore: filepath.Join(dir, "keystore.json"), Password: filepath.Join(dir, "password")}
 }
 
-// create uses the light work factor, because every node decrypts the keystore at its start.
+// create generates the account. It uses scrypt's light parameters, because every node decrypts the keystore at each start.
 func (a *funding) create(password string) error {
 	secret, err := crypto.GenerateKey()
 	if err != nil {

@@ -15,16 +15,16 @@ import (
 
 // Kubernetes is a real control plane on loopback. It signs certificates but runs no pods.
 type Kubernetes struct {
-	// Kubeconfig is that of an admin.
+	// Kubeconfig is the content of an administrator's kubeconfig.
 	Kubeconfig []byte
 
 	script, dir string
 }
 
-// StartKubernetes uses scripts/kubernetes and a new folder dir. The first start on a machine compiles
-// Kubernetes, which takes minutes. Close it.
+// StartKubernetes starts a control plane in the new folder dir; script is the path of scripts/kubernetes. The first start
+// on a machine compiles Kubernetes, which takes minutes. The caller must close the result.
 func StartKubernetes(ctx context.Context, script, dir string) (*Kubernetes, error) {
-	// The port stays free for a while: the kernel does not reuse it immediately.
+	// Find a free port by listening on it briefly. It stays free for a while, because the kernel does not reuse it immediately.
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address(0))
 	if err != nil {
 		return nil, fmt.Errorf("port for Kubernetes: %w", err)
@@ -47,9 +47,10 @@ func StartKubernetes(ctx context.Context, script, dir string) (*Kubernetes, erro
 // KubeconfigFile is the path of Kubeconfig.
 func (k *Kubernetes) KubeconfigFile() string { return filepath.Join(k.dir, "kubeconfig") }
 
-// Close works after the end of ctx, too.
+// Close stops the control plane, even if ctx has ended.
 func (k *Kubernetes) Close(ctx context.Context) error {
-	_ = k.Signal(syscall.SIGCONT) // it may be paused or stopped
+	// The API server may be paused, so it is resumed first. The signal fails if the server has already stopped.
+	_ = k.Signal(syscall.SIGCONT)
 	return k.run(context.WithoutCancel(ctx), "down", k.dir)
 }
 

@@ -28,7 +28,8 @@ func logTail(path string) string {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && info.Size() > tailBytes {
-		_, _ = f.Seek(-tailBytes, io.SeekEnd) // else from the beginning
+		// If seeking fails, the log is read from its beginning.
+		_, _ = f.Seek(-tailBytes, io.SeekEnd)
 	}
 	raw, err := io.ReadAll(io.LimitReader(f, tailBytes))
 	if err != nil {
@@ -36,7 +37,8 @@ func logTail(path string) string {
 	}
 	lines := strings.Split(strings.TrimSpace(string(raw)), "\n")
 	begin := max(0, len(lines)-tailLines)
-	for i, line := range lines { // the first lines of a crash matter
+	// After a crash, the first lines of the panic are more useful than the end of the log.
+	for i, line := range lines {
 		if i < begin && (strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ")) {
 			lines = lines[:min(len(lines), i+tailLines)]
 			begin = i

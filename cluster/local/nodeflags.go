@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// WithdrawalAddress never gets anything, because a development chain has no withdrawals.
+// WithdrawalAddress is the withdrawal address of all deposits. It never receives ETH, because a development chain has no
+// withdrawals.
 const WithdrawalAddress = "0x000000000000000000000000000000000000dEaD"
 
 // nodeName returns n1 for index 0.
@@ -14,19 +15,25 @@ func nodeName(i int) string { return "n" + strconv.Itoa(i+1) }
 
 // site is the configuration of all nodes.
 type site struct {
-	folder   *folder
-	ports    ports
-	funding  funding
-	faucet   funding // source of `fund`; unset if the funding account has plenty
-	tokens   tokens
-	kek      string               // file
-	seals    func(i int) []string // values of --seal instead of the file kek; may be nil
-	tls      certificates
-	chain    ClusterChain
-	founders []string             // NAME=HOST:PORT; default: all nodes
-	more     func(i int) []string // flags of a node that override ours; may be nil
-	env      []string             // additional environment variables
-	// withoutSigner omits signerArgs.
+	folder  *folder
+	ports   ports
+	funding funding
+	// faucet is the account from which the command "fund" pays. It is unset unless --funding-eth limits the funding account.
+	faucet funding
+	tokens tokens
+	// kek is the path of the key-encryption key.
+	kek string
+	// seals, if set, returns the values of --seal for a node, which replace the file kek.
+	seals func(i int) []string
+	tls   certificates
+	chain ClusterChain
+	// founders lists the founding members as NAME=HOST:PORT. If it is empty, all nodes are founders.
+	founders []string
+	// more, if set, returns flags for a node that override those of the launcher.
+	more func(i int) []string
+	// env contains additional environment variables for the nodes.
+	env []string
+	// withoutSigner omits the flags of the remote signer and of the simulated beacon chain.
 	withoutSigner bool
 }
 
@@ -69,7 +76,8 @@ func (s *site) serverArgs(i int) []string {
 		"--advertise-raft", raft,
 		"--peers", s.peers(),
 		"--token-hashes", s.tokens.Hashes,
-		"--rate-limit", "0", // benchmarks use few tokens
+		// Benchmarks send all their requests with a few tokens, and would exceed a rate limit.
+		"--rate-limit", "0",
 		"--seal", strings.Join(s.sealArgs(i), ","),
 		"--execution-rpc", s.chain.RPC,
 		"--network", "custom",
@@ -117,7 +125,7 @@ func (s *site) sealArgs(i int) []string {
 	return s.seals(i)
 }
 
-// clientArgs returns the command line of a client command; token is a path.
+// clientArgs returns the arguments of a client command. The parameter token is the path of a token file.
 func (s *site) clientArgs(token, name string, args ...string) []string {
 	access := append([]string{name, "--server", strings.Join(s.apiURLs(), ","), "--token-file", token}, s.tls.clientArgs()...)
 	return append(access, args...)
@@ -125,7 +133,7 @@ func (s *site) clientArgs(token, name string, args ...string) []string {
 
 func (s *site) mnemonic() string { return s.folder.in("mnemonic") }
 
-// example returns the name and folder of an example pod, from 0.
+// example returns the name and the folder of the example pod with index i.
 func (s *site) example(i int) (pod, out string) {
 	pod = fmt.Sprintf("validator-%d", i)
 	return pod, s.folder.in("pods", pod)

@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/duties"
 )
 
-// Nodes are the processes of a cluster for tests that control them one by one and provide the chain.
-// Close them. Start, Use, Certify and Close are not safe for concurrent use.
+// Nodes is a cluster for tests that control its processes one by one and provide their own chain. Node indexes begin at
+// 0. The caller must close it. Start, Use, Certify and Close are not safe for concurrent use.
 type Nodes struct {
 	launcher *launcher
 
@@ -28,10 +28,13 @@ type Nodes struct {
 
 // NodesOptions configure Nodes.
 type NodesOptions struct {
-	Dir        string // data folder, created if missing
-	Keysteward string // binary
+	// Dir is the data folder. It is created if it is missing.
+	Dir string
+	// Keysteward is the path of the keysteward binary.
+	Keysteward string
 	Count      int
-	TLS        bool // on both ports
+	// TLS enables TLS on both the API port and the Raft port.
+	TLS bool
 	// WithoutSigner omits the flags of the remote signer and of the simulated beacon chain.
 	WithoutSigner bool
 }
@@ -39,7 +42,8 @@ type NodesOptions struct {
 // OpenNodes prepares a cluster in a folder, which is created if missing: ports, tokens and the funding
 // account. Nothing runs yet.
 func OpenNodes(ctx context.Context, n NodesOptions) (*Nodes, error) {
-	free := Port{Given: true} // yields if it is in use
+	// This selects any free ports. The ports of an earlier start are kept unless they are in use.
+	free := Port{Given: true}
 	o := Options{Dir: n.Dir, Nodes: n.Count, Keysteward: n.Keysteward, TLS: n.TLS, APIPort: free, ChainPort: free}
 	if err := o.check(); err != nil {
 		return nil, err
@@ -73,10 +77,10 @@ func (n *Nodes) FundedAddress() common.Address { return n.launcher.site.funding.
 // ChainAddress is the reserved host:port for the chain's JSON-RPC.
 func (n *Nodes) ChainAddress() string { return address(n.launcher.site.ports.Chain) }
 
-// RaftPort is the port of a node, from 0, on the host where it is advertised.
+// RaftPort returns the Raft port of node i.
 func (n *Nodes) RaftPort(i int) int { return n.launcher.site.ports.Raft[i] }
 
-// RaftAddress is the host:port at which other members reach a node, from 0.
+// RaftAddress returns the host:port at which other members reach node i.
 func (n *Nodes) RaftAddress(i int) string { return address(n.RaftPort(i)) }
 
 // APIs are the URLs of all nodes.
@@ -98,9 +102,9 @@ func (n *Nodes) Beacon() duties.Chain { return n.launcher.site.beacon() }
 // AdminToken is the path of an access token with the role admin.
 func (n *Nodes) AdminToken() string { return n.launcher.site.tokens.Admin }
 
-// Start starts all nodes and returns when they are ready and have a seed. Flags override the
-// launcher's for a node, from 0; env contains additional environment variables. A chain without an ID
-// is left to the flags.
+// Start starts all nodes, and returns when they are ready and have a seed. The result of flags(i) overrides the
+// launcher's flags for node i, and env contains additional environment variables. If chain has no ID, flags must describe
+// the network.
 func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int) []string, env []string) error {
 	s := n.launcher.site
 	s.chain = chain
@@ -124,12 +128,12 @@ func (n *Nodes) Restart(ctx context.Context) error {
 	return err
 }
 
-// StartNode starts a stopped node, from 0, without waiting for it.
+// StartNode starts node i if it is stopped. It does not wait until the node is ready.
 func (n *Nodes) StartNode(ctx context.Context, i int) error {
 	return n.launcher.nodes.startOne(ctx, i)
 }
 
-// DataDir is the data folder of a node, from 0.
+// DataDir returns the data folder of node i.
 func (n *Nodes) DataDir(i int) string { return n.launcher.site.dataDir(i) }
 
 // AwaitReady waits until all nodes are ready. Its error wraps ErrNode if one has stopped or is not
@@ -139,13 +143,13 @@ func (n *Nodes) AwaitReady(ctx context.Context) error { return awaitReady(ctx, n
 // Losses is the number of unexpected exits.
 func (n *Nodes) Losses() int { return n.launcher.nodes.losses() }
 
-// PID is that of the latest process of a node, from 0.
+// PID returns the process ID of the latest process of node i.
 func (n *Nodes) PID(i int) int { return n.launcher.nodes.process(i).pid() }
 
-// Signal sends a signal to a node, from 0. It ignores stopped nodes.
+// Signal sends a signal to node i. It does nothing if the node is stopped.
 func (n *Nodes) Signal(i int, sig os.Signal) error { return n.launcher.nodes.process(i).signal(sig) }
 
-// AwaitEnd waits until the process of a node, from 0, has ended.
+// AwaitEnd waits until the process of node i has ended.
 func (n *Nodes) AwaitEnd(ctx context.Context, i int) error {
 	p := n.launcher.nodes.process(i)
 	select {
@@ -167,7 +171,8 @@ func (n *Nodes) Program(ctx context.Context, name, binary string, args ...string
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close() // the child has its own descriptor
+	// The child process has its own descriptor for the log.
+	defer log.Close()
 	p, err := startProcess(ctx, l.spawner, name, binary, args, nil, log)
 	if err != nil {
 		return nil, err
@@ -189,10 +194,10 @@ func (n *Nodes) Keysteward(ctx context.Context, name string, args ...string) (st
 // LogTail is the end of the log of a node (n1, n2 and so on) or program.
 func (n *Nodes) LogTail(name string) string { return logTail(n.launcher.folder.in(name, "log")) }
 
-// CA is the path of the API's CA; empty without TLS.
+// CA returns the path of the API's CA, or an empty string without TLS.
 func (n *Nodes) CA() string { return n.launcher.site.tls.ca() }
 
-// Certify replaces the certificates of a node, from 0. The node reloads them automatically.
+// Certify replaces the certificates of node i. The node reloads them automatically.
 func (n *Nodes) Certify(i int, lifetime time.Duration) error {
 	s := n.launcher.site
 	authorities, err := pki.InitFolder(s.tls.folder, nil, pki.AuthorityLifetime, time.Now())

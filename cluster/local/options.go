@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/client/contexts"
 )
 
-// Defaults of Options.
+// These are the defaults of Options.
 const (
 	DefaultDir       = ".local"
 	DefaultNodes     = 3
@@ -16,15 +16,16 @@ const (
 	DefaultChainPort = 8545
 )
 
-// maxNodes keeps the port ranges separate.
+// maxNodes is small enough that the default ranges of API ports and Raft ports do not overlap.
 const maxNodes = 25
 
 const maxFundingETH = 1_000_000_000
 
 // Port is the first port of a range.
 type Port struct {
-	Number int // 0: any free ports
-	// Given is false for a default, which yields to the ports of an earlier start.
+	// Number is the first port. 0 selects any free ports.
+	Number int
+	// Given is false if Number is only a default. The ports of an earlier start then take precedence.
 	Given bool
 }
 
@@ -32,13 +33,13 @@ type Port struct {
 type Options struct {
 	// Dir is the data folder: missing, empty, or created by a launcher.
 	Dir string
-	// Nodes is their number; 0 means as before, else DefaultNodes.
+	// Nodes is the number of nodes. 0 means the number of the earlier start, or DefaultNodes in a new folder.
 	Nodes int
-	// APIPort and RaftPort are those of the first node; the others use the next ones.
+	// APIPort and RaftPort are the ports of the first node. The other nodes use the following ports.
 	APIPort, RaftPort Port
 	// ChainPort serves the chain's JSON-RPC.
 	ChainPort Port
-	// FundingETH is the initial balance of the funding account; 0 means as before, else plenty.
+	// FundingETH is the initial balance of the funding account. 0 means the amount of the earlier start, or a large default.
 	FundingETH uint64
 	// Examples is the number of example pods that get keys.
 	Examples int
@@ -46,15 +47,15 @@ type Options struct {
 	Validators int
 	// Shared is the number of example validators that divide the keys of a shared pool.
 	Shared int
-	// TLS on both ports, with generated certificates. It cannot be disabled for an existing folder.
+	// TLS enables TLS on both ports, with generated certificates. It cannot be disabled for an existing folder.
 	TLS bool
-	// Context names the context to save for the command line; empty for none.
+	// Context is the name under which a context for the keysteward command is saved. If it is empty, none is saved.
 	Context string
 	// Once stops everything after the examples got their keys.
 	Once bool
 	// NodeFlags are flags of every node. They override the launcher's.
 	NodeFlags []string
-	// Keysteward is the node's binary; default: next to this program, else in PATH.
+	// Keysteward is the path of the nodes' binary. By default it is searched next to this program, and then in PATH.
 	Keysteward string
 }
 

@@ -11,12 +11,12 @@ import (
 	"syscall"
 )
 
-// ErrPort means that nothing was started.
+// ErrPort means that a required port is in use. Nothing was started.
 var ErrPort = errors.New("port is in use")
 
 const loopback = "127.0.0.1"
 
-// Free ports are chosen below the range of outgoing connections, so that they are still free at the
+// Free ports are chosen below the range that the kernel uses for outgoing connections, so that they are still free at the
 // next start.
 const (
 	pickFrom = 20000
@@ -27,19 +27,21 @@ type ports struct {
 	API   []int `json:"api"`
 	Raft  []int `json:"raft"`
 	Chain int   `json:"chain"`
-	// Signer ports are any free ones; folders of earlier versions have none yet.
+	// Signer has the ports of the remote signers, which are any free ports. Folders of earlier versions have none stored.
 	Signer []int `json:"signer,omitempty"`
 }
 
 func (p ports) fit(nodes int) bool { return len(p.API) == nodes && len(p.Raft) == nodes }
 
-// choosePorts returns the requested ports, else those of an earlier start, else the defaults. With 0,
-// those of an earlier start are replaced if they are in use. The ports are free, and reserved until
-// the folder is closed. Raft ports stay the same, because the cluster's configuration contains them.
+// choosePorts returns the ports that the flags name. Without a flag it returns the ports of an earlier start, or the
+// defaults in a new folder. A flag with the value 0 keeps the ports of an earlier start unless they are in use. Raft
+// ports never change, because the cluster's configuration contains them.
+//
+// The returned ports are free, and stay reserved until the folder is closed.
 func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, error) {
 	var before ports
 	if !f.fresh {
-		before = f.memory.Ports
+		before = f.saved.Ports
 	}
 	c := chooser{claims: &f.claims}
 	var p ports
@@ -69,7 +71,7 @@ func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, e
 	return p, err
 }
 
-// chooser never returns a port twice.
+// chooser selects free ports, and never returns the same port twice.
 type chooser struct {
 	chosen []int
 	claims *claims
@@ -137,14 +139,14 @@ func (c *chooser) take(ctx context.Context, port int) error {
 	return nil
 }
 
-// claims reserve ports against other launchers while no node listens on them, such as before a start
-// or after a kill.
+// claims reserves ports against other launchers by listening on the same port numbers at claimHost. This protects a port
+// while no node listens on it, such as before the node starts or after it was killed.
 type claims []net.Listener
 
 // claimHost is a loopback address for claims only.
 const claimHost = "127.75.83.1"
 
-// claim fails if another launcher has claimed the port.
+// claim reserves a port. It fails if another launcher has reserved it.
 func (c *claims) claim(ctx context.Context, port int) error {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(claimHost, strconv.Itoa(port)))
 	switch {
@@ -153,7 +155,8 @@ func (c *claims) claim(ctx context.Context, port int) error {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("%w: reserved by another keysteward-local: %w", ErrPort, err)
 	}
-	return nil // systems without such addresses have no claims
+	// Other errors are ignored: on a system that cannot listen on claimHost, ports are not reserved.
+	return nil
 }
 
 func (c *claims) release() {

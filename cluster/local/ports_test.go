@@ -10,7 +10,7 @@ import (
 var freePortOptions = Options{APIPort: Port{Given: true}, RaftPort: Port{Given: true}, ChainPort: Port{Given: true}}
 
 func folderWithPorts(p ports) *folder {
-	return &folder{path: "/somewhere", memory: savedSettings{Version: settingsVersion, Nodes: len(p.API), Ports: p}}
+	return &folder{path: "/somewhere", saved: savedSettings{Version: settingsVersion, Nodes: len(p.API), Ports: p}}
 }
 
 // freePorts returns free ports without reserving them, for tests that do not listen on them.

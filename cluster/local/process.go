@@ -20,17 +20,18 @@ const killDelay = 5 * time.Second
 type process struct {
 	name string
 	cmd  *exec.Cmd
-	done chan struct{} // closed when it was waited for
+	// done is closed once the process has ended and was waited for.
+	done chan struct{}
 }
 
-// childEnvironment excludes variables that children would read as flags.
+// childEnvironment returns the environment without the KEYSTEWARD_ variables, which child processes would read as flags.
 func childEnvironment() []string {
 	return slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		return strings.HasPrefix(entry, "KEYSTEWARD_")
 	})
 }
 
-// command uses a separate process group, so that Ctrl-C in a terminal reaches only the launcher, which
+// command prepares a child in a process group of its own. Ctrl-C in a terminal then reaches only the launcher, which
 // controls the order of shutdown.
 func command(ctx context.Context, binary string, args []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, args...) //nolint:gosec // our own binary and arguments
@@ -53,7 +54,8 @@ func startProcess(ctx context.Context, s *spawner, name, binary string, args, en
 	}
 	go func() {
 		defer close(p.done)
-		_ = p.cmd.Wait() // see ProcessState
+		// The outcome is read from cmd.ProcessState later.
+		_ = p.cmd.Wait()
 	}()
 	return p, nil
 }
@@ -91,7 +93,7 @@ func (p *process) running() bool {
 	}
 }
 
-// signal ignores ended processes.
+// signal sends a signal to the process. It is not an error if the process has ended.
 func (p *process) signal(sig os.Signal) error {
 	if err := p.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("signal %s: %w", p.name, err)

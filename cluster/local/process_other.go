@@ -4,5 +4,5 @@ package local
 
 import "syscall"
 
-// childAttributes lack Pdeathsig, which only Linux has.
+// childAttributes gives a child its own process group. Only Linux can also kill the child when its parent dies.
 func childAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

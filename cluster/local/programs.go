@@ -10,8 +10,8 @@ import (
 
 var errNoProgram = errors.New("unknown program")
 
-// SignalProgram sends a signal to the latest program of a name that [Nodes.Program] started. It ignores
-// ended programs.
+// SignalProgram sends a signal to the latest program that [Nodes.Program] started under this name. It does nothing if
+// that has ended.
 func (n *Nodes) SignalProgram(name string, sig os.Signal) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -31,10 +31,10 @@ func (n *Nodes) FreePorts(ctx context.Context, count int) ([]int, error) {
 	return c.pick(ctx, "port", count)
 }
 
-// LogFile is the path of the log of a node, from 0.
+// LogFile returns the path of the log of node i.
 func (n *Nodes) LogFile(i int) string { return n.launcher.site.log(i) }
 
-// Ended reports whether the process of a node, from 0, has ended, and how.
+// Ended reports whether the process of node i has ended, and how.
 func (n *Nodes) Ended(i int) (how string, ended bool) {
 	p := n.launcher.nodes.process(i)
 	if p == nil || p.running() {

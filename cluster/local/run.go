@@ -20,25 +20,27 @@ var ErrBinary = errors.New("no keysteward binary")
 var errInterrupted = errors.New("interrupted")
 
 type launcher struct {
-	options   Options
-	console   *console
-	binary    string
-	folder    *folder
-	site      *site
-	spawner   *spawner
-	nodes     *supervisor
-	chain     *devchain.Chain
-	killAfter time.Duration // a second signal kills after this time
+	options Options
+	console *console
+	binary  string
+	folder  *folder
+	site    *site
+	spawner *spawner
+	nodes   *supervisor
+	chain   *devchain.Chain
+	// killAfter is the time after the first signal from which a second signal kills the nodes.
+	killAfter time.Duration
 
 	validators []runningValidator
 
-	mu      sync.Mutex
-	written *ClusterFile // content of cluster.json; nil before it is written
+	mu sync.Mutex
+	// written is the content of cluster.json, or nil before the file is written.
+	written *ClusterFile
 }
 
-// Run starts the cluster, allocates the example pods' keys, prints a summary, and runs until SIGINT
-// or SIGTERM. SIGHUP restarts stopped nodes. Run returns nil after such a signal, unless
-// Options.Once is set and not done. No process is left when it returns.
+// Run starts the cluster, allocates the example pods' keys, prints a summary, and runs until SIGINT or SIGTERM. SIGHUP
+// restarts stopped nodes. Being stopped by a signal is not an error, unless it interrupts a run with Options.Once. No
+// process is left when Run returns.
 func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal) (err error) {
 	if err := o.check(); err != nil {
 		return err
@@ -57,7 +59,7 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 	if err != nil {
 		return err
 	}
-	if given := o.FundingETH; !l.folder.fresh && given > 0 && given != l.folder.memory.FundingETH {
+	if given := o.FundingETH; !l.folder.fresh && given > 0 && given != l.folder.saved.FundingETH {
 		return fmt.Errorf("%w: --%s %d: the chain in %s was created with another amount: omit the flag, or use another --dir",
 			ErrUsage, flagFundingETH, given, l.folder.path)
 	}
@@ -75,9 +77,9 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 func (l *launcher) runUntilSignal(ctx context.Context, count int, signals <-chan os.Signal) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	over := make(chan struct{})
+	finished := make(chan struct{})
 	var listening sync.WaitGroup
-	listening.Go(func() { l.handleSignals(ctx, signals, over, cancel) })
+	listening.Go(func() { l.handleSignals(ctx, signals, finished, cancel) })
 
 	err := l.up(ctx, count)
 	if err == nil && !l.options.Once {
@@ -88,7 +90,7 @@ func (l *launcher) runUntilSignal(ctx context.Context, count int, signals <-chan
 	}
 	interrupted := errors.Is(context.Cause(ctx), errInterrupted)
 	down := l.down() //nolint:contextcheck // stopping must not be canceled
-	close(over)
+	close(finished)
 	listening.Wait()
 
 	if interrupted && !l.options.Once {
@@ -105,11 +107,12 @@ func (l *launcher) wait(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-l.chain.Done():
-		return errors.New("the chain has stopped") // closing it returns the reason
+		// Closing the chain returns the reason.
+		return errors.New("the chain has stopped")
 	}
 }
 
-// down stops the nodes before the chain, because they need it.
+// down stops everything. The chain stops last, because the nodes need it.
 func (l *launcher) down() error {
 	return l.console.run("stopping", func() error {
 		err := errors.Join(l.stopValidators(), l.nodes.close())
@@ -120,8 +123,8 @@ func (l *launcher) down() error {
 	})
 }
 
-// reportEnd reports an unexpected end once the cluster is up. Before that, the step that waits for the
-// node fails.
+// reportEnd reports that a node stopped unexpectedly. It prints nothing during the start, because the step that waits for
+// the node fails then.
 func (l *launcher) reportEnd(p *process) {
 	l.mu.Lock()
 	up := l.written != nil

@@ -20,7 +20,8 @@ type runningValidator struct {
 	shared bool
 }
 
-// startValidator starts an example validator and waits until it has its keys. The pool is empty or shared.
+// startValidator starts an example validator and waits until it has its keys. If pool is not empty, the validator joins
+// that shared pool.
 func (l *launcher) startValidator(ctx context.Context, name, pool string) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -34,7 +35,8 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the child has its own descriptor
+	// The child process has its own descriptor for the log.
+	defer log.Close()
 	before, _ := os.ReadFile(path)
 	p, err := startProcess(ctx, l.spawner, name, self, []string{"validator", name, "--dir", l.folder.path, "--pool", pool}, nil, log)
 	if err != nil {
@@ -53,10 +55,11 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 	})
 }
 
-// joined is in the log of a pod that has got a share.
+// joined is the text that a pod of a shared pool logs when it gets a share.
 var joined = []byte("share changed")
 
-// stopValidators kills the example validators that still run: no pod remains that could take the keys of a shared pool.
+// stopValidators kills the example validators that still run. A graceful stop would wait for other pods to take over the
+// keys of a shared pool, and no such pod remains.
 func (l *launcher) stopValidators() (err error) {
 	for _, v := range l.validators {
 		err = errors.Join(err, v.signal(syscall.SIGKILL))

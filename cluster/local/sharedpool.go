@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/duties"
 )
 
-// The shared pool of the example validators.
+// These constants describe the shared pool of the example validators.
 const (
 	examplePool     = "demo"
 	examplePoolKeys = 6
@@ -38,7 +38,8 @@ func (l *launcher) createPool(ctx context.Context) error {
 		Shared: wire.PoolSharing{Copies: 2, Keys: examplePoolKeys},
 	}
 	var last error
-	err = await.Poll(ctx, func() (bool, error) { // an upgraded cluster has pools once its members know each other's versions
+	// Errors are retried, because an upgraded cluster supports pools only once its members know each other's versions.
+	err = await.Poll(ctx, func() (bool, error) {
 		var pool wire.Pool
 		pool, last = admin.Pool(examplePool).Get(ctx)
 		if last != nil {
@@ -52,7 +53,8 @@ func (l *launcher) createPool(ctx context.Context) error {
 	return nil
 }
 
-// runInPool simulates a pod of a shared pool: a proxy, and a client that polls it. The pod leaves when stop ends.
+// runInPool simulates a pod of a shared pool: a signer proxy, and a validator client that polls the proxy for its keys.
+// The pod leaves the pool when the context stop ends.
 func runInPool(ctx, stop context.Context, dir, pool, name string, out io.Writer) error {
 	cluster, err := ReadClusterFile(dir)
 	if err != nil {

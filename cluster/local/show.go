@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// defaultNamespace is that of the example pods.
+// defaultNamespace is the namespace of the example pods.
 const defaultNamespace = "default"
 
 // client runs a client command and prints its output if shown is true or the command fails.
@@ -22,7 +22,8 @@ func (l *launcher) client(ctx context.Context, token string, shown bool, name st
 	} else {
 		err = runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(token, name, args...), nil, &quiet)
 		if err != nil {
-			_, _ = lines.Write(quiet.Bytes()) // only errors: stdout may contain secrets
+			// Only standard error is shown, because standard output may contain secrets.
+			_, _ = lines.Write(quiet.Bytes())
 		}
 	}
 	lines.flush()
@@ -63,8 +64,8 @@ func (l *launcher) rewriteClusterFile() error {
 	return l.written.write(l.folder.path)
 }
 
-// firstFree returns the first example pod without folder, keys and pending request, so that a
-// suggested command works.
+// firstFree returns the index of the first example pod that has no folder, no keys and no pending request. The summary
+// suggests allocating keys to that pod.
 func (l *launcher) firstFree(ctx context.Context) (int, error) {
 	c, err := l.site.newClient(l.site.tokens.Viewer, l.site.apiURLs()...)
 	if err != nil {

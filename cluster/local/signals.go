@@ -9,17 +9,17 @@ import (
 	"golang.org/x/term"
 )
 
-// killAfter is the time after which a second signal kills the nodes. Earlier ones are ignored, since
-// one Ctrl-C can arrive twice: from the terminal and from the calling script.
+// killAfter is the time after the first signal from which a second signal kills the nodes. Earlier signals are ignored,
+// because one Ctrl-C can arrive twice: from the terminal and from the calling script.
 const killAfter = time.Second
 
-func (l *launcher) handleSignals(ctx context.Context, signals <-chan os.Signal, over <-chan struct{}, cancel context.CancelCauseFunc) {
+func (l *launcher) handleSignals(ctx context.Context, signals <-chan os.Signal, finished <-chan struct{}, cancel context.CancelCauseFunc) {
 	terminals := terminals()
 	var asked time.Time
 	for {
 		var sig os.Signal
 		select {
-		case <-over:
+		case <-finished:
 			return
 		case sig = <-signals:
 		}

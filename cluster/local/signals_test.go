@@ -31,14 +31,14 @@ func startWithSignals(t *testing.T, killAfter time.Duration, how ...string) (*la
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	signals := make(chan os.Signal)
-	over := make(chan struct{})
+	finished := make(chan struct{})
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		l.handleSignals(ctx, signals, over, cancel)
+		l.handleSignals(ctx, signals, finished, cancel)
 	}()
 	t.Cleanup(func() {
-		close(over)
+		close(finished)
 		<-done
 		v.kill()
 		require.NoError(t, v.close())

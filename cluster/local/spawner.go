@@ -17,7 +17,8 @@ func newSpawner() *spawner {
 	s := &spawner{work: make(chan func()), done: make(chan struct{})}
 	go func() {
 		defer close(s.done)
-		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
+		// The thread is never unlocked, so it ends together with this goroutine.
+		runtime.LockOSThread()
 		for f := range s.work {
 			f()
 		}

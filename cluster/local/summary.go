@@ -12,14 +12,17 @@ import (
 type summary struct {
 	ClusterFile
 
-	Leader            string // its ID
-	Binary            string
-	Launcher          int // PID
+	// Leader is the node ID of the leader.
+	Leader string
+	Binary string
+	// Launcher is the process ID of the launcher.
+	Launcher          int
 	Dir               string
 	OperatorTokenFile string
-	Next              int // number of the first example pod without keys and folder
-	Validators        []runningValidator
-	Context           savedContext
+	// Next is the index of the first example pod that has no keys and no folder.
+	Next       int
+	Validators []runningValidator
+	Context    savedContext
 }
 
 // String returns the summary. Its commands can be pasted into any shell, in any folder.
@@ -55,12 +58,12 @@ func (s summary) String() string {
 	s.try(&b, "compare the deposits with the chain", s.verify())
 	s.try(&b, "show the status page as text", s.showPage(page))
 	fmt.Fprintf(&b, "\nRestart stopped nodes:\n\n  kill -HUP %d\n", s.Launcher)
-	// Scripts wait for a line that begins like this one, or like the first.
+	// Scripts wait for a line that begins with "The cluster runs" or "The cluster is running", so those words must stay.
 	fmt.Fprintf(&b, "\nThe cluster runs until you stop it.\nCtrl-C stops everything and keeps the data in %s.\n", s.Dir)
 	return b.String()
 }
 
-// sharePool shows how the pods of a shared pool come and go.
+// sharePool suggests commands that add a pod to the shared pool and kill one.
 func (s summary) sharePool(b *strings.Builder) {
 	i := slices.IndexFunc(s.Validators, func(v runningValidator) bool { return v.shared })
 	if i < 0 {
@@ -76,7 +79,7 @@ func (s summary) startValidator() string {
 	return quote(filepath.Join(filepath.Dir(s.Binary), "keysteward-local")) + " validator --dir " + quote(s.Dir) + " "
 }
 
-// moveKeys shows how keys with the remote signer move to another pod.
+// moveKeys suggests commands that move the keys of a pod with the remote signer to another pod.
 func (s summary) moveKeys(b *strings.Builder) {
 	if len(s.Validators) == 0 || s.Validators[0].shared {
 		return
@@ -104,7 +107,8 @@ func (s summary) verify() string {
 		quote(s.Binary), s.access(), s.Chain.RPC, s.Chain.DepositContract, s.Chain.ForkVersion)
 }
 
-// access names even the current context: the other terminal may have variables for a real cluster.
+// access returns the flags with which a suggested command reaches this cluster. It names the context even if that is the
+// current one, because the user's other terminal may have variables that point to a real cluster.
 func (s summary) access() string {
 	if s.Context.name != "" {
 		return "--context " + s.Context.name

@@ -14,18 +14,22 @@ import (
 // stopTime is how long nodes can take to transfer leadership and stop before they are killed.
 const stopTime = 15 * time.Second
 
-// supervisor runs the processes of the nodes. Close it.
+// supervisor runs the processes of the nodes. The caller must close it.
 type supervisor struct {
 	spawner *spawner
 	binary  string
 	site    *site
-	ended   func(*process) // called after each unexpected exit
-	grace   time.Duration  // between SIGTERM and SIGKILL
+	// ended is called after each unexpected exit.
+	ended func(*process)
+	// grace is the time between SIGTERM and SIGKILL.
+	grace time.Duration
 
-	mu       sync.Mutex
-	nodes    []*process // latest of each node; nil before the first start
+	mu sync.Mutex
+	// nodes has the latest process of each node. An element is nil before the node's first start.
+	nodes    []*process
 	stopping bool
-	lost     int // number of unexpected exits
+	// lost counts the unexpected exits.
+	lost     int
 	watchers sync.WaitGroup
 }
 
@@ -87,7 +91,8 @@ func (v *supervisor) startNode(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the child has its own descriptor
+	// The child process has its own descriptor for the log.
+	defer log.Close()
 	p, err := startProcess(ctx, v.spawner, nodeName(i), v.binary, v.site.serverArgs(i), v.site.env, log)
 	if err != nil {
 		return err
@@ -115,7 +120,7 @@ func (v *supervisor) process(i int) *process {
 	return v.nodes[i]
 }
 
-// dead returns a stopped node, -1 if there is none.
+// dead returns the index of a stopped node, or -1 if all nodes are running.
 func (v *supervisor) dead() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -131,7 +136,8 @@ func (v *supervisor) losses() int {
 
 func (v *supervisor) kill() {
 	for _, p := range v.stopped() {
-		_ = p.signal(syscall.SIGKILL) // an error means that it has ended
+		// An error means that the process has already ended.
+		_ = p.signal(syscall.SIGKILL)
 	}
 }
 

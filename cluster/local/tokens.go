@@ -11,7 +11,7 @@ import (
 
 var roles = []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer}
 
-// tokens are paths: one file for each token, and one with their hashes for the nodes.
+// tokens has the paths of the token files, and of the file with their hashes that the nodes read.
 type tokens struct {
 	Admin, Operator, Viewer string
 	Hashes                  string
@@ -23,8 +23,8 @@ type tokenHash struct {
 	SHA256 string      `json:"sha256"`
 }
 
-// openTokens creates missing tokens. Otherwise it keeps the file of hashes, to which operators can add
-// tokens.
+// openTokens creates the tokens that are missing. If none is missing, it keeps the file of hashes, because operators may
+// have added tokens to it.
 func openTokens(f *folder) (tokens, error) {
 	t := tokens{
 		Admin: f.in("tokens", "admin"), Operator: f.in("tokens", "operator"), Viewer: f.in("tokens", "viewer"),

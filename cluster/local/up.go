@@ -15,7 +15,8 @@ import (
 
 const (
 	keysPerExample = "2"
-	exampleTime    = "3m" // for keys whose deposits take some seconds
+	// exampleTime is the timeout for allocating an example's keys. Their deposits take some seconds.
+	exampleTime = "3m"
 )
 
 // up starts the cluster and allocates the examples' keys.
@@ -66,10 +67,10 @@ func nodesStep(count int) string {
 	return fmt.Sprintf("%d nodes", count)
 }
 
-// remember stores nodes and ports before anything else, so that the next start recognizes the
-// folder, and removes the cluster.json of an earlier run.
+// remember stores the number of nodes and their ports, and removes the cluster.json of an earlier run. It runs before
+// anything else is written, so that the next start recognizes the folder.
 func (l *launcher) remember(count int) error {
-	m := l.folder.memory
+	m := l.folder.saved
 	m.Nodes = count
 	m.Ports = l.site.ports
 	m.TLS = m.TLS || l.options.TLS
@@ -94,7 +95,8 @@ func (l *launcher) openSecrets(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if l.folder.memory.FundingETH > 0 { // else the account has plenty
+	// Only a funding account with a limited balance needs a faucet.
+	if l.folder.saved.FundingETH > 0 {
 		s.faucet, err = openFunding(l.folder, faucetFolder)
 		if err != nil {
 			return err
@@ -104,8 +106,8 @@ func (l *launcher) openSecrets(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if l.folder.memory.TLS {
-		s.tls, err = openCertificates(l.folder, l.folder.memory.Nodes)
+	if l.folder.saved.TLS {
+		s.tls, err = openCertificates(l.folder, l.folder.saved.Nodes)
 		if err != nil {
 			return err
 		}
@@ -122,7 +124,7 @@ func (l *launcher) startChain(ctx context.Context) error {
 		Dir:       l.folder.in("chain"),
 		RPCAddr:   address(l.site.ports.Chain),
 		Funded:    l.site.funding.Address,
-		FundedETH: l.folder.memory.FundingETH,
+		FundedETH: l.folder.saved.FundingETH,
 		Faucet:    l.site.faucet.Address,
 		Logger:    slog.New(slog.NewTextHandler(l.console.lines(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
@@ -163,7 +165,7 @@ func (l *launcher) initSeed(ctx context.Context) error {
 		if exists(l.site.mnemonic()) {
 			mnemonic = []string{"--mnemonic-file", l.site.mnemonic(), "--yes"}
 		}
-		// Its output only concerns people who must keep the mnemonic themselves.
+		// The output of init is hidden, because it only concerns people who must keep the mnemonic themselves.
 		if err := l.client(ctx, l.site.tokens.Admin, false, "init", mnemonic...); err != nil {
 			return err
 		}
@@ -171,7 +173,7 @@ func (l *launcher) initSeed(ctx context.Context) error {
 	return l.writeClusterFile(ctx)
 }
 
-// seedInstalled repeats the request until the leader answers.
+// seedInstalled reports whether the cluster has a seed. It repeats the request until the leader answers.
 func seedInstalled(ctx context.Context, s *site) (bool, error) {
 	c, err := s.newClient(s.tokens.Admin, s.apiURLs()...)
 	if err != nil {

@@ -50,7 +50,8 @@ func validatorCommand(signals <-chan os.Signal) *cobra.Command {
 			defer stop()
 			go func() {
 				terminals := terminals()
-				for s := range signals { // until the program ends
+				// This loop runs until the program ends.
+				for s := range signals {
 					if s != syscall.SIGHUP || hungUp(terminals) {
 						if first.Err() != nil {
 							cancel()
@@ -84,7 +85,8 @@ type exampleValidator struct {
 	chain  duties.Chain
 	signer *duties.Client
 	out    io.Writer
-	polls  bool // for its keys
+	// polls means that the validator asks the signer for its keys in every slot.
+	polls bool
 }
 
 // ValidatorPod is what an example validator remembers.
@@ -167,7 +169,8 @@ func newValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 func (v *exampleValidator) run(ctx context.Context) {
 	for slot := v.chain.Slot(time.Now()) + 1; ; slot++ {
 		if v.polls {
-			if keys, err := v.signer.PublicKeys(ctx); err == nil { // the proxy logs failures
+			// Errors are ignored here, because the proxy logs them.
+			if keys, err := v.signer.PublicKeys(ctx); err == nil {
 				v.Keys = keys
 			}
 		}
@@ -175,7 +178,8 @@ func (v *exampleValidator) run(ctx context.Context) {
 			return
 		}
 		for _, key := range v.Keys {
-			if (slot+int64(crc32.ChecksumIEEE([]byte(key))))%v.chain.SlotsPerEpoch == 0 { // the same slot in every pod
+			// A key's slot within the epoch depends only on the key, so it is the same in every pod.
+			if (slot+int64(crc32.ChecksumIEEE([]byte(key))))%v.chain.SlotsPerEpoch == 0 {
 				v.attest(ctx, slot, key)
 			}
 		}

@@ -27,15 +27,18 @@ type Chain struct {
 	durable gate
 	log     *slog.Logger
 
-	stop      chan struct{} // closed by Close
-	done      chan struct{} // closed when sealing has ended
-	failure   error         // why sealing failed; read it only after done
+	// stop is closed by Close.
+	stop chan struct{}
+	// done is closed when no more blocks are sealed.
+	done chan struct{}
+	// failure is the reason why sealing failed. It may only be read after done is closed.
+	failure   error
 	closeOnce sync.Once
 	closeErr  error
 }
 
-// Start creates or continues a chain and serves it. ctx is only for the start. Errors wrap
-// ErrForeignDir, ErrDirInUse, ErrListen or errors of the disk.
+// Start creates or continues a chain and serves it. The context only limits the start. Errors wrap ErrForeignDir,
+// ErrDirInUse, ErrListen or errors of the disk.
 func Start(ctx context.Context, config Config) (*Chain, error) {
 	config, err := config.complete()
 	if err != nil {
@@ -107,8 +110,8 @@ func (c *Chain) Close() error {
 	return c.closeErr
 }
 
-// awaitIndex waits until transactions can be read by hash. Before that go-ethereum responds with
-// an error instead of null. A new chain needs its first block for it.
+// awaitIndex waits until transactions can be read by hash. Until then, go-ethereum answers a request for an unknown
+// transaction with an error instead of null. A new chain completes this index only after its first block.
 func (c *Chain) awaitIndex(ctx context.Context) error {
 	ticker := time.NewTicker(time.Millisecond)
 	defer ticker.Stop()

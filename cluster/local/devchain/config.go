@@ -16,21 +16,20 @@ const DefaultChainID uint64 = 0x4b535744
 // DefaultPeriod is the default of Config.Period.
 const DefaultPeriod = 500 * time.Millisecond
 
-// minPeriod is longer than sealing and syncing a block, which take a few milliseconds.
+// minPeriod is the shortest allowed Config.Period. Sealing a block and syncing it to disk take a few milliseconds.
 const minPeriod = 10 * time.Millisecond
 
 // ForkVersion is the genesis fork version for deposit signatures. It differs from those of all
 // public networks, where the signatures are therefore invalid.
 var ForkVersion = [4]byte{0x10, 0x00, 0x00, 0x38}
 
-// Errors of Start. None of them changes the folder.
+// Start returns these errors without changing the folder.
 var (
-	// ErrForeignDir: the folder has other files, or a chain with another ID, funded account or
-	// genesis block.
+	// ErrForeignDir means that the folder has other files, or a chain with another ID, funded account or genesis block.
 	ErrForeignDir = errors.New("the folder does not belong to this development chain")
 
 	ErrDirInUse = errors.New("the folder is in use by another development chain")
-	// ErrListen: for example, the port is in use.
+	// ErrListen means that the RPC address cannot be used, for example because the port is in use.
 	ErrListen = errors.New("cannot listen on the RPC address of the development chain")
 )
 
@@ -45,7 +44,7 @@ type Config struct {
 	// Period is the time between two blocks, with or without transactions: at least 10 ms. 0 means
 	// DefaultPeriod.
 	Period time.Duration
-	// Funded gets FundedETH in the genesis block; 0 means 1,000,000,000 ETH.
+	// Funded is the account that gets FundedETH in the genesis block. A FundedETH of 0 means 1,000,000,000 ETH.
 	Funded    common.Address
 	FundedETH uint64
 	// Faucet gets 1,000,000,000 ETH in the genesis block, unless it is the zero address.
@@ -56,7 +55,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// publicChains are rejected, because transactions signed for their chain IDs are valid there too.
+// publicChains lists the chain IDs that are rejected, because a transaction signed for one of them is valid on that
+// public network.
 var publicChains = map[uint64]string{
 	1: "mainnet", 5: "goerli", 100: "gnosis", 10200: "chiado", 17000: "holesky", 560048: "hoodi", 11155111: "sepolia",
 }

@@ -48,7 +48,7 @@ func (c *Chain) openEthereum(first *core.Genesis) ([]rpc.API, error) {
 	return append(backend.APIs(), rpc.API{Namespace: "eth", Service: logs}), nil
 }
 
-// nodeConfig disables all ports. rpcServer serves RPC.
+// nodeConfig returns a configuration in which go-ethereum opens no port. RPC is served by rpcServer instead.
 func nodeConfig(dir string, logger log.Logger) *node.Config {
 	return &node.Config{
 		Name:    "devchain",
@@ -58,7 +58,7 @@ func nodeConfig(dir string, logger log.Logger) *node.Config {
 	}
 }
 
-// ethereumConfig disables pruning and write buffers, see the package comment.
+// ethereumConfig returns a configuration without pruning and write buffers. The package comment explains why.
 func ethereumConfig(first *core.Genesis) *ethconfig.Config {
 	config := ethconfig.Defaults
 	config.Genesis = first
@@ -66,10 +66,12 @@ func ethereumConfig(first *core.Genesis) *ethconfig.Config {
 
 	config.StateScheme = rawdb.HashScheme
 	config.NoPruning = true
-	config.TransactionHistory = 0 // no limit: receipts of all blocks can be read by hash
-	config.LogNoHistory = true    // no log index, which takes four times as long as sealing
+	// 0 means no limit, so the receipts of all blocks can be read by hash.
+	config.TransactionHistory = 0
+	// The log index is disabled, because updating it takes four times as long as sealing a block.
+	config.LogNoHistory = true
 
-	// In megabytes. The defaults are for mainnet.
+	// The cache sizes are in megabytes. The defaults are meant for mainnet, and are much larger.
 	config.DatabaseCache = 16
 	config.DatabaseHandles = 64
 	config.TrieCleanCache = 16

@@ -11,11 +11,10 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 )
 
-// markerName is the first file in a data folder. A folder that has only other files belongs to
-// another program.
+// markerName is the first file that is written to a data folder. A folder with files but no marker belongs to another program.
 const markerName = "devchain.json"
 
-// marker identifies the chain in a folder. The genesis hash does not depend on the chain ID.
+// marker identifies the chain in a folder. It includes the chain ID, because the genesis hash does not depend on that.
 type marker struct {
 	ChainID uint64         `json:"chainId"`
 	Funded  common.Address `json:"fundedAddress"`
@@ -65,7 +64,8 @@ func claimEmpty(dir string, want marker) error {
 	if err != nil {
 		return fmt.Errorf("read the development chain's folder: %w", err)
 	}
-	const unfinished = markerName + ".tmp" // left by a process that was killed below
+	// This file remains if a process was killed before the rename below.
+	const unfinished = markerName + ".tmp"
 	for _, entry := range entries {
 		if entry.Name() != unfinished {
 			return fmt.Errorf("%w: %s has %q but no %s", ErrForeignDir, dir, entry.Name(), markerName)

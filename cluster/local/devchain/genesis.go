@@ -9,19 +9,18 @@ import (
 	"github.com/ethereum/go-ethereum/params"
 )
 
-// gasLimit is per block. It suffices for more than 200 deposits.
+// gasLimit is the gas limit of a block. It suffices for more than 200 deposits.
 const gasLimit = 60_000_000
 
 // plentyETH is the default balance in the genesis block.
 const plentyETH = 1_000_000_000
 
-// depositContract returns the address of mainnet and Hoodi.
+// depositContract returns the address that the deposit contract has on mainnet and Hoodi.
 func depositContract() common.Address {
 	return params.HoodiChainConfig.DepositContractAddress
 }
 
-// genesis returns the genesis block. It must not change in later versions, which could not open
-// existing folders otherwise.
+// genesis returns the genesis block. If a later version changed this block, it could not open existing folders.
 func genesis(c Config) *core.Genesis {
 	alloc := types.GenesisAlloc{}
 	for address, account := range core.SystemContractAllocs() {

@@ -7,16 +7,15 @@ import (
 	"github.com/ethereum/go-ethereum/log"
 )
 
-// warnings drops records below level warn.
+// warnings is a log handler that drops records below the level warn.
 type warnings struct{ slog.Handler }
 
 func (w warnings) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn && w.Handler.Enabled(ctx, level)
 }
 
-// Handle drops two warnings without meaning here. The first is logged for every new folder,
-// before the genesis block is written. The second is logged after the process was killed, which
-// loses no block.
+// Handle drops two warnings that do not apply to this chain. The first is logged for every new folder, before the genesis
+// block is written. The second is logged after the process was killed, although no block is lost then.
 func (w warnings) Handle(ctx context.Context, record slog.Record) error {
 	switch record.Message {
 	case "Head block is not reachable", "Unclean shutdown detected":

@@ -19,13 +19,13 @@ import (
 // drainTime is how long Close waits for open requests.
 const drainTime = 5 * time.Second
 
-// rpcServer serves the modules eth, net, txpool and web3. The server of package node cannot be
-// used: it listens only after it has changed the disk, and its responses do not wait for the
-// disk.
+// rpcServer serves the modules eth, net, txpool and web3. The server in go-ethereum's package node cannot be used: it
+// listens only after it has changed the disk, and it responds before blocks are on disk.
 type rpcServer struct {
 	rpc  *rpc.Server
 	http *http.Server
-	done chan error // the result of http.Serve
+	// done receives the result of http.Serve.
+	done chan error
 }
 
 // serveRPC serves on listener until close.
@@ -35,7 +35,8 @@ func serveRPC(listener net.Listener, apis []rpc.API, durable *gate) (*rpcServer,
 	for _, api := range append(apis, rpc.API{Namespace: "web3", Service: web3{}}) {
 		switch api.Namespace {
 		case "eth", "net", "txpool", "web3":
-		default: // admin, debug, miner: the port has no authentication
+		default:
+			// The modules admin, debug and miner are not served, because the port has no authentication.
 			continue
 		}
 		if err := s.rpc.RegisterName(api.Namespace, api.Service); err != nil {
@@ -79,9 +80,8 @@ func (web3) ClientVersion() string { return "keysteward-devchain" }
 // Sha3 implements web3_sha3: Keccak-256 of input.
 func (web3) Sha3(input hexutil.Bytes) hexutil.Bytes { return crypto.Keccak256(input) }
 
-// gate delays responses while a block is sealed and written, so that a response with the new
-// block is sent only when it is on disk. Requests are still processed, because one can wait for
-// the block (eth_sendRawTransactionSync).
+// gate delays responses while a block is sealed and written, so that no response shows a block before it is on disk.
+// Requests are still processed meanwhile, because a request may be waiting for that block (eth_sendRawTransactionSync).
 type gate struct {
 	mu     sync.RWMutex
 	failed error
@@ -109,7 +109,8 @@ func (g *gate) hold(next http.Handler) http.Handler {
 			return
 		}
 		w.WriteHeader(answer.status)
-		_, _ = w.Write(answer.body.Bytes()) // the caller may have disconnected
+		// The error is ignored, because it only means that the caller has disconnected.
+		_, _ = w.Write(answer.body.Bytes())
 	})
 }
 
