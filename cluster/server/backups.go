@@ -95,7 +95,7 @@ func (o *backupOptions) addSchedule(c *components, program string, registry prom
 	return nil
 }
 
-// backupStatus returns nil without a schedule.
+// backupStatus returns the function that reports on scheduled backups, or nil if none are scheduled.
 func (c *components) backupStatus() func() schedule.Status {
 	if c.backups == nil {
 		return nil

@@ -10,8 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// AddCommands adds the commands that work on a node itself: server and cluster recover. Version
-// is that of the program.
+// AddCommands adds the commands that work on a node itself: "server" and "cluster recover". The version is the program's version.
 func AddCommands(root *cobra.Command, version string) {
 	root.AddCommand(newServerCommand(version))
 	if cluster, _, err := root.Find([]string{"cluster"}); err == nil {

@@ -51,40 +51,50 @@ type components struct {
 	metrics      *prometheus.Registry
 	tracing      *tracing.Tracing
 	origins      *tracing.Origins
-	requestLevel slog.Level // of log lines about requests
+	// requestLevel is the level at which requests are logged.
+	requestLevel slog.Level
 
-	link      *link.Link
-	node      *node.Node
-	sealer    *seal.Sealer
-	deposits  *deposits.Controller
-	beacon    *beacon.Controller // nil without --beacon-api
-	watcher   *beacon.Watcher    // likewise
-	secrets   *clouds.Secrets
-	clouds    *clouds.Controller
-	pods      *pods.Watcher        // nil without --witness kubernetes
-	replicas  *statefulset.Watcher // nil without --statefulset
-	auditFile *auditlog.Shipper    // nil without --audit-file
-	backups   *schedule.Schedule   // nil without --backup-every
-	api       *httpserver.Server
+	link     *link.Link
+	node     *node.Node
+	sealer   *seal.Sealer
+	deposits *deposits.Controller
+	// beacon is nil without --beacon-api.
+	beacon *beacon.Controller
+	// watcher is nil without --beacon-api, or if the genesis time of the chain is unknown.
+	watcher *beacon.Watcher
+	secrets *clouds.Secrets
+	clouds  *clouds.Controller
+	// pods is nil without --witness kubernetes.
+	pods *pods.Watcher
+	// replicas is nil without --statefulset.
+	replicas *statefulset.Watcher
+	// auditFile is nil without --audit-file.
+	auditFile *auditlog.Shipper
+	// backups is nil without --backup-every.
+	backups *schedule.Schedule
+	api     *httpserver.Server
 
-	// The remote signer; nil without --signer-addr.
+	// These fields belong to the remote signer. They are unset without --signer-addr.
 	signer         *signer.Signer
 	signerNetwork  message.Network
 	signerAPI      *signerapi.Server
 	signerListener net.Listener
 
-	cluster         *membership.Cluster
-	founders        []membership.Peer
-	report          membership.Report
-	depositSettings string            // compared between members
-	members         http.RoundTripper // to the ports of other members
-	overview        overview.Config
-	refusedExits    validators.RefusedExits
+	cluster  *membership.Cluster
+	founders []membership.Peer
+	report   membership.Report
+	// depositSettings is announced to the cluster, so that differences between members are detected.
+	depositSettings string
+	// members sends requests to the Raft ports of other members.
+	members      http.RoundTripper
+	overview     overview.Config
+	refusedExits validators.RefusedExits
 
 	optionalControllers []node.Controller
 }
 
-// assemble opens the data folder last, so that wrong flags or used ports leave the data untouched.
+// assemble creates all components of a node. It reads the files that flags name and opens the API and Raft ports before
+// it opens the data folder, so that a failure in these steps leaves the data untouched.
 func (o *options) assemble(ctx context.Context, log *slog.Logger) (_ *components, err error) {
 	c := &components{log: log, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
 	c.founders, err = o.listen.founders(o.node.name)
@@ -184,7 +194,7 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 	return o.addAPI(c, seeds, chain, callers, depositEvents(depositConfig, c.deposits.Index()))
 }
 
-// addAPI creates the API and that of the remote signer.
+// addAPI creates the servers for the main API and for the API of the remote signer.
 func (o *options) addAPI(
 	c *components, seeds *keys.Store, chain *validators.Chain, callers access.Config, depositEvents func() wire.DepositEvents,
 ) (err error) {
@@ -223,7 +233,7 @@ func (o *options) addAPI(
 	return nil
 }
 
-// apiConfig lacks the parts that depend on the chain.
+// apiConfig returns the configuration of the API. The caller adds the parts that depend on the chain.
 func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 	return api.Config{
 		HTTP: httpserver.Config{
@@ -258,12 +268,12 @@ func (c *components) membership() membership.Config {
 	return cfg
 }
 
-// checks are readiness checks in addition to the node's own.
+// checks returns the readiness checks that are added to the node's own.
 func (c *components) checks() []node.Check {
 	return append(c.certificates.checks(), c.report.Check())
 }
 
-// notes are lines of /readyz that do not affect readiness.
+// notes returns the lines of /readyz that do not affect readiness.
 func (c *components) notes() []node.Check {
 	list := append([]node.Check{c.sealer.Check(c.node.View())}, memoryNotes()...)
 	if c.auditFile != nil {

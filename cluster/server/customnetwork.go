@@ -17,14 +17,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-// networkFile in the data folder has the beacon node's answers by flag, so that a node can start and sign while
-// its beacon node is down.
+// networkFile is the file in the data folder that stores the network parameters from the beacon node, by flag name. With
+// it, a node can start and sign while its beacon node is down.
 const networkFile = "network.json"
 
 const networkTimeout = 5 * time.Second
 
-// learnNetwork sets the flags of a custom network that were not given to the answers of its beacon node, and
-// refuses those that differ.
+// learnNetwork asks the beacon node for the parameters of a custom network, unless matching ones are stored. It fills in
+// the flags that were not given, and fails if a given flag differs from the answer.
 func (o *options) learnNetwork(ctx context.Context) error {
 	d := &o.deposits
 	if o.beaconAPI == "" || d.network != networkCustom {
@@ -48,7 +48,8 @@ func (o *options) learnNetwork(ctx context.Context) error {
 		if _, missing := d.networkOf(); missing != nil {
 			return cli.UsageError(fmt.Errorf("%w, unless the beacon node answers: %w", missing, err))
 		}
-		return nil // the flags suffice
+		// No beacon node answered, but the flags already describe the network.
+		return nil
 	}
 	d.learned = map[string]string{
 		"chain-id": p.ChainID, "deposit-contract": p.DepositContract, "fork-version": p.GenesisForkVersion,

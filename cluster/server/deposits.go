@@ -22,21 +22,24 @@ import (
 const (
 	flagDeposits = "deposits"
 	weiPerGwei   = 1_000_000_000
-	maxFeeGwei   = 1_000_000_000 // one ETH per gas: more is a typing error
+	// maxFeeGwei is one ETH per gas. A higher --max-fee-gwei must be a typing error.
+	maxFeeGwei = 1_000_000_000
 )
 
 // depositOptions are the flags about the chain, deposits and their funding.
 type depositOptions struct {
-	flags                  *pflag.FlagSet // all of them, to tell which were given
-	rpc                    []string
-	network                string
-	chainID                uint64
-	genesisTime            int64
-	genesisRoot            string
-	secondsPerSlot         int64
-	slotsPerEpoch          int64
-	preset                 string
-	learned                map[string]string // flags of a custom network, as its beacon node answered them
+	// flags contains all flags of this struct, so that the code can tell which of them were given.
+	flags          *pflag.FlagSet
+	rpc            []string
+	network        string
+	chainID        uint64
+	genesisTime    int64
+	genesisRoot    string
+	secondsPerSlot int64
+	slotsPerEpoch  int64
+	preset         string
+	// learned has the parameters of a custom network that its beacon node returned, by flag name.
+	learned                map[string]string
 	contract, forkVersion  string
 	confirmations          uint64
 	startBlock             uint64
@@ -104,9 +107,9 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	all.AddFlagSet(f)
 }
 
-// config returns the configuration of the deposit controller. Without an execution client
-// there are no deposits, so the other flags are rejected, except for those that say on which
-// network to look for exits.
+// config returns the configuration of the deposit controller. Without an execution client there are no deposits, so the
+// flags for deposits are rejected. If exits is true, the node watches for exits and accepts the flags that identify the
+// network.
 func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	cfg := deposits.Config{
 		Config:     depositindex.Config{RPC: o.rpc, Confirmations: o.confirmations, StartBlock: o.startBlock},
@@ -172,7 +175,7 @@ func (o *depositOptions) owners() (owners []common.Address, err error) {
 	return owners, nil
 }
 
-// defaultPool describes the flags in the form of a pool.
+// defaultPool returns the settings of the default pool, which come from the flags.
 func (o *depositOptions) defaultPool() wire.PoolSpec {
 	return wire.PoolSpec{
 		WithdrawalAddress: o.withdrawalAddress, Compounding: o.compounding, AmountGwei: httpserver.Int(o.amountGwei),
@@ -186,11 +189,11 @@ func (o *depositOptions) seedStarts() (starts []uint64) {
 	return starts
 }
 
-// off reports whether requests are served from the pool only.
+// off reports whether deposits are disabled, so that requests are served from the free keys only.
 func (o *depositOptions) off() bool { return o.onOff == "off" }
 
-// checkUnused rejects flags that would have no effect without deposits. The network has one:
-// it also limits --rest-after-proof.
+// checkUnused rejects the flags that would have no effect without deposits. --network is allowed, because it also sets
+// the lower limit of --rest-after-proof.
 func (o *depositOptions) checkUnused(exits bool) (err error) {
 	used := []string{
 		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", "preset", flagDeposits,
@@ -206,7 +209,7 @@ func (o *depositOptions) checkUnused(exits bool) (err error) {
 	return err
 }
 
-// depositEvents reports the progress of the deposit index, if the node has one.
+// depositEvents returns a function that reports the progress of the deposit index, or nil if the node has no execution client.
 func depositEvents(cfg deposits.Config, x *depositindex.Index) func() wire.DepositEvents {
 	if len(cfg.RPC) == 0 {
 		return nil

@@ -21,8 +21,8 @@ import (
 // epochs may be short.
 const customInterval = 12 * time.Second
 
-// urlList is a repeatable flag, kept with one URL per line. In a value, only a comma before a scheme
-// separates URLs: a password can contain one.
+// urlList is the value of a repeatable flag, stored with one URL per line. Within one value, a comma separates URLs only
+// if a scheme follows it, because a password in a URL can contain commas.
 type urlList string
 
 var nextURL = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
@@ -64,7 +64,7 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 	return cfg, nil
 }
 
-// addExitControllers adds none without a beacon node.
+// addExitControllers adds the controller that watches the beacon chain for exits. It does nothing without a beacon node.
 func (o *options) addExitControllers(c *components) error {
 	if o.beaconAPI == "" {
 		return nil
@@ -102,10 +102,10 @@ func (c *components) reportBeacon(r *overview.Report) {
 	}
 }
 
-// submitTimeout is per request while an operator waits.
+// submitTimeout limits a request to the beacon node for which an operator is waiting.
 const submitTimeout = 10 * time.Second
 
-// beaconExits returns nil without a beacon node.
+// beaconExits returns the client that checks and submits exits, or nil without a beacon node.
 func (o *options) beaconExits() (*beacon.Exits, error) {
 	if o.beaconAPI == "" {
 		return nil, nil
@@ -150,7 +150,8 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	return err
 }
 
-// checkRestored returns nil without a beacon node, or if the chain's clock is unknown.
+// checkRestored returns the check on the beacon chain that precedes the confirmation of a restore. It returns nil without
+// a beacon node, or if the genesis time of the chain is unknown.
 func (o *options) checkRestored(chain *validators.Chain) (func(context.Context, *fsm.View) error, error) {
 	if o.beaconAPI == "" || chain == nil {
 		return nil, nil

@@ -129,8 +129,8 @@ func isLoopback(address string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// reservedFiles are for everything but API connections: up to 1,024 connections between
-// members, the log, and clients of chain and signer.
+// reservedFiles is the number of file descriptors that API connections must leave free. They are needed for up to 1,024
+// connections between members, for the log, and for the connections to the chain and the signer.
 const reservedFiles = 1536
 
 // connections returns --max-connections, reduced to what the process's limit of open files
@@ -149,7 +149,8 @@ func (o *listenOptions) connections(log *slog.Logger) int {
 	return allowed
 }
 
-// allowedConnections returns at least half of the files, and at least 16.
+// allowedConnections returns how many API connections a limit of open files allows. The result is the limit minus
+// reservedFiles, but at least half of the limit, and at least 16.
 func allowedConnections(files uint64) int {
 	const enough = 1 << 30
 	files = min(files, enough)

@@ -10,9 +10,11 @@ import (
 	"github.com/keysteward/keysteward/node/harden"
 )
 
-// logUnlockedMemory warns at the first failure, which comes long after the start if the keys outgrow the limit.
+// logUnlockedMemory logs a warning when memory for secrets first cannot be locked. That can happen long after the start,
+// when the keys outgrow the limit of locked memory.
 func (c *components) logUnlockedMemory(ctx context.Context) error {
-	harden.FreePages(harden.NewPages(1)) // warns before a new node has secrets
+	// Locking one page as a test makes the warning appear even before a new node has any secrets.
+	harden.FreePages(harden.NewPages(1))
 	select {
 	case <-harden.LockFailed():
 		_, reason := harden.Unlocked()
@@ -22,7 +24,8 @@ func (c *components) logUnlockedMemory(ctx context.Context) error {
 	return nil
 }
 
-// memoryNotes has a line while secrets are not locked. It fails only on a machine with swap space.
+// memoryNotes returns a line for /readyz while some secrets are in unlocked memory. The line is a failure only if the
+// machine can swap.
 func memoryNotes() []node.Check {
 	bytes, reason := harden.Unlocked()
 	if bytes == 0 {

@@ -48,7 +48,7 @@ func (o *depositOptions) networkOf() (validator.Network, error) {
 	return n, nil
 }
 
-// beaconChain is for slashing protection; nil if the flags do not define it.
+// beaconChain returns the chain parameters that slashing protection needs, or nil if the flags do not define them.
 func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 	c := &validators.Chain{SecondsPerSlot: o.secondsPerSlot, SlotsPerEpoch: o.slotsPerEpoch}
 	if c.SecondsPerSlot < 1 || c.SlotsPerEpoch < 1 {

@@ -25,7 +25,8 @@ type nodeOptions struct {
 func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	host, _ := os.Hostname()
 	f.StringVar(&o.name, "name", host, "node name; the node ID is derived from it once (default: the host's name)")
-	f.Lookup("name").DefValue = "" // help texts are the same on every machine
+	// The default is hidden, so that the help text is the same on every machine.
+	f.Lookup("name").DefValue = ""
 	f.StringVar(&o.dataDir, "data-dir", "", "folder for the log, snapshots and the node ID (required)")
 	f.DurationVar(&o.heartbeat, "heartbeat-timeout", node.DefaultHeartbeatTimeout, "time without contact to the leader before an election")
 	f.DurationVar(&o.election, "election-timeout", 0, "time before a candidate retries (default: --heartbeat-timeout)")
@@ -63,8 +64,8 @@ func (o *nodeOptions) open(c *components) (err error) {
 	return nil
 }
 
-// diskSpace is the value of --min-free-disk. Its bytes are those of [node.Config.MinFreeDisk]:
-// 0 is the default, a negative number disables the check.
+// diskSpace is the value of --min-free-disk. The field bytes has the meaning of [node.Config.MinFreeDisk]: 0 selects the
+// default, and a negative number disables the check.
 type diskSpace struct {
 	text  string
 	bytes int64

@@ -19,10 +19,11 @@ import (
 
 // observabilityOptions are the flags about logs, traces and profiles.
 type observabilityOptions struct {
-	logFormat  string
-	logLevel   string
-	requests   string
-	level      slog.Level // of requests, once checked
+	logFormat string
+	logLevel  string
+	requests  string
+	// level is the parsed value of --log-requests. The method check sets it.
+	level      slog.Level
 	otlp       string
 	contention bool
 }
@@ -64,7 +65,8 @@ func (o *observabilityOptions) logger() (*slog.Logger, error) {
 }
 
 const (
-	mutexProfileFraction = 100 // one of so many events is recorded
+	// One in mutexProfileFraction contention events is recorded.
+	mutexProfileFraction = 100
 	blockProfileRate     = int(100 * time.Microsecond)
 )
 

@@ -14,7 +14,8 @@ import (
 // options are the flags of `keysteward server`, by subject. Each subject registers and checks
 // its flags, and creates the components that they enable.
 type options struct {
-	version string // of the program
+	// version is the version of the program.
+	version string
 
 	node           nodeOptions
 	listen         listenOptions
@@ -38,7 +39,7 @@ type subject struct {
 	bind func(*pflag.FlagSet)
 }
 
-// subjects are in the order of docs/configuration.md.
+// subjects returns the groups of flags, in the order of docs/configuration.md.
 func (o *options) subjects() []subject {
 	return []subject{
 		{"Node", o.node.bind},
@@ -94,7 +95,7 @@ func FlagGroups() []FlagGroup {
 	return groups
 }
 
-// check runs before anything is opened or changed.
+// check validates the flags. It runs before anything is opened or changed.
 func (o *options) check() error {
 	for _, required := range []struct{ flag, value string }{
 		{"name", o.node.name}, {"data-dir", o.node.dataDir}, {"seal", strings.Join(o.seal, ",")},

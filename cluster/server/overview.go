@@ -27,12 +27,13 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 	}
 }
 
-// memberHandlers answer requests of other members besides those about the membership.
+// memberHandlers returns the handlers for requests from other members, except for the requests about membership.
 func (c *components) memberHandlers() map[string]http.Handler {
 	handlers := map[string]http.Handler{
 		overview.ReportPath: c.overview.Reports,
 		httpserver.ForwardPath: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			c.api.ServeForwarded(w, r) // the API is created later
+			// c.api does not exist yet when this handler is created, so it is read at each request.
+			c.api.ServeForwarded(w, r)
 		}),
 	}
 	if c.signer != nil {

@@ -16,10 +16,11 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-const defaultQuarantine = 2 * 32 * 12 * time.Second // two epochs: the rest of the current one, and the next
+// defaultQuarantine is two epochs of 32 slots of 12 seconds. That covers the rest of the current epoch and all of the next.
+const defaultQuarantine = 2 * 32 * 12 * time.Second
 
-// minLease is three times what one tick can add to cluster time ([fsm.MaxTickMS]): a lease can
-// end early by that much, and holders stop after half of it.
+// minLease is three times the most that one tick can add to cluster time ([fsm.MaxTickMS]). A lease can end up to one
+// tick early. Its holder stops signing after half of the lease, which is still before that early end.
 const minLease = 3 * fsm.MaxTickMS * time.Millisecond
 
 // quarantineOptions are the flags about when a released key can be assigned again.
@@ -90,7 +91,7 @@ func (c *components) podControllers() []node.Controller {
 	}))}
 }
 
-// podRefused reports to the pod, by an Event, that it may not request keys.
+// podRefused posts a Kubernetes Event on a pod that is not allowed to request keys.
 func (c *components) podRefused(pod podtoken.Pod, reason string) {
 	if c.pods != nil {
 		c.pods.Post(pod.Namespace, pod.Name, pod.UID, true, pods.EventNotAllowed, reason)

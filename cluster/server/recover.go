@@ -26,7 +26,8 @@ type recoverOptions struct {
 	inspect, yes       bool
 }
 
-// newRecoverCommand is not part of the client, because it works on a data folder.
+// newRecoverCommand returns "cluster recover". The command is not in the client package, because it works on a node's
+// data folder.
 func newRecoverCommand() *cobra.Command {
 	var o recoverOptions
 	cmd := &cobra.Command{

@@ -29,7 +29,8 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 			c.log.Warn("leadership transfer failed", "error", err)
 		}
 		cancel()
-		select { // load balancers need time to notice that this node is not ready
+		// Wait for --drain, because load balancers need time to notice that this node is not ready.
+		select {
 		case <-drained:
 		case failure = <-c.node.Failed():
 		case <-background.Done():
@@ -37,7 +38,8 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 	case failure = <-c.node.Failed():
 	case <-background.Done():
 	}
-	first := context.Cause(background) // nil if none of the goroutines has failed
+	// first is nil if none of the goroutines has failed.
+	first := context.Cause(background)
 	stop()
 	err := within(o.shutdown+stopTimeout, g.Wait)
 	if errors.Is(err, errStillRunning) {
@@ -62,7 +64,7 @@ func (c *components) controllers() []node.Controller {
 	return append(list, c.podControllers()...)
 }
 
-// background returns what runs on every node, leader or not.
+// background returns the functions that run on every node, whether or not it is the leader.
 func (c *components) background() []func(context.Context) error {
 	list := []func(context.Context) error{
 		func(ctx context.Context) error { c.node.LogReadiness(ctx); return nil },

@@ -9,17 +9,20 @@ import (
 )
 
 const (
-	stopTimeout  = 20 * time.Second // in addition to --shutdown-timeout
-	closeTimeout = 30 * time.Second // includes the end of the leader's controllers
+	// stopTimeout is how long the background goroutines may take to stop, in addition to --shutdown-timeout.
+	stopTimeout = 20 * time.Second
+	// closeTimeout limits closing the node, which includes waiting for the leader's controllers.
+	closeTimeout = 30 * time.Second
 )
 
 var errStillRunning = errors.New("shutdown timed out: exiting with goroutines still running")
 
-// within abandons do after the limit, because a process that hangs is not restarted. The error
+// within runs do, and gives up waiting after the limit, because a process that hangs would never be restarted. The error
 // then wraps errStillRunning and contains the stacks of all goroutines.
 func within(limit time.Duration, do func() error) error {
 	done := make(chan error, 1)
-	go func() { done <- do() }() // left behind if it hangs
+	// If do hangs, this goroutine remains until the process exits.
+	go func() { done <- do() }()
 	select {
 	case err := <-done:
 		return err
@@ -30,7 +33,7 @@ func within(limit time.Duration, do func() error) error {
 	}
 }
 
-// close runs after all goroutines of run have ended.
+// close closes the node and its files. It may only be called after all goroutines of run have ended.
 func (c *components) close() error {
 	return errors.Join(c.node.Close(), c.deposits.Index().Close(), c.closeAuditFile())
 }

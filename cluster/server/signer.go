@@ -78,7 +78,7 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 	return nil
 }
 
-// exitDomain returns nil without --signer-operations.
+// exitDomain returns the function that provides the signing domain of voluntary exits, or nil without --signer-operations.
 func (o *signerOptions) exitDomain(cfg validators.Config) func(context.Context) (message.ExitDomain, error) {
 	if !o.operations {
 		return nil

@@ -64,7 +64,8 @@ func (o *signInOptions) check() error {
 	return nil
 }
 
-// securePath returns the path of a URL that others on the network cannot read or answer.
+// securePath returns the path of a URL, and whether the URL is safe from others on the network: it must use https or a
+// loopback host.
 func securePath(text string) (path string, ok bool) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
@@ -73,7 +74,7 @@ func securePath(text string) (path string, ok bool) {
 	return u.Path, u.Scheme == "https" || u.Scheme == "http" && isLoopback(net.JoinHostPort(u.Hostname(), "0"))
 }
 
-// open reads the files. It does not contact the provider.
+// open reads the files that the OIDC flags name. It does not contact the provider.
 func (o *signInOptions) open(c *access.Config, log *slog.Logger) (_ signin.OIDC, err error) {
 	cfg := o.oidc
 	c.SessionDuration = o.duration

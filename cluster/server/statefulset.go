@@ -30,7 +30,8 @@ func (o *statefulSetOptions) bind(f *pflag.FlagSet) {
 		"NAMESPACE/NAME of the members' StatefulSet; unreachable members beyond its replicas are removed (needs --kubernetes)")
 	f.StringVar(&o.pod, "pod", pod, "NAMESPACE/NAME of this node's pod; with --kubernetes, the leader's pod gets the label "+leaderlabel.Label+
 		"="+leaderlabel.Leader+" (default: from POD_NAMESPACE and POD_NAME)")
-	f.Lookup("pod").DefValue = "" // help texts are the same on every machine
+	// The default is hidden, so that the help text is the same on every machine.
+	f.Lookup("pod").DefValue = ""
 }
 
 func (o *statefulSetOptions) check(kubernetes string) error {

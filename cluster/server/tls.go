@@ -51,7 +51,7 @@ func (t *tlsOptions) check(listen *listenOptions) error {
 	return nil
 }
 
-// certificates are those of a running node's ports; nil without TLS.
+// certificates has the certificate sources of the API port and the Raft port. A source is nil if its port has no TLS.
 type certificates struct {
 	api, raft *pki.Source
 }
@@ -98,7 +98,7 @@ func (c certificates) sources() []*pki.Source {
 	return list
 }
 
-// checks are readiness checks: clients reject a port whose certificates are not valid.
+// checks returns a readiness check for each port with TLS, because clients reject a port whose certificates are not valid.
 func (c certificates) checks() []node.Check {
 	var list []node.Check
 	for _, s := range c.sources() {
@@ -108,8 +108,8 @@ func (c certificates) checks() []node.Check {
 	return list
 }
 
-// unfit says why this node should not lead: with expired certificates it keeps its open
-// connections to members, but no client can connect.
+// unfit returns why this node should not lead, or an empty string. A node with expired certificates keeps its open
+// connections to other members and could stay the leader, although no client can connect to it.
 func (c certificates) unfit() string {
 	for _, check := range c.checks() {
 		if !check.OK {
@@ -121,7 +121,7 @@ func (c certificates) unfit() string {
 
 func (c certificates) register(r prometheus.Registerer) error {
 	for _, s := range c.sources() {
-		// Their metrics have the same names and differ in a label.
+		// The sources export metrics with the same names, which differ in a label.
 		if err := r.Register(s); err != nil {
 			return fmt.Errorf("metrics of certificates: %w", err)
 		}

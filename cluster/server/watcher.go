@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-// addWatcher adds none without a beacon node, or if the chain's clock is unknown.
+// addWatcher adds the controller that follows the validators' duties on the beacon chain. It adds none without a beacon
+// node, or if the genesis time of the chain is unknown.
 func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	if chain == nil {
 		return nil

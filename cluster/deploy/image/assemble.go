@@ -16,7 +16,7 @@ type description struct {
 	created                 time.Time
 }
 
-// labels are the predefined annotation keys of the OCI image specification.
+// labels returns the image's labels, which use the predefined annotation keys of the OCI image specification.
 func (d description) labels() map[string]string {
 	labels := map[string]string{
 		"org.opencontainers.image.title":       "keysteward",

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// machines are the supported architectures by their names in Go.
+// machines maps Go's names of the supported architectures to their ELF machine types.
 var machines = map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}
 
 // readBinary reads a program and checks that it can run in an empty image: for this architecture, and statically

@@ -18,9 +18,11 @@ const user = 65532
 
 // content is what an image contains.
 type content struct {
-	binary  []byte
-	roots   []byte // PEM; may be empty
-	files   fs.FS  // more files, by path; may be nil
+	binary []byte
+	// roots contains CA certificates in PEM format. It may be empty.
+	roots []byte
+	// files contains additional files, under their paths in the image. It may be nil.
+	files   fs.FS
 	created time.Time
 }
 

@@ -59,8 +59,8 @@ func writeDocker(path string, img v1.Image, tags []name.Tag) (string, error) {
 	return hex.EncodeToString(sum[:]), replace(path, archive.Bytes())
 }
 
-// dockerFiles returns the files of a Docker archive. go-containerregistry can write one too, but with several tags
-// in random order.
+// dockerFiles returns the files of a Docker archive. go-containerregistry can write such an archive too, but it puts the
+// tags in random order, so the result would not be reproducible.
 func dockerFiles(img v1.Image, tags []name.Tag) ([]entry, error) {
 	refs := make(map[name.Reference]v1.Image, len(tags))
 	for _, tag := range tags {

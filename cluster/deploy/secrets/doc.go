@@ -1,8 +1,7 @@
-// Package secrets creates the Secrets that a cluster in Kubernetes needs before its nodes start:
-// a key-encryption key, two CAs, the nodes' certificates, and a certificate for the first admin.
+// Package secrets creates the Secrets that a cluster in Kubernetes needs before its nodes start: a key-encryption key,
+// two CAs, the nodes' certificates, and a certificate for the first admin.
 //
-// Existing Secrets are never changed, so it can run repeatedly and concurrently. Deleted Secrets
-// are created again, except for the key-encryption key: a new one could not decrypt what the lost
-// one encrypted. The Secret PREFIX-init records that there was one. Secrets that the operator
-// provides are never created.
+// Existing Secrets are never changed, so [Ensure] can run repeatedly and concurrently. Deleted Secrets are created again,
+// except for the key-encryption key: a new one could not decrypt what the lost one encrypted. The Secret PREFIX-init
+// records that a key-encryption key has existed. Secrets that the operator provides are never created.
 package secrets

@@ -18,11 +18,14 @@ import (
 var ErrKEKLost = errors.New("key-encryption key lost")
 
 const (
-	kekKey   = "kek"    // in the Secret of the key
-	kekIDKey = "kek-id" // in the record
+	// kekKey is the field that contains the key-encryption key in its Secret.
+	kekKey = "kek"
+	// kekIDKey is the field that contains the ID of that key in the Secret PREFIX-init.
+	kekIDKey = "kek-id"
 )
 
-// ensureKEK creates the key before its record: after an interruption, the next run adds the record.
+// ensureKEK creates the key-encryption key if there has never been one, and then records its ID in the Secret
+// PREFIX-init. If it is interrupted between the two steps, the next run adds the record.
 func (s *store) ensureKEK(ctx context.Context, p Plan) error {
 	record, err := s.get(ctx, p.record())
 	if err != nil {

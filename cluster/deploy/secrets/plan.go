@@ -16,25 +16,26 @@ var ErrPlan = errors.New("invalid plan")
 
 // Plan lists the wanted Secrets. Empty names are skipped.
 type Plan struct {
-	// Prefix is that of the Secrets that only this package names:
-	// PREFIX-init, PREFIX-api-ca, PREFIX-raft-ca, and PREFIX-admin.
+	// Prefix begins the names of the Secrets that this package names itself: PREFIX-init, PREFIX-api-ca, PREFIX-raft-ca and
+	// PREFIX-admin.
 	Prefix string
-	// KEK contains 64 hex digits in the field `kek`.
+	// KEK names the Secret with the key-encryption key, which is 64 hex digits in the field `kek`.
 	KEK string
-	// APITLS and RaftTLS have the type kubernetes.io/tls and an additional field ca.crt.
+	// APITLS and RaftTLS name the Secrets with the nodes' certificates. They have the type kubernetes.io/tls and also a
+	// field ca.crt.
 	APITLS, RaftTLS string
-	// Hosts are those of all nodes, for both certificates. The API's is also for APINames.
+	// Hosts are the host names of all nodes, and are in both certificates. APINames are only in the certificate of the API.
 	Hosts, APINames []string
-	// Lifetime is that of the nodes' certificates.
+	// Lifetime is how long the nodes' certificates are valid.
 	Lifetime time.Duration
 	// Admin is the name of the first admin, whose certificate is PREFIX-admin.
 	Admin         string
 	AdminLifetime time.Duration
-	// Given are those of KEK, APITLS and RaftTLS that another party creates. They must exist.
+	// Given lists the Secrets among KEK, APITLS and RaftTLS that another party creates. They must exist.
 	Given []string
 }
 
-// Check returns errors that wrap [ErrPlan].
+// Check validates the plan. Its errors wrap [ErrPlan].
 func (p Plan) Check() error {
 	nodes := p.APITLS != "" || p.RaftTLS != ""
 	switch {
@@ -75,10 +76,13 @@ func (p Plan) admin() (pki.Caller, error) {
 }
 
 type certificate struct {
-	secret   string // name
-	caSecret string // name
-	caName   string // common name
-	request  pki.Request
+	// secret is the name of the Secret with the certificate.
+	secret string
+	// caSecret is the name of the Secret with the CA that issues it.
+	caSecret string
+	// caName is the common name of that CA.
+	caName  string
+	request pki.Request
 }
 
 func (p Plan) certificates() ([]certificate, error) {

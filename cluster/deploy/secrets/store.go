@@ -20,7 +20,7 @@ type store struct {
 // ErrMissing means that a Secret that another party should create does not exist.
 var ErrMissing = errors.New("missing Secret")
 
-// requireGiven fails before anything is created: a missing Secret may be a mistyped name.
+// requireGiven fails if one of the Secrets is missing. It runs before anything is created, because the name may be mistyped.
 func (s *store) requireGiven(ctx context.Context, names []string) error {
 	var errs []error
 	for _, name := range names {
@@ -45,7 +45,7 @@ func (s *store) get(ctx context.Context, name string) (*corev1.Secret, error) {
 	return secret, nil
 }
 
-// create returns the existing Secret if there is one by now.
+// create creates a Secret. If a concurrent run has created it first, create returns that Secret instead.
 func (s *store) create(ctx context.Context, secret *corev1.Secret, what string) (*corev1.Secret, error) {
 	secret.Labels = s.labels
 	created, err := s.secrets.Create(ctx, secret, metav1.CreateOptions{})

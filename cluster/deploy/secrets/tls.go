@@ -22,7 +22,8 @@ const caField = "ca.crt"
 
 const expiryWarning = 30 * 24 * time.Hour
 
-// ensureCertificate creates a CA only if it needs one: operators may have their own.
+// ensureCertificate checks the certificate if its Secret exists, and issues it otherwise. A CA is created only when a
+// certificate must be issued, because operators may use their own CA.
 func (s *store) ensureCertificate(ctx context.Context, c certificate, now time.Time) error {
 	secret, err := s.get(ctx, c.secret)
 	if err != nil {
@@ -44,7 +45,7 @@ func (s *store) ensureCertificate(ctx context.Context, c certificate, now time.T
 	return err
 }
 
-// ensureAuthority stores the CA in a Secret that no node can read.
+// ensureAuthority returns a CA, and creates it if it is missing. The CA has a Secret of its own, which no node can read.
 func (s *store) ensureAuthority(ctx context.Context, name, commonName string, now time.Time) (*pki.Authority, error) {
 	secret, err := s.get(ctx, name)
 	if err != nil {
