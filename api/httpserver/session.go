@@ -58,11 +58,16 @@ var notForSessions = map[[2]string]bool{
 	{http.MethodGet, "/v1/snapshot"}: true, {http.MethodPut, "/v1/snapshot"}: true, {http.MethodPut, "/v1/seed"}: true,
 	{http.MethodPost, "/v1/cluster/members"}: true, {http.MethodPost, "/v1/seal/keys"}: true,
 	{http.MethodPut, "/v1/stake-changes/{id}"}: true, {http.MethodPost, "/v1/keys/{pubkey}/exit"}: true,
+	{http.MethodPost, "/v1/signed-exits"}: true, {http.MethodPost, "/v1/exit-requests"}: true,
 	{http.MethodPost, "/v1/keys/import"}: true, {http.MethodPost, "/v1/keys/import-history"}: true,
 	{http.MethodPost, "/v2/projects/{project}/logical-clouds/{cloud}/tokens"}: true,
 }
 
 func (c *Call) checkSession(r *Route) error {
+	if r.forwarded && access.IsDelegated(c.Request()) {
+		// Every forwarded request looks like a session. The follower saw the real credential, and has made this check.
+		return nil
+	}
 	if notForSessions[[2]string{r.Method, r.Path}] && c.inSession() {
 		return c.Deny("session", problem.New(problem.Forbidden,
 			"a browser session does not permit this: use an access token or a client certificate"))

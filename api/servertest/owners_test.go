@@ -43,6 +43,7 @@ func TestRuleOfPodsNamesItsPools(t *testing.T) {
 	h.needs("")
 	requireProblem(t, h.postAs(podToken("good"), `{"keys":1,"remoteSigner":true}`), http.StatusForbidden, problem.Forbidden, "")
 	require.Equal(t, http.StatusAccepted, h.postAs(podToken("good"), `{"keys":1,"remoteSigner":true,"pool":"a"}`).Code)
+	h.release("default", "web", 0, "")
 
 	h.limited(access.RoleViewer, []string{"default"}, nil)
 	h.limited(access.RoleOperator, []string{"other"}, nil)

@@ -143,7 +143,7 @@ func TestPauseOfAPodByOneOwnerSparesTheNext(t *testing.T) {
 	h.needs("")
 
 	h.pause(pod, owner)
-	h.release("default", "web", read[wire.Allocation](t, h.get("/v1/allocations/default/web")).Fence, "")
+	h.release("default", "web", int64(h.node.View().Allocation("default", "web").GetFence()), "")
 	next := h.remoteKeys("web", "u2", 1)
 	require.Zero(t, read[wire.Key](t, h.get("/v1/keys/"+next.Keys[0])).Pause, "the pod's next UID is in the pool default")
 	require.Equal(t, http.StatusOK, resume(owner))

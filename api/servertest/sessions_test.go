@@ -69,6 +69,9 @@ func TestSessionEndsWithTimeOrToken(t *testing.T) {
 		require.Equal(h, 401, h.do("", http.MethodPost, "/v1/session", "", lasting).Code, "a session cannot extend itself")
 		require.Equal(h, 403, h.do("", http.MethodPost, "/v1/tokens", "{}", lasting).Code)
 		require.Equal(h, 403, h.get("/v1/snapshot", lasting).Code)
+		for _, path := range []string{"/v1/signed-exits", "/v1/exit-requests"} {
+			require.Contains(h, h.do("", http.MethodPost, path, "{}", lasting).Body.String(), "browser session", path)
+		}
 		statuses := func() []int {
 			return []int{h.get("/v1/keys", revoked).Code, h.get("/v1/keys", short).Code, h.get("/v1/keys", lasting).Code}
 		}

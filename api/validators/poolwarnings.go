@@ -20,8 +20,8 @@ func amountWarnings(s *fsmpb.PoolSettings) []string {
 	if s.GetAmountGwei() >= validator.ActivationGwei || predeposit {
 		return nil
 	}
-	return []string{fmt.Sprintf("each deposit is %g ETH, so its validator is not activated, and cannot exit, until a top-up brings it to 32 ETH",
-		float64(s.GetAmountGwei())/float64(validator.GweiPerETH))}
+	eth := float64(s.GetAmountGwei()) / float64(validator.GweiPerETH)
+	return []string{fmt.Sprintf("each deposit is %g ETH, so its validator is not activated until a top-up brings it to 32 ETH", eth)}
 }
 
 // changeWarnings describes how new settings affect the existing keys and pods of a pool. The pool is nil if it is new.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,7 +33,8 @@ func TestDepositDataMatchesGoldenFile(t *testing.T) {
 	for _, args := range runs {
 		got := shell{}.run(t, depositArgs(t, args...)...)
 		require.Zero(t, got.code, got.err)
-		require.Empty(t, got.err)
+		// The reference file has the deposit contract as its withdrawal address.
+		require.Equal(t, slices.Contains(args, address), strings.Contains(got.err, "warning: do not pay this file"), got.err)
 		entries = append(entries, strings.TrimSuffix(strings.TrimPrefix(got.out, "["), "]"))
 	}
 	want, err := os.ReadFile("../../node/ethereum/validator/testdata/deposit_data.json")

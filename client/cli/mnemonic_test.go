@@ -15,7 +15,7 @@ func TestPassphraseFileEncodings(t *testing.T) {
 	first := func(content string, more ...string) said {
 		args := []string{
 			"deposit-data", "--mnemonic-file", writeFile(t, words), "--mnemonic-passphrase-file", writeFile(t, content),
-			"--network", "hoodi", "--count", "1", "--withdrawal-address", address,
+			"--network", "hoodi", "--count", "1", "--withdrawal-address", owner,
 		}
 		return shell{}.run(t, append(args, more...)...)
 	}

@@ -2,13 +2,11 @@ package cloudfile
 
 import (
 	"errors"
-	"fmt"
 	"math/big"
 	"regexp"
 	"strings"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // YAML would read 60.000 as 60, and 0100 as 64. These patterns are used instead, to accept every common spelling of a number
@@ -70,11 +68,11 @@ func parseNumber(text, field string) (int64, error) {
 	case known && value != nil && value.IsInt() && value.Num().IsInt64():
 		return value.Num().Int64(), nil
 	case field == fieldAmountETH:
-		return 0, fmt.Errorf("%s: expected ETH with at most 9 digits after a decimal point, such as 32 or 1.5", textfile.Quote(text))
+		return 0, errors.New("expected ETH with at most 9 digits after a decimal point, such as 32 or 1.5")
 	case field == fieldAmountGwei:
-		return 0, fmt.Errorf(`%s: expected a whole number, such as 32000000000, or an amount such as "32 ETH"`, textfile.Quote(text))
+		return 0, errors.New(`expected a whole number, such as 32000000000, or an amount such as "32 ETH"`)
 	}
-	return 0, fmt.Errorf("%s: expected a whole number, such as 60000 or 60_000", textfile.Quote(text))
+	return 0, errors.New("expected a whole number, such as 60000 or 60_000")
 }
 
 // factorOf returns by how much a unit multiplies the number of a field.

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -45,12 +46,14 @@ func TestReleasedFoldersOpen(t *testing.T) {
 			c.requireSameAnswers(api, answersFile, runtimeValues, waitReason, displayText)
 		}
 		c.must("audit", "verify")
+		if from.hasPools() {
+			c.requirePauses()
+		}
 		c.requireSecrets()
 		if from.hasSigner() {
 			c.requireSigningHistory()
 		}
 		if from.hasPools() {
-			c.requirePauses()
 			c.requireTokenLimits()
 			c.requireNewOffers()
 			signWithSharedKey(t, c.nodes)
@@ -157,6 +160,7 @@ func (c *cluster) requireSameAnswers(api, file string, except ...*regexp.Regexp)
 func (c *cluster) requireSecrets() {
 	t := c.t
 	t.Helper()
+	c.resumeAll() // A pause withholds keystores.
 	deposits := c.deposits()
 	assignments, err := c.client.Assignments(t.Context(), wire.ConsistencyLinearizable)
 	require.NoError(t, err)
@@ -201,6 +205,16 @@ func (c *cluster) requireSecrets() {
 	require.Equal(t, deposits, c.deposits(), "no new deposits")
 }
 
+func (c *cluster) resumeAll() {
+	c.t.Helper()
+	pauses, err := c.client.Pauses(c.t.Context())
+	require.NoError(c.t, err)
+	for _, p := range pauses.Pauses {
+		target := map[string][]string{"all": {"--all"}, "pool": {"--pool", p.Name}, "pod": {"--pod", p.Name}, "key": {p.Name}}
+		c.must("resume", target[p.Scope]...)
+	}
+}
+
 // placeAdoptedKeys moves the keys that the restore found on the chain into the pool default, which paid for them.
 func (c *cluster) placeAdoptedKeys() {
 	c.t.Helper()
@@ -217,7 +231,9 @@ func (c *cluster) placeAdoptedKeys() {
 func (c *cluster) secrets(pool, pod, uid string, n int) (public []string) {
 	c.t.Helper()
 	options := client.AllocateOptions{Namespace: "upgrade", Pod: pod, PodUID: uid, Keys: int64(n), Pool: pool}
-	set, err := c.client.AllocateKeys(c.t.Context(), options, nil)
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	defer cancel()
+	set, err := c.client.AllocateKeys(ctx, options, nil)
 	require.NoError(c.t, err)
 	defer set.Zero()
 	for _, key := range set.Keys {

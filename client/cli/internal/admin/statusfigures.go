@@ -117,7 +117,7 @@ func (v *statusView) pools() {
 	label := "Pools"
 	for i, p := range v.Keys.Pools {
 		if i == shownPools && !v.all {
-			v.figure("", fmt.Sprintf("and %d more pools (--all)", len(v.Keys.Pools)-i))
+			v.figure("", fmt.Sprintf("and %d more pools (--output wide)", len(v.Keys.Pools)-i))
 			break
 		}
 		parts := []string{p.Name + ": " + cmp.Or(inStates(p.Keys, kit.KeyStates), "no keys")}
@@ -171,7 +171,7 @@ func (v *statusView) duties() {
 	label := "Refused"
 	for i, r := range v.SigningRefusals {
 		if i == itemsPerCode && !v.all {
-			v.figure("", fmt.Sprintf("and %d more pods or reasons (--all)", len(v.SigningRefusals)-i))
+			v.figure("", fmt.Sprintf("and %d more pods or reasons (--output wide)", len(v.SigningRefusals)-i))
 			break
 		}
 		who := cmp.Or(joined("/", r.Namespace, r.Pod), r.PodUID, "unknown callers")

@@ -128,7 +128,7 @@ func (f *depositDataFlags) plan(cmd *cobra.Command) (validator.Network, credenti
 	if last := uint64(f.count) - 1; f.start > math.MaxUint32-last {
 		return network, nil, kit.Usagef("--start %d: the last index would be above %d", f.start, uint32(math.MaxUint32))
 	}
-	credentials, sample, err := f.credentials(network)
+	credentials, sample, err := f.credentials(cmd, network)
 	if err != nil {
 		return network, nil, err
 	}
@@ -163,7 +163,7 @@ func networkOf(name, forkVersion string) (validator.Network, error) {
 
 // credentials returns the function that gives each key its withdrawal credentials. It also returns sample credentials of
 // the same type, because the allowed amount depends on the type.
-func (f *depositDataFlags) credentials(network validator.Network) (credentialsOf, validator.Credentials, error) {
+func (f *depositDataFlags) credentials(cmd *cobra.Command, network validator.Network) (credentialsOf, validator.Credentials, error) {
 	var sample validator.Credentials
 	switch {
 	case (f.withdrawalAddress == "") == !f.blsWithdrawal:
@@ -174,11 +174,11 @@ func (f *depositDataFlags) credentials(network validator.Network) (credentialsOf
 		return blsCredentials, sample, nil
 	}
 	address, err := validator.ParseAddress(f.withdrawalAddress)
-	if err == nil {
-		err = network.CheckRecipient(address)
-	}
 	if err != nil {
 		return nil, sample, kit.Usagef("--withdrawal-address: %w", err)
+	}
+	if err := network.CheckRecipient(address); err != nil {
+		kit.Warn(cmd, "do not pay this file: --withdrawal-address "+err.Error())
 	}
 	fixed := validator.AddressCredentials(address)
 	if f.compounding {
