@@ -1,5 +1,7 @@
 // Package backup defines the file format of backups. A backup consists of a readable manifest and the snapshot stream of a
-// cluster's state. It is authenticated with a key that only clusters with the same keyring can derive.
+// cluster's state. It is authenticated with a key that is derived from the keyring in its manifest. That keyring is
+// trusted if the node's key-encryption key opens it, which proves nothing about the author if that key is in a TPM: its
+// public part is enough to wrap a keyring for it.
 //
 // Secrets in the stream are already encrypted, so the file is not encrypted again. It is authenticated, because a modified
 // state could assign a validator key to two pods, which would then both sign.
