@@ -20,14 +20,14 @@ const (
 // recordRefusal records a refused command of a caller outside of the cluster: it may be an attempt
 // to gain access. Repeats, and those beyond the limits, are only counted; the next record
 // has their number. Refusals that ask the client to retry are not recorded.
-func (w *entryTxn) recordRefusal(no *Refusal) {
-	if !w.audited() || isInternal(w.cmd.GetCaller()) || no.Code == StaleSession || no.Code == PoolShort || no.Code == RestoreUnconfirmed {
+func (w *entryTxn) recordRefusal(refusal *Refusal) {
+	if !w.audited() || isInternal(w.cmd.GetCaller()) || refusal.Code == StaleSession || refusal.Code == PoolShort || refusal.Code == RestoreUnconfirmed {
 		return
 	}
 	about := subjectOf(w.cmd)
 	a := &fsmpb.Audit{
 		Version: audit.Version, Term: w.term, Caller: w.auditCaller(), Action: about.action, Object: truncate(about.object),
-		Outcome: audit.Refused(string(no.Code)), Detail: truncate(w.recordedDetail(no)),
+		Outcome: audit.Refused(string(refusal.Code)), Detail: truncate(w.recordedDetail(refusal)),
 	}
 	if w.repeated(a) || !w.mayRecordRefusal() {
 		w.meta.AuditLeftOut++
@@ -47,11 +47,11 @@ func (w *entryTxn) recordRefusal(no *Refusal) {
 // recordsReasons reports whether records have reasons with arguments, and not texts.
 func (w *entryTxn) recordsReasons() bool { return w.atLevel(RefusalCodeLevel) }
 
-func (w *entryTxn) recordedDetail(no *Refusal) string {
+func (w *entryTxn) recordedDetail(refusal *Refusal) string {
 	if w.recordsReasons() {
-		return no.Detail
+		return refusal.Detail
 	}
-	return no.text
+	return refusal.text
 }
 
 // isInternal reports whether a member or a controller proposed the command.

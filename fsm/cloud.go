@@ -95,20 +95,20 @@ const perGeneration = 2
 // [*fsmpb.LogicalCloud].
 func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	o := w.cloud(a.GetProject(), a.GetCloud())
-	if no := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), checkAction(a, o)); no != nil {
-		return Result{Refusal: no}
+	if refusal := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), checkAction(a, o)); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	next, c := copyCloud(o)
-	var no *Refusal
+	var refusal *Refusal
 	switch a.GetAction() {
 	case fsmpb.ActOnCloud_ACTION_INSTANTIATE:
-		c.Plan, no = w.plan(c)
-		if no == nil {
+		c.Plan, refusal = w.plan(c)
+		if refusal == nil {
 			w.beginGeneration(c)
 		}
 	case fsmpb.ActOnCloud_ACTION_UPDATE:
-		c.Plan, no = w.plan(c)
-		if no == nil {
+		c.Plan, refusal = w.plan(c)
+		if refusal == nil {
 			w.applyPlan(c, PlannedSettings(o.GetCloud()))
 		}
 	case fsmpb.ActOnCloud_ACTION_ROTATE_KEY:
@@ -117,10 +117,10 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	case fsmpb.ActOnCloud_ACTION_TERMINATE:
 		w.terminate(c)
 	case fsmpb.ActOnCloud_ACTION_STOP:
-		no = w.stop(c)
+		refusal = w.stop(c)
 	}
-	if no != nil {
-		return Result{Refusal: no}
+	if refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	w.remember(c, actionTexts[a.GetAction()])
 	w.dropRemarked(c)
@@ -238,8 +238,8 @@ func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 	}
 	for o := range objectsUnder(w.txn, kindReference, project, name) {
 		p.References = append(p.References, o.GetReference().GetMetadata().GetName())
-		if no := w.checkNamespace(c, o.GetReference()); no != nil {
-			return nil, no
+		if refusal := w.checkNamespace(c, o.GetReference()); refusal != nil {
+			return nil, refusal
 		}
 	}
 	// An update must be able to take the last permission away.

@@ -35,11 +35,11 @@ func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	case cloud.GetKey() != nil:
 		return Result{Refusal: refuseCloudKeyExists(objectText(o), c.GetGeneration())}
 	}
-	if no := checkCloudKey(c.GetKey()); no != nil {
-		return Result{Refusal: no}
+	if refusal := checkCloudKey(c.GetKey()); refusal != nil {
+		return Result{Refusal: refusal}
 	}
-	if no := w.checkCiphertext(c.GetKey().GetSealed()); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkCiphertext(c.GetKey().GetSealed()); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	if n := len(c.GetRequests()); n > maxObserve {
 		return Result{Refusal: refuseCloudRequestCountInvalid(n, maxObserve)}
@@ -161,15 +161,15 @@ func (w *entryTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 		return Result{Refusal: refuseObservationCountInvalid(n, maxObserve)}
 	}
 	done := 0
-	var no *Refusal
+	var refusal *Refusal
 	for _, o := range c.GetObservations() {
-		no = w.observeCertificate(o)
-		if no == nil {
+		refusal = w.observeCertificate(o)
+		if refusal == nil {
 			done++
 		}
 	}
 	if done == 0 {
-		return Result{Refusal: no}
+		return Result{Refusal: refusal}
 	}
 	return Result{Value: Observed(done)}
 }
@@ -180,20 +180,20 @@ func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal 
 		return refuseCertificateOutdated(o.GetProject(), o.GetCloud(), truncate(o.GetReference()), o.GetGeneration(), old.GetGeneration())
 	}
 	row := proto.CloneOf(old)
-	var no *Refusal
+	var refusal *Refusal
 	switch {
 	case o.GetKind() == fsmpb.CertificateObservation_KIND_WAITING:
 	case old.GetRemoving():
-		no = w.observeRemoval(row, o)
+		refusal = w.observeRemoval(row, o)
 	case o.GetKind() == fsmpb.CertificateObservation_KIND_APPLIED:
-		no = w.observeApplied(row, o)
+		refusal = w.observeApplied(row, o)
 	case o.GetKind() == fsmpb.CertificateObservation_KIND_REJECTED:
-		no = w.observeRejected(row, o)
+		refusal = w.observeRejected(row, o)
 	default:
-		no = w.observeRequest(row, o)
+		refusal = w.observeRequest(row, o)
 	}
-	if no != nil {
-		return no
+	if refusal != nil {
+		return refusal
 	}
 	if !isRefusedCertificate(old) || !isRefusedCertificate(row) || !LiveChanges(w.meta) { // the reason of a refusal stays
 		w.setWaitReason(row, o.GetCode(), o.GetDetail())

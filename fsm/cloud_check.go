@@ -15,11 +15,11 @@ func (c *checker) checkObjects() {
 	w := &entryTxn{txn: c.view.txn, meta: c.meta}
 	generations := make(map[uint64]string)
 	for o := range lowerBound[*fsmpb.Object](c.view.txn, tableObjects, nil) {
-		if no := checkObject(o); no != nil {
-			c.failf("%s: %w", objectText(o), no)
+		if refusal := checkObject(o); refusal != nil {
+			c.failf("%s: %w", objectText(o), refusal)
 		}
-		if no := w.checkParents(o); no != nil {
-			c.failf("%s: %w", objectText(o), no)
+		if refusal := w.checkParents(o); refusal != nil {
+			c.failf("%s: %w", objectText(o), refusal)
 		}
 		if k := o.GetUserKey(); k != nil {
 			if of := w.cloudFor(k.GetProject(), k.GetCloud(), k.GetGeneration()); !IsUp(of) || of.GetKey() != k.GetKey() {

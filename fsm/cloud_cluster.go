@@ -115,8 +115,8 @@ func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	if via == nil && !o.GetCluster().GetMonitor() {
 		return nil
 	}
-	if no := w.requireLevel(ExportLevel); no != nil || via == nil {
-		return no
+	if refusal := w.requireLevel(ExportLevel); refusal != nil || via == nil {
+		return refusal
 	}
 	name := o.GetProvider().GetMetadata().GetName()
 	if c.GetReplace() && w.object(kindProvider, name).GetProvider().GetRsync() == nil {

@@ -28,13 +28,13 @@ const (
 // content changes nothing.
 func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	asked := operatorFields(c.GetObject())
-	if no := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), w.checkRsync(c), checkObject(asked)); no != nil {
-		return Result{Refusal: no}
+	if refusal := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), w.checkRsync(c), checkObject(asked)); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	old := first[*fsmpb.Object](w.txn, tableObjects, objectKey(asked))
-	switch no := w.checkParents(asked); {
-	case no != nil:
-		return Result{Refusal: no}
+	switch refusal := w.checkParents(asked); {
+	case refusal != nil:
+		return Result{Refusal: refusal}
 	case c.GetReplace() && old == nil:
 		return Result{Refusal: refuseObjectUnknown(objectText(asked))}
 	case c.GetReplace():
@@ -44,11 +44,11 @@ func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	case old != nil:
 		return Result{Refusal: refuseObjectExists(objectText(asked))}
 	}
-	if no := w.checkPartCount(asked); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkPartCount(asked); refusal != nil {
+		return Result{Refusal: refusal}
 	}
-	if no := w.checkObjectCiphertext(asked); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkObjectCiphertext(asked); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	asked.CreatedWallMs = w.cmd.GetWallMs()
 	if cloud := asked.GetCloud(); cloud != nil {
@@ -107,11 +107,11 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 	if sameOperatorFields(old, asked) && (asked.GetCloud() != nil || bytes.Equal(sealedIn(old), sealedIn(asked))) {
 		return Result{Value: old}
 	}
-	if no := w.checkReplace(old, asked); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkReplace(old, asked); refusal != nil {
+		return Result{Refusal: refusal}
 	}
-	if no := w.checkObjectCiphertext(asked); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkObjectCiphertext(asked); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	asked.CreatedWith = old.GetCreatedWith()
 	asked.CreatedWallMs = old.GetCreatedWallMs()
@@ -183,11 +183,11 @@ func (w *entryTxn) checkParents(o *fsmpb.Object) *Refusal {
 	case kindClusterLabel, kindClusterKeyValues:
 		return w.requireObject(kindCluster, names[0], names[1])
 	case kindReference, kindPermission, kindQuota, kindKeyValues, kindUserKey:
-		if no := w.requireObject(kindProject, names[0]); no != nil {
-			return no
+		if refusal := w.requireObject(kindProject, names[0]); refusal != nil {
+			return refusal
 		}
-		if no := w.requireObject(kindCloud, names[0], names[1]); no != nil {
-			return no
+		if refusal := w.requireObject(kindCloud, names[0], names[1]); refusal != nil {
+			return refusal
 		}
 	}
 	if kind == kindQuota && w.cloud(names[0], names[1]).GetCloud().GetAdmin() {
@@ -278,8 +278,8 @@ func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 	if o == nil {
 		return Result{Refusal: refuseObjectUnknown(objectText(c.GetObject()))}
 	}
-	if no := w.checkDelete(o); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkDelete(o); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	if kind == kindCloud {
 		w.dropParts(names[0], names[1])

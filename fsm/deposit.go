@@ -105,8 +105,8 @@ func (w *entryTxn) openAccount(c *fsmpb.OpenAccount) Result {
 	if a.GetChainId() == 0 || len(a.GetAddress()) != 20 || len(a.GetGenesisHash()) != 32 || a.GetNextNonce() > maxNonce {
 		return Result{Refusal: refuseAccountIncomplete()}
 	}
-	if no := w.checkGenesis(a.GetChainId(), a.GetGenesisHash()); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkGenesis(a.GetChainId(), a.GetGenesisHash()); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	if w.account(a.GetChainId(), a.GetAddress()) == nil {
 		mustInsert(w.txn, tableAccounts, &fsmpb.Account{
@@ -125,9 +125,9 @@ func (w *entryTxn) account(chainID uint64, address []byte) *fsmpb.Account {
 // signDeposits records signed transactions, all or none. Every deposit must be planned, and
 // the nonces must be the account's next ones, in order.
 func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
-	account, no := w.signingAccount(c.GetChainId(), c.GetAccount())
-	if no != nil {
-		return Result{Refusal: no}
+	account, refusal := w.signingAccount(c.GetChainId(), c.GetAccount())
+	if refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	seen := make(map[string]bool, len(c.GetDeposits()))
 	for i, s := range c.GetDeposits() {
@@ -138,8 +138,8 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		if d == nil || !w.isWanted(d) || seen[string(s.GetPubkey())] {
 			return Result{Refusal: refuseDepositNotPlanned(s.GetPubkey())}
 		}
-		if no := checkSigned(s); no != nil {
-			return Result{Refusal: no}
+		if refusal := checkSigned(s); refusal != nil {
+			return Result{Refusal: refusal}
 		}
 		if t := termsOf(w.txn, w.key(s.GetPubkey()).GetOrigin()); t != nil && !hasTerms(t, s.GetCredentials(), s.GetAmountGwei()) {
 			return Result{Refusal: refuseDepositTermsDiffer(s.GetPubkey())}
@@ -206,8 +206,8 @@ func (w *entryTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	if d == nil || !isPending(d) {
 		return Result{Refusal: refuseDepositNotPending(c.GetPubkey())}
 	}
-	if no := checkReplacement(c.GetPubkey(), d.GetAttempts(), a); no != nil {
-		return Result{Refusal: no}
+	if refusal := checkReplacement(c.GetPubkey(), d.GetAttempts(), a); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	d = copyDeposit(d)
 	d.Attempts = append(d.GetAttempts(), a)

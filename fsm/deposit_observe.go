@@ -160,8 +160,8 @@ func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
 	if b.GetChainId() == 0 || len(b.GetGenesisHash()) != blockHashLength || len(b.GetHash()) != blockHashLength {
 		return Result{Refusal: refuseFinalBlockIncomplete()}
 	}
-	if no := w.checkGenesis(b.GetChainId(), b.GetGenesisHash()); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkGenesis(b.GetChainId(), b.GetGenesisHash()); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	old := w.meta.GetFinalBlock()
 	if old.GetChainId() == b.GetChainId() && bytes.Equal(old.GetGenesisHash(), b.GetGenesisHash()) && old.GetNumber() >= b.GetNumber() {
@@ -185,8 +185,8 @@ func (w *entryTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
 
 // setDepositStatus records why deposits wait, since when, and the funding account's balance.
 func (w *entryTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
-	if no := checkFunds(c.GetFunds()); no != nil {
-		return Result{Refusal: no}
+	if refusal := checkFunds(c.GetFunds()); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	old := w.depositStatus()
 	s := &fsmpb.DepositStatus{

@@ -36,8 +36,8 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 			return Result{Refusal: refuseStakeChangeOpen(hexName(op.GetPubkey()), other.GetId())}
 		}
 	}
-	if _, no := w.signingAccount(c.GetChainId(), c.GetAccount()); no != nil {
-		return Result{Refusal: no}
+	if _, refusal := w.signingAccount(c.GetChainId(), c.GetAccount()); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	if w.atLevel(SafeguardLevel) && EndsValidator(op) {
 		if refusal := w.countExits([][]byte{op.GetPubkey()}, c.GetMaxExitsPerDay()); refusal != nil {
@@ -81,17 +81,17 @@ func isValidOperation(op *fsmpb.StakeOperation) bool {
 func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	s := w.stakeChange(c.GetId())
 	a := c.GetAttempt()
-	var no *Refusal
+	var refusal *Refusal
 	switch s.GetState() {
 	case fsmpb.StakeChange_STATE_PLANNED:
-		no = w.takeNonce(s, a)
+		refusal = w.takeNonce(s, a)
 	case fsmpb.StakeChange_STATE_PENDING:
-		no = checkReplacement(s.GetOperation().GetPubkey(), s.GetAttempts(), a)
+		refusal = checkReplacement(s.GetOperation().GetPubkey(), s.GetAttempts(), a)
 	default:
-		no = refuseStakeChangeOutdated(truncate(c.GetId()), s.GetState())
+		refusal = refuseStakeChangeOutdated(truncate(c.GetId()), s.GetState())
 	}
-	if no != nil {
-		return Result{Refusal: no}
+	if refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	s = proto.CloneOf(s)
 	s.State = fsmpb.StakeChange_STATE_PENDING
@@ -101,10 +101,10 @@ func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 }
 
 func (w *entryTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
-	account, no := w.signingAccount(s.GetChainId(), s.GetAccount())
+	account, refusal := w.signingAccount(s.GetChainId(), s.GetAccount())
 	switch {
-	case no != nil:
-		return no
+	case refusal != nil:
+		return refusal
 	case a.GetNonce() != account.GetNextNonce():
 		return refuseNonceOutdated(a.GetNonce(), account.GetNextNonce())
 	case len(a.GetRaw()) == 0 || len(a.GetRaw()) > maxRaw || len(a.GetTxHash()) != 32:

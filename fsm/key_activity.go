@@ -79,7 +79,7 @@ func (w *entryTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 		case k.GetProof().GetCheck() == fsmpb.Proof_CHECK_AWAITED:
 			w.setCheck(k, fsmpb.Proof_CHECK_CONTRADICTED, c.GetEpoch())
 			w.record("key.active", hexName(k.GetPubkey()), detail)
-		case (&View{txn: w.txn}).SignedElsewhere(k, c.GetEpoch(), f.GetBlockSlot()):
+		case w.view().SignedElsewhere(k, c.GetEpoch(), f.GetBlockSlot()):
 			w.pause(KeyTarget(k.GetPubkey()), fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, detail+" without a signature of this cluster")
 		}
 	}

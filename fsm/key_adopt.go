@@ -24,11 +24,11 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	if w.secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
 	}
-	if no := w.checkSearch(c); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkSearch(c); refusal != nil {
+		return Result{Refusal: refusal}
 	}
-	if no := w.checkAllFound(c); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkAllFound(c); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	s := proto.CloneOf(c.GetSearch())
 	s.Found = 0
@@ -62,8 +62,8 @@ func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	if w.secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
 	}
-	if no := w.checkAllFound(&fsmpb.AdoptKeys{Found: found, Search: &fsmpb.SeedSearch{NextIndex: maxIndex}}); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkAllFound(&fsmpb.AdoptKeys{Found: found, Search: &fsmpb.SeedSearch{NextIndex: maxIndex}}); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	for _, f := range found {
 		if w.atLevel(PoolLevel) && f.GetIndex() >= FirstOfferedIndex { // the next index must stay below those
@@ -78,8 +78,8 @@ func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 
 func (w *entryTxn) checkAllFound(c *fsmpb.AdoptKeys) *Refusal {
 	for i, f := range c.GetFound() {
-		if no := w.checkFound(c, i, f); no != nil {
-			return no
+		if refusal := w.checkFound(c, i, f); refusal != nil {
+			return refusal
 		}
 	}
 	return w.checkIndexes(c.GetFound())
@@ -92,8 +92,8 @@ func (w *entryTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	if s.GetChainId() == 0 || len(s.GetGenesisHash()) != blockHashLength || len(s.GetContract()) != addressLength {
 		return refuseSearchIncomplete()
 	}
-	if no := w.checkGenesis(s.GetChainId(), s.GetGenesisHash()); no != nil {
-		return no
+	if refusal := w.checkGenesis(s.GetChainId(), s.GetGenesisHash()); refusal != nil {
+		return refusal
 	}
 	if s.GetNextIndex() < c.GetFirstIndex() || s.GetNextIndex() > maxIndex {
 		return refuseSearchRangeInvalid(c.GetFirstIndex(), s.GetNextIndex())

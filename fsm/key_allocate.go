@@ -29,20 +29,20 @@ func (w *entryTxn) allocate(c *fsmpb.Allocate) Result {
 func (w *entryTxn) allocateKeys(c keyRequest) Result {
 	p := c.GetPod()
 	n := c.GetKeys()
-	if no := checkPod(p); no != nil {
-		return Result{Refusal: no}
+	if refusal := checkPod(p); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	if n == 0 || n > MaxKeysPerPod {
 		return Result{Refusal: refuseKeyCountInvalid(n, MaxKeysPerPod)}
 	}
-	pool, no := w.requirePool(c.GetPool())
+	pool, refusal := w.requirePool(c.GetPool())
 	c.pool = pool.GetId()
-	no = cmp.Or(no, w.checkCustody(c), w.checkPoolOfRequest(c, pool), w.checkFreeKeys(c))
-	if no == nil && c.shrink {
-		no = w.shrink(c)
+	refusal = cmp.Or(refusal, w.checkCustody(c), w.checkPoolOfRequest(c, pool), w.checkFreeKeys(c))
+	if refusal == nil && c.shrink {
+		refusal = w.shrink(c)
 	}
-	if no != nil {
-		return Result{Refusal: no}
+	if refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	w.touch(c.pool)
 	held := w.allocation(p)

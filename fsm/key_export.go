@@ -9,8 +9,8 @@ func (w *entryTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 		return Result{Refusal: refuseExportIDInvalid(maxName)}
 	}
 	for _, pubkey := range c.GetPubkeys() {
-		if no := w.checkExport(c, pubkey); no != nil {
-			return Result{Refusal: no}
+		if refusal := w.checkExport(c, pubkey); refusal != nil {
+			return Result{Refusal: refusal}
 		}
 	}
 	g := newRetirement()

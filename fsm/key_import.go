@@ -23,9 +23,9 @@ type Imported []bool
 // them, so they are quarantined until an operator confirms that it is stopped. Known keys do
 // not change, so repeating is safe.
 func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
-	pool, no := w.requirePool(c.GetPool())
-	if no != nil {
-		return Result{Refusal: no}
+	pool, refusal := w.requirePool(c.GetPool())
+	if refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	for i, k := range c.GetKeys() {
 		if len(k.GetPubkey()) != PubkeyLength || len(k.GetSealed()) == 0 || len(k.GetSealed()) > maxSealedKey {

@@ -208,8 +208,8 @@ const maxLeaseMS = 1 << 50
 // lease expired return to the pod, which is still their holder. The value is the cluster time
 // at which the lease expires.
 func (w *entryTxn) renewLease(c *fsmpb.RenewLease) Result {
-	if no := checkPod(c.GetPod()); no != nil {
-		return Result{Refusal: no}
+	if refusal := checkPod(c.GetPod()); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	if d := c.GetDurationMs(); d == 0 || d > maxLeaseMS {
 		return Result{Refusal: refuseLeaseInvalid(d)}
@@ -273,8 +273,8 @@ func (w *entryTxn) observePods(c *fsmpb.ObservePods) Result {
 		return Result{Refusal: refuseKubernetesMissing()}
 	}
 	for _, o := range c.GetPods() {
-		if no := checkObservation(o); no != nil {
-			return Result{Refusal: no}
+		if refusal := checkObservation(o); refusal != nil {
+			return Result{Refusal: refusal}
 		}
 	}
 	changed := 0
@@ -290,8 +290,8 @@ func (w *entryTxn) observePods(c *fsmpb.ObservePods) Result {
 }
 
 func checkObservation(o *fsmpb.PodObservation) *Refusal {
-	if no := checkPod(o.GetPod()); no != nil {
-		return no
+	if refusal := checkPod(o.GetPod()); refusal != nil {
+		return refusal
 	}
 	switch o.GetKind() {
 	case fsmpb.PodObservation_KIND_SEEN:

@@ -157,8 +157,8 @@ func TestReleaseNamesTheUID(t *testing.T) {
 	for _, fence := range []uint64{0, old, next} {
 		r.refused(NotFound, release("1", fence))
 	}
-	no := r.do(release("1", next)).Refusal
-	require.Equal(t, "uid-nothing-to-release uid=1 pod=ns/a", no.Detail)
+	refusal := r.do(release("1", next)).Refusal
+	require.Equal(t, "uid-nothing-to-release uid=1 pod=ns/a", refusal.Detail)
 	r.refused(StaleFence, release("2", next+1))
 	r.ok(release("2", next))
 	require.Nil(t, r.View().Allocation("ns", "a"))

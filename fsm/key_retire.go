@@ -28,8 +28,8 @@ const (
 // so a repeat is safe. A held key leaves its allocation; a reserved one leaves its request,
 // which gets another. A signed deposit continues, a planned one is dropped.
 func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
-	if no := w.checkRetirement(c); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkRetirement(c); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	g := newRetirement()
 	for _, pubkey := range c.GetPubkeys() {
@@ -58,8 +58,8 @@ func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 		if c.GetReason() != RetiredOperator || c.GetForce() {
 			continue
 		}
-		if no := w.refuseInUse(k); no != nil {
-			return no
+		if refusal := w.refuseInUse(k); refusal != nil {
+			return refusal
 		}
 	}
 	return nil

@@ -28,13 +28,13 @@ func (l *ledger) decideSignatures(t rapid.TB, c *fsmpb.DecideSignatures, res Res
 	for _, r := range c.GetRequests() {
 		for _, s := range r.GetSigners() {
 			for _, key := range s.GetPubkeys() {
-				no := decisions[0]
+				refusal := decisions[0]
 				decisions = decisions[1:]
 				a := before.allocations[podName(s.GetPod())]
 				holds := a.GetPod().GetUid() == s.GetPod().GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
 					slices.ContainsFunc(a.GetKeys(), func(b []byte) bool { return string(b) == string(key) })
-				require.Equal(t, !holds || !a.GetRemote(), no != nil && (no.Code == NotHolder || no.Code == NotFound), "%v: %v", s, no)
-				if no == nil {
+				require.Equal(t, !holds || !a.GetRemote(), refusal != nil && (refusal.Code == NotHolder || refusal.Code == NotFound), "%v: %v", s, refusal)
+				if refusal == nil {
 					requireUnpaused(t, before, s.GetPod(), key)
 				}
 			}
@@ -55,9 +55,9 @@ func requireSigningRecords(t rapid.TB, c *fsmpb.DecideSignatures, res Result, le
 	}
 	codes := map[string]bool{}
 	if list, ok := res.Value.(SignatureDecisions); ok {
-		for _, no := range list {
-			if no != nil {
-				codes[audit.Refused(string(no.Code))] = true
+		for _, refusal := range list {
+			if refusal != nil {
+				codes[audit.Refused(string(refusal.Code))] = true
 			}
 		}
 	}

@@ -107,8 +107,8 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 		if w.unreadable != nil {
 			return nil, fmt.Errorf("log entry %d: %w", index, w.unreadable)
 		}
-		if no := results[i].Refusal; no != nil {
-			w.recordRefusal(no)
+		if refusal := results[i].Refusal; refusal != nil {
+			w.recordRefusal(refusal)
 		}
 	}
 	w.updateRunningHash(entry, results)
@@ -146,8 +146,8 @@ func (w *entryTxn) apply(c *fsmpb.Command) Result {
 		return Result{Refusal: refuseCommandEmpty()}
 	}
 	if c.GetBeginSession() == nil {
-		if no := w.admit(c, row); no != nil {
-			return Result{Refusal: no}
+		if refusal := w.admit(c, row); refusal != nil {
+			return Result{Refusal: refusal}
 		}
 	}
 	return row.handle(w, body)

@@ -145,8 +145,8 @@ func (w *entryTxn) putPool(c *fsmpb.PutPool) Result {
 	if !old.GetDeleted() && proto.Equal(old.GetSettings(), s) {
 		return Result{}
 	}
-	if no := w.storePool(c.GetName(), s); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.storePool(c.GetName(), s); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	detail := fmt.Sprintf(
 		"external=%t credentials=%x gwei=%d fee-recipient=%x gas-limit=%d max-keys=%d copies=%d keys=%d pause-on-slashing=%t namespaces=%s",
@@ -169,9 +169,9 @@ func (w *entryTxn) storePool(name string, s *fsmpb.PoolSettings) *Refusal {
 	if old == nil && n >= MaxPools {
 		return refuseTooManyPools(MaxPools)
 	}
-	terms, no := w.termsID(CredentialsOf(s), s.GetAmountGwei(), s.GetExternal())
-	if no != nil {
-		return no
+	terms, refusal := w.termsID(CredentialsOf(s), s.GetAmountGwei(), s.GetExternal())
+	if refusal != nil {
+		return refusal
 	}
 	p := copyPool(old)
 	p.Id = cmp.Or(old.GetId(), uint32(n)+1) //nolint:gosec // at most MaxPools
@@ -197,9 +197,9 @@ func isValidPool(name string, s *fsmpb.PoolSettings) bool {
 
 // deletePool marks a pool as deleted. Its value is nil.
 func (w *entryTxn) deletePool(c *fsmpb.DeletePool) Result {
-	p, no := w.requirePool(c.GetName())
+	p, refusal := w.requirePool(c.GetName())
 	if p == nil {
-		return Result{Refusal: cmp.Or(no, refusePoolInvalid(truncate(c.GetName())))}
+		return Result{Refusal: cmp.Or(refusal, refusePoolInvalid(truncate(c.GetName())))}
 	}
 	keys := 0
 	pods := countWith(w.txn, tablePoolPods, indexOfPool, poolKey(p.GetId()), math.MaxInt)
@@ -265,9 +265,9 @@ func AllowsNamespace(p *fsmpb.Pool, namespace string) bool {
 // checkPoolOfRequest refuses a pod that may not use the pool, that has keys of another one, or that wants more of a shared one.
 func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 	p := c.GetPod()
-	switch no := w.checkOnePool(p, c.pool); {
-	case no != nil, pool == nil:
-		return no
+	switch refusal := w.checkOnePool(p, c.pool); {
+	case refusal != nil, pool == nil:
+		return refusal
 	case !AllowsNamespace(pool, p.GetNamespace()):
 		return refusePoolNamespace(pool.GetName(), p.GetNamespace())
 	case pool.GetSettings().GetCopies() > 0 && c.GetKeys() > size(ifOf(p.GetUid(), w.allocation(p)).GetKeys()):
@@ -280,7 +280,7 @@ func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 
 // checkOnePool refuses a pod that holds or requests keys of another pool, or has joined one.
 func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
-	v := &View{txn: w.txn}
+	v := w.view()
 	has := pool
 	if a := ifOf(p.GetUid(), w.allocation(p)); a != nil {
 		has = a.GetPool()

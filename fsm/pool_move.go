@@ -222,8 +222,8 @@ func (w *entryTxn) shrink(c keyRequest) *Refusal {
 		if k.GetReservedBy() != "" {
 			return refuseKeyRequested(hexName(pubkey), k.GetReservedBy())
 		}
-		if no := w.refuseSpared(k); no != nil {
-			return no
+		if refusal := w.refuseSpared(k); refusal != nil {
+			return refusal
 		}
 		gone[string(pubkey)] = true
 	}

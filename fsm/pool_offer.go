@@ -106,13 +106,13 @@ func (w *entryTxn) useOffered(index uint64) {
 
 // offerKeys adds a part of a batch. Its value is nil.
 func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
-	pool, no := w.requirePool(c.GetPool())
-	if no != nil {
-		return Result{Refusal: no}
+	pool, refusal := w.requirePool(c.GetPool())
+	if refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	o := first[*fsmpb.Offer](w.txn, tableOffers, offerKey(pool.GetId(), c.GetId()))
-	if no := w.checkOffer(c, pool, o); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkOffer(c, pool, o); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	from := c.GetFirstIndex() + uint64(c.GetFrom())
 	for i, pubkey := range c.GetPubkeys() {
@@ -122,9 +122,9 @@ func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	}
 	if o == nil {
 		s := pool.GetSettings()
-		terms, no := w.termsOfPool(pool.GetId(), CredentialsOf(s), cmp.Or(c.GetAmountGwei(), s.GetAmountGwei()))
-		if no != nil {
-			return Result{Refusal: no}
+		terms, refusal := w.termsOfPool(pool.GetId(), CredentialsOf(s), cmp.Or(c.GetAmountGwei(), s.GetAmountGwei()))
+		if refusal != nil {
+			return Result{Refusal: refusal}
 		}
 		o = &fsmpb.Offer{Pool: pool.GetId(), Id: c.GetId(), FirstIndex: c.GetFirstIndex(), Count: c.GetCount(), Terms: terms}
 		mustInsert(w.txn, tableOffers, o)
@@ -188,13 +188,13 @@ func checkOfferedKeys(list []*fsmpb.FoundKey) *Refusal {
 
 // registerOffers adds the keys of earlier deposit data, and names the pool of those that the search has found. Its value is nil.
 func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
-	pool, no := w.requirePool(c.GetPool())
-	if no == nil && pool == nil {
-		no = refusePoolNotExternal(DefaultPool)
+	pool, refusal := w.requirePool(c.GetPool())
+	if refusal == nil && pool == nil {
+		refusal = refusePoolNotExternal(DefaultPool)
 	}
-	no = cmp.Or(no, checkOfferedKeys(c.GetKeys()), w.checkRoomForTerms(len(c.GetKeys())))
-	if no != nil {
-		return Result{Refusal: no}
+	refusal = cmp.Or(refusal, checkOfferedKeys(c.GetKeys()), w.checkRoomForTerms(len(c.GetKeys())))
+	if refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	for _, f := range c.GetKeys() {
 		k := w.key(f.GetPubkey())
@@ -228,8 +228,8 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 
 // observeOffers judges the first valid deposits of offered keys, and adopts keys that the state has lost. Its value is nil.
 func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
-	if no := checkOfferedKeys(c.GetFound()); no != nil {
-		return Result{Refusal: no}
+	if refusal := checkOfferedKeys(c.GetFound()); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	var freed []*fsmpb.Key
 	for _, f := range c.GetFound() {
@@ -316,9 +316,9 @@ func (w *entryTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	case w.atLevel(SafeguardLevel) && w.view().OfferDiffers(k, w.view().PoolByID(PoolID(k))):
 		return Result{Refusal: refuseOfferedToOther(hexName(c.GetPubkey()), t.GetCredentials(), w.view().PoolOf(k))}
 	case t == nil:
-		terms, no := w.termsOfPool(PoolID(k), c.GetCredentials(), c.GetAmountGwei())
-		if no != nil {
-			return Result{Refusal: no}
+		terms, refusal := w.termsOfPool(PoolID(k), c.GetCredentials(), c.GetAmountGwei())
+		if refusal != nil {
+			return Result{Refusal: refusal}
 		}
 		k = copyKey(k)
 		k.Origin |= terms

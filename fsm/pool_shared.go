@@ -82,16 +82,16 @@ func (v *View) WatchShares() Changes { return v.watch(tablePools, tablePoolPods,
 // until it leaves. Its value is nil.
 func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	asked := c.GetPod()
-	pool, no := w.requirePool(c.GetPool())
-	no = cmp.Or(no, checkPod(asked.GetPod()))
-	if no != nil {
-		return Result{Refusal: no}
+	pool, refusal := w.requirePool(c.GetPool())
+	refusal = cmp.Or(refusal, checkPod(asked.GetPod()))
+	if refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	old := first[*fsmpb.PoolPod](w.txn, tablePoolPods, poolPodKey(asked.GetPod()))
 	p := asked.GetPod()
 	switch {
 	case old != nil && old.GetPool() != pool.GetId():
-		return Result{Refusal: refusePoolDiffers(podName(p), (&View{txn: w.txn}).PoolName(old.GetPool()))}
+		return Result{Refusal: refusePoolDiffers(podName(p), w.view().PoolName(old.GetPool()))}
 	case !known(fsmpb.PoolPod_State_name, int32(asked.GetState())):
 		if old != nil {
 			mustDelete(w.txn, tablePoolPods, old)
@@ -100,8 +100,8 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		return Result{}
 	case old == nil:
 		// Only a ready pod joins: a late report of silence must not bring back one that has left.
-		if no := w.checkJoin(p, pool); no != nil || asked.GetState() != fsmpb.PoolPod_STATE_READY {
-			return Result{Refusal: no}
+		if refusal := w.checkJoin(p, pool); refusal != nil || asked.GetState() != fsmpb.PoolPod_STATE_READY {
+			return Result{Refusal: refusal}
 		}
 	}
 	if old.GetState() == asked.GetState() {
@@ -213,9 +213,9 @@ func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 }
 
 // explainRace gives its own reason to the refusal of a second message for one duty, if several pods serve the key.
-func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, no *Refusal) *Refusal {
-	if no == nil || no.Code != Slashable {
-		return no
+func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
+	if refusal == nil || refusal.Code != Slashable {
+		return refusal
 	}
 	pool := PoolID(first[*fsmpb.Key](txn, tableKeys, h.GetPubkey()))
 	a := r.GetAttestation()
@@ -224,7 +224,7 @@ func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningReques
 	if sameDuty && pool != 0 && firstWith[*fsmpb.PoolPod](txn, tablePoolPods, indexOfPool, poolKey(pool)) != nil {
 		return refuseLostRace(h.GetPubkey())
 	}
-	return no
+	return refusal
 }
 
 func (c *checker) checkShared(k *fsmpb.Key, p *fsmpb.Pool) {

@@ -26,16 +26,16 @@ func (r *replica) decideFor(name string, key []byte, request *fsmpb.SigningReque
 	request.Signers = []*fsmpb.KeysOfPod{{Pod: p, Pubkeys: [][]byte{key}}}
 	foreseen, final := r.View().ForeseeSignature(p, key, request)
 	slot := max(request.GetAttestationSlot(), request.GetBlock().GetSlot())
-	no := r.ok(&fsmpb.DecideSignatures{
+	refusal := r.ok(&fsmpb.DecideSignatures{
 		PresentSlot: slot, SlotsPerEpoch: 32, Requests: []*fsmpb.SigningRequest{request},
 	}).(SignatureDecisions)[0]
 	if final {
-		require.Equal(r.t, no, foreseen)
+		require.Equal(r.t, refusal, foreseen)
 	}
-	if no == nil {
+	if refusal == nil {
 		return ""
 	}
-	return no.Code
+	return refusal.Code
 }
 
 func (r *replica) propose(name string, key []byte, slot uint64, root byte) Code {

@@ -38,8 +38,8 @@ func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool)
 	if known := firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
 		return known.GetId(), nil
 	}
-	if no := w.checkRoomForTerms(1); no != nil {
-		return 0, no
+	if refusal := w.checkRoomForTerms(1); refusal != nil {
+		return 0, refusal
 	}
 	n, err := w.txn.Len(tableTerms, indexID)
 	must(err)

@@ -541,17 +541,17 @@ func (o *owners) decide() {
 			r.Signers[0].Pubkeys = append(r.Signers[0].Pubkeys, k.GetPubkey())
 		}
 		o.try(&fsmpb.DecideSignatures{PresentSlot: o.slot, SlotsPerEpoch: 2, Requests: []*fsmpb.SigningRequest{r}}, func(value any) {
-			for i, no := range value.(SignatureDecisions) {
-				o.checkDecision(p, keys[i], root, no)
+			for i, refusal := range value.(SignatureDecisions) {
+				o.checkDecision(p, keys[i], root, refusal)
 			}
 		})
 	}
 }
 
-func (o *owners) checkDecision(p *fsmpb.Pod, k *fsmpb.Key, root byte, no *Refusal) {
+func (o *owners) checkDecision(p *fsmpb.Pod, k *fsmpb.Key, root byte, refusal *Refusal) {
 	inPool := o.joined[p.GetUid()] == o.owner[string(k.GetPubkey())]
-	if no != nil {
-		require.False(o.t, no.Code == NotHolder && inPool && k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED, "a pod of the pool is refused")
+	if refusal != nil {
+		require.False(o.t, refusal.Code == NotHolder && inPool && k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED, "a pod of the pool is refused")
 		return
 	}
 	h := k.GetHolder()

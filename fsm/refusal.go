@@ -133,11 +133,11 @@ func (why reason) refuse(values ...any) *Refusal {
 			detail.WriteString(" " + argument + "=" + valueText(values[i])) //nolint:gosec // TestReasonsHaveWords counts them
 		}
 	}
-	no := &Refusal{Code: why.code, Detail: detail.String()}
+	refusal := &Refusal{Code: why.code, Detail: detail.String()}
 	if why.text != "" {
-		no.text = fmt.Sprintf(why.text, values...)
+		refusal.text = fmt.Sprintf(why.text, values...)
 	}
-	return no
+	return refusal
 }
 
 // reason0 to reason6 define a reason as a function, so that the compiler counts its arguments.

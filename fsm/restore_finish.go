@@ -22,19 +22,19 @@ func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	if r := w.meta.GetRestore(); r.GetId() != "" && r.GetId() == c.GetRestoreId() {
 		return Result{Value: Restored(r.GetNumber())}
 	}
-	if no := w.checkFinish(c); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkFinish(c); refusal != nil {
+		return Result{Refusal: refusal}
 	}
-	s, no := w.decodeStaged(c)
-	if no != nil {
-		return Result{Refusal: no}
+	s, refusal := w.decodeStaged(c)
+	if refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	next := beginEntry(s.db, w.index, w.term)
 	next.cmd = w.cmd
 	next.next = s
-	if no := next.rewind(c, w); no != nil {
+	if refusal := next.rewind(c, w); refusal != nil {
 		next.abort()
-		return Result{Refusal: no}
+		return Result{Refusal: refusal}
 	}
 	w.abort()
 	*w = *next
@@ -67,7 +67,7 @@ func (w *entryTxn) isBlank() bool {
 
 // decodeStaged reads the uploaded backup into a new store.
 func (w *entryTxn) decodeStaged(c *fsmpb.FinishRestore) (*store, *Refusal) {
-	staged := func() io.Reader { return (&View{txn: w.txn}).Staged() }
+	staged := func() io.Reader { return w.view().Staged() }
 	sum := sha256.New()
 	if _, err := io.Copy(sum, staged()); err != nil || !bytes.Equal(sum.Sum(nil), c.GetSha256()) {
 		return nil, refuseBackupChecksumDiffers()
@@ -114,8 +114,8 @@ func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) err
 	if err != nil {
 		return fmt.Errorf("the state in the backup: %w", err)
 	}
-	if no := s.checkIdentity(clusterID, index, level); no != nil {
-		return no
+	if refusal := s.checkIdentity(clusterID, index, level); refusal != nil {
+		return refusal
 	}
 	if err := (&View{txn: s.db.Txn(false), from: s}).Check(); err != nil {
 		return fmt.Errorf("the state in the backup contradicts itself: %w: %w", ErrDamaged, err)

@@ -59,7 +59,7 @@ func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	pool := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName())
 	t := termsOf(old.txn, was.GetOrigin())
 	if t != nil && (pool != nil || PoolID(was) == 0) && w.key(was.GetPubkey()) == nil {
-		if terms, no := w.termsID(t.GetCredentials(), t.GetAmountGwei(), true); no == nil {
+		if terms, refusal := w.termsID(t.GetCredentials(), t.GetAmountGwei(), true); refusal == nil {
 			w.addOffered(was.GetPubkey(), was.GetIndex(), pool.GetId(), terms)
 		}
 	}

@@ -29,8 +29,8 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	sameCluster := w.meta.GetClusterId() == old.meta.GetClusterId()
 	noRestoreSince := w.meta.GetRestore().GetId() == old.meta.GetRestore().GetId()
 	w.beginRestore(c, old)
-	if no := w.skipUsedNumbers(old); no != nil {
-		return no
+	if refusal := w.skipUsedNumbers(old); refusal != nil {
+		return refusal
 	}
 	w.keepMembership(old)
 	w.dropStaged()

@@ -58,10 +58,10 @@ func (w *entryTxn) updateRunningHash(entry []byte, results []Result) {
 
 func hashDecisions(h hash.Hash, list SignatureDecisions) {
 	numbers(h, uint64(len(list)))
-	for _, no := range list {
+	for _, refusal := range list {
 		code := ""
-		if no != nil {
-			code = string(no.Code)
+		if refusal != nil {
+			code = string(refusal.Code)
 		}
 		_, _ = h.Write([]byte(code + "\x00"))
 	}

@@ -39,8 +39,8 @@ func hasSealed(k *fsmpb.Key) bool { return len(k.GetSealed()) > 0 }
 // the restored keyring may have another data key of the same version. Without a keyring there
 // is nothing to compare with.
 func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
-	if no := w.checkKeyringRestore(StaleSeal); no != nil {
-		return no
+	if refusal := w.checkKeyringRestore(StaleSeal); refusal != nil {
+		return refusal
 	}
 	version := DataKeyVersion(sealed)
 	s := w.meta.GetSeal()
@@ -58,9 +58,9 @@ func (w *entryTxn) checkKeyringRestore(code Code) *Refusal {
 	if made == now {
 		return nil
 	}
-	no := refuseKeyringRestored(made, now)
-	no.Code = code
-	return no
+	refusal := refuseKeyringRestored(made, now)
+	refusal.Code = code
+	return refusal
 }
 
 // seal is the part of the counters about data keys.
@@ -154,8 +154,8 @@ var keyringChanges = map[fsmpb.UpdateKeyring_Change]string{
 // only grow, and no data key may be dropped while it is in use: it is the only way to decrypt
 // those secrets.
 func (w *entryTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
-	if no := w.checkKeyringRestore(StaleKeyring); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkKeyringRestore(StaleKeyring); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	s := w.meta.GetSeal()
 	action := keyringChanges[c.GetChange()]
@@ -209,8 +209,8 @@ func (w *entryTxn) reseal(c *fsmpb.Reseal) Result {
 	if n := len(c.GetRecords()); n == 0 || n > maxReseal {
 		return Result{Refusal: refuseCiphertextCountInvalid(n, maxReseal)}
 	}
-	if no := w.checkKeyringRestore(StaleSeal); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkKeyringRestore(StaleSeal); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	for _, r := range c.GetRecords() {
 		if DataKeyVersion(r.GetSealed()) != w.meta.GetSeal().GetCurrentVersion() || w.secret(SecretKeyring) == nil {
@@ -345,8 +345,8 @@ func (w *entryTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 	if n := len(c.GetSealed()); n == 0 || n > maxKeyring {
 		return Result{Refusal: refuseKeyringInvalid(n)}
 	}
-	if no := w.checkKeyringRestore(StaleKeyring); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.checkKeyringRestore(StaleKeyring); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	if w.secret(SecretKeyring) != nil {
 		return Result{Refusal: refuseKeyringExists()}

@@ -54,20 +54,20 @@ func (w *entryTxn) decideForPod(
 		a = w.allocation(s.GetPod())
 	}
 	for _, pubkey := range s.GetPubkeys() {
-		no := invalid
-		if no == nil {
-			no = refuseSigner(w.txn, a, s.GetPod(), w.key(pubkey), pubkey)
+		refusal := invalid
+		if refusal == nil {
+			refusal = refuseSigner(w.txn, a, s.GetPod(), w.key(pubkey), pubkey)
 		}
-		if no == nil {
-			no = w.refusePaused(s.GetPod(), pubkey)
+		if refusal == nil {
+			refusal = w.refusePaused(s.GetPod(), pubkey)
 		}
-		if no == nil {
-			no = w.decideSignature(c, r, pubkey)
+		if refusal == nil {
+			refusal = w.decideSignature(c, r, pubkey)
 		}
-		if no != nil && no.Code != LostRace {
-			w.recordSigningRefusal(s.GetPod(), pubkey, no)
+		if refusal != nil && refusal.Code != LostRace {
+			w.recordSigningRefusal(s.GetPod(), pubkey, refusal)
 		}
-		list = append(list, no)
+		list = append(list, refusal)
 	}
 	return list
 }
@@ -107,20 +107,20 @@ func refuseSigner(txn *memdb.Txn, a *fsmpb.Allocation, p *fsmpb.Pod, k *fsmpb.Ke
 // decideSignature decides for a key whose holder is the caller.
 func (w *entryTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, pubkey []byte) *Refusal {
 	h := w.signingHistory(pubkey)
-	next, no := decideMessage(h, r)
+	next, refusal := decideMessage(h, r)
 	switch {
-	case next == nil && no == nil: // a repeat
+	case next == nil && refusal == nil: // a repeat
 	case h.GetUnknown() && w.atLevel(PoolLevel):
-		next, no = w.decideAfterOthers(h, r, c)
+		next, refusal = w.decideAfterOthers(h, r, c)
 	case h.GetUnknown():
-		next, no = decideUnknown(h, r, c.GetPresentSlot(), c.GetSlotsPerEpoch())
+		next, refusal = decideUnknown(h, r, c.GetPresentSlot(), c.GetSlotsPerEpoch())
 	case w.atLevel(PoolLevel):
-		no = explainRace(w.txn, h, r, explainWatermark(h, r, no))
+		refusal = explainRace(w.txn, h, r, explainWatermark(h, r, refusal))
 	}
 	if next != nil {
 		mustInsert(w.txn, tableSigningHistory, next)
 	}
-	return no
+	return refusal
 }
 
 // decideMessage returns the history after a signature, nil if it does not change.
@@ -149,8 +149,8 @@ func (w *entryTxn) decideAfterOthers(
 	}
 	// An imported history can show that the key signed after its confirmation.
 	raised := endUnknownHistory(h, max(last/length, h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/length), length)
-	next, no := decideMessage(raised, r)
-	return cmp.Or(next, raised), explainWatermark(raised, r, no)
+	next, refusal := decideMessage(raised, r)
+	return cmp.Or(next, raised), explainWatermark(raised, r, refusal)
 }
 
 // sinceOthersStopped returns for how many milliseconds only the remote signer can have used the key, 0 if that is
@@ -167,18 +167,18 @@ func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 
 // explainWatermark gives its own reason to a refusal by a mark without a signing root. Such a mark was raised or
 // imported: no conflicting message is known to exist.
-func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, no *Refusal) *Refusal {
+func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
 	asked := r.GetAttestation()
 	last := h.GetAttestation()
 	switch {
-	case no == nil:
+	case refusal == nil:
 	case asked == nil && len(h.GetBlock().GetSigningRoot()) == 0:
 		return refuseBlockBelowWatermark(h.GetPubkey(), r.GetBlock().GetSlot(), h.GetBlock().GetSlot())
 	case asked != nil && len(last.GetSigningRoot()) == 0 && asked.GetSource() <= asked.GetTarget():
 		return refuseAttestationBelowWatermark(
 			h.GetPubkey(), asked.GetSource(), asked.GetTarget(), last.GetSource(), last.GetTarget())
 	}
-	return no
+	return refusal
 }
 
 // decideUnknown is decideAfterOthers below feature level 5, which always refuses. An attestation ends
@@ -206,8 +206,8 @@ func (w *entryTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 }
 
 // recordSigningRefusal adds one audit record for each pod and reason, within the limit for refusals.
-func (w *entryTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, no *Refusal) {
-	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(no.Code)}
+func (w *entryTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *Refusal) {
+	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)}
 	if first[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, signingRefusalKey(row)) != nil {
 		return
 	}
@@ -224,7 +224,7 @@ func (w *entryTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, no *Refusal
 	w.append(&fsmpb.Audit{
 		Version: audit.Version, Term: w.term, Action: "key.sign", Object: hexName(pubkey),
 		Caller:  &fsmpb.Caller{Name: podName(p), Role: "pod", Credential: truncate(p.GetUid())},
-		Outcome: audit.Refused(string(no.Code)), Detail: truncate(no.Detail),
+		Outcome: audit.Refused(string(refusal.Code)), Detail: truncate(refusal.Detail),
 	})
 }
 
@@ -237,8 +237,8 @@ func signingRefusalKey(r *fsmpb.SigningRefusal) []byte {
 // the command would interrupt it.
 func (w *entryTxn) importHistory(c *fsmpb.ImportHistory) Result {
 	for _, h := range c.GetHistories() {
-		if no := w.checkImportedHistory(h); no != nil {
-			return Result{Refusal: no}
+		if refusal := w.checkImportedHistory(h); refusal != nil {
+			return Result{Refusal: refusal}
 		}
 	}
 	changed := 0
@@ -308,23 +308,23 @@ func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
 // it: a repeat is allowed, and a slashable message stays refused because histories only grow.
 // Otherwise final is false, and the leader has to propose a DecideSignatures. So it is for the
 // first refusal of a pod and reason, which has to be recorded.
-func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest) (no *Refusal, final bool) {
+func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest) (refusal *Refusal, final bool) {
 	h := v.SigningHistory(pubkey)
 	if holds := v.RefuseSigner(p, pubkey) == nil; h == nil || !holds || pauseOf(v.txn, p, pubkey) != nil {
 		return nil, false
 	}
-	next, no := decideMessage(h, r)
-	if no == nil {
+	next, refusal := decideMessage(h, r)
+	if refusal == nil {
 		return nil, next == nil
 	}
-	if h.GetUnknown() || no.Code != Slashable {
-		return no, false
+	if h.GetUnknown() || refusal.Code != Slashable {
+		return refusal, false
 	}
 	if v.Meta().GetFeatureLevel() >= PoolLevel {
-		no = explainRace(v.txn, h, r, explainWatermark(h, r, no))
+		refusal = explainRace(v.txn, h, r, explainWatermark(h, r, refusal))
 	}
-	recorded := signingRefusalKey(&fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(no.Code)})
-	return no, no.Code == LostRace || first[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
+	recorded := signingRefusalKey(&fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)})
+	return refusal, refusal.Code == LostRace || first[*fsmpb.SigningRefusal](v.txn, tableSigningRefusals, recorded) != nil
 }
 
 // RemotePods returns the pods with this UID that have an allocation with the remote signer, or are in a shared pool.

@@ -31,14 +31,14 @@ func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 	}
 	if c.remote && w.atLevel(PoolLevel) {
 		sameNamespace := func(p *fsmpb.Pod) bool { return p.GetNamespace() == c.GetPod().GetNamespace() }
-		return (&View{txn: w.txn}).RefuseSharedUID(c.GetPod(), sameNamespace)
+		return w.view().RefuseSharedUID(c.GetPod(), sameNamespace)
 	}
 	return nil
 }
 
 // RefuseSharedUID refuses a pod that is new to the remote signer, if one of the selected other pods has its UID
 // there: callers that name only the UID could not tell them apart.
-func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (no *Refusal) {
+func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (refusal *Refusal) {
 	pods := v.RemotePods(p.GetUid())
 	for r := range rows[*fsmpb.Request](v.txn, tableRequests, indexUID, []byte(p.GetUid()+"\x00")...) {
 		pods = append(pods, r.GetPod())
@@ -47,11 +47,11 @@ func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (no
 		switch {
 		case podName(other) == podName(p):
 			return nil
-		case no == nil && selected(other):
-			no = refuseUIDTaken(p.GetUid(), podName(other))
+		case refusal == nil && selected(other):
+			refusal = refuseUIDTaken(p.GetUid(), podName(other))
 		}
 	}
-	return no
+	return refusal
 }
 
 // maxRemotePods is how many pods are remembered to have used the remote signer.

@@ -79,18 +79,18 @@ func TestMinimalHistoryAllowsNothingSlashable(t *testing.T) {
 			v := voteRecord{min(epochs[0], epochs[1]), max(epochs[0], epochs[1]), b.variant}
 			switch rapid.SampledFrom([]string{"sign block", "sign vote", "import"}).Draw(t, "step") {
 			case "sign block":
-				next, no := decideBlock(h, b.signed())
-				if no != nil {
-					require.Equal(t, Slashable, no.Code)
+				next, refusal := decideBlock(h, b.signed())
+				if refusal != nil {
+					require.Equal(t, Slashable, refusal.Code)
 					continue
 				}
 				require.Nil(t, all.slashableBlock(b), "signed %+v after %+v", b, all.blocks)
 				all.blocks = append(all.blocks, b)
 				h = orSame(next, h)
 			case "sign vote":
-				next, no := decideAttestation(h, v.signed())
-				if no != nil {
-					require.Equal(t, Slashable, no.Code)
+				next, refusal := decideAttestation(h, v.signed())
+				if refusal != nil {
+					require.Equal(t, Slashable, refusal.Code)
 					continue
 				}
 				require.Nil(t, all.slashableVote(v), "signed %+v after %+v", v, all.votes)

@@ -114,13 +114,13 @@ func (c interchangeCase) run(t *testing.T) {
 			}
 		}
 		for _, b := range s.Blocks {
-			next, no := decideBlock(known.of(b.Pubkey), b.signed())
-			b.requireAnswer(t, next, no)
+			next, refusal := decideBlock(known.of(b.Pubkey), b.signed())
+			b.requireAnswer(t, next, refusal)
 			known.store(b.Pubkey, next)
 		}
 		for _, a := range s.Attestations {
-			next, no := decideAttestation(known.of(a.Pubkey), a.signed())
-			a.requireAnswer(t, next, no)
+			next, refusal := decideAttestation(known.of(a.Pubkey), a.signed())
+			a.requireAnswer(t, next, refusal)
 			known.store(a.Pubkey, next)
 		}
 	}
@@ -128,13 +128,13 @@ func (c interchangeCase) run(t *testing.T) {
 
 // requireAnswer checks a decision. Only a repeat, which leaves the history as it is, can be allowed
 // though a minimal implementation refuses it.
-func (a asked) requireAnswer(t *testing.T, next *fsmpb.SigningHistory, no *Refusal) {
+func (a asked) requireAnswer(t *testing.T, next *fsmpb.SigningHistory, refusal *Refusal) {
 	t.Helper()
 	switch {
-	case no == nil && next == nil:
+	case refusal == nil && next == nil:
 		require.True(t, a.Complete, "repeat allowed: %+v", a)
 	default:
-		require.Equal(t, a.Minimal, no == nil, "%+v: %v", a, no)
+		require.Equal(t, a.Minimal, refusal == nil, "%+v: %v", a, refusal)
 	}
 }
 

@@ -135,7 +135,7 @@ func (w *entryTxn) pauseSigning(c *fsmpb.PauseSigning) Result {
 }
 
 func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
-	v := &View{txn: w.txn}
+	v := w.view()
 	if t.GetPool() != "" && t.GetScope() != fsmpb.PauseTarget_SCOPE_POD {
 		return false
 	}
@@ -155,7 +155,7 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 
 // pause replaces an operator's pause by one with another cause, which may need a confirmation to end.
 func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
-	if old := (&View{txn: w.txn}).Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
+	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
 		return
 	}
 	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
@@ -217,7 +217,7 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 	if n := len(c.GetTargets()); n == 0 || n > MaxPauseTargets {
 		return Result{Refusal: refusePauseInvalid(n, MaxPauseTargets)}
 	}
-	v := &View{txn: w.txn}
+	v := w.view()
 	for _, t := range c.GetTargets() {
 		if v.Pause(t).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && !c.GetConfirmStopped() {
 			return Result{Refusal: refuseKeyRunsElsewhere(t.GetName())}
@@ -246,7 +246,7 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 // keepPauses adds the pauses of the discarded state to those of the backup: a restore resumes nothing.
 func (w *entryTxn) keepPauses(old *entryTxn) {
 	for p := range lowerBound[*fsmpb.Pause](old.txn, tablePauses, nil) {
-		if (&View{txn: w.txn}).Pause(p.GetTarget()).GetCause() != fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+		if w.view().Pause(p.GetTarget()).GetCause() != fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
 			mustInsert(w.txn, tablePauses, p)
 		}
 	}

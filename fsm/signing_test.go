@@ -153,26 +153,26 @@ func (v *validators) signRemotely() {
 	foreseen := v.foresee(r)
 	res := v.r.do(c)
 	list, _ := res.Value.(SignatureDecisions)
-	for i, no := range list {
+	for i, refusal := range list {
 		if foreseen[i].final {
-			require.Equal(v.t, foreseen[i].no, no, "foreseen otherwise")
+			require.Equal(v.t, foreseen[i].refusal, refusal, "foreseen otherwise")
 		}
-		if no == nil {
+		if refusal == nil {
 			v.sign(a.GetKeys()[i], r)
 		}
 	}
 }
 
 type foreseen struct {
-	no    *Refusal
+	refusal    *Refusal
 	final bool
 }
 
 func (v *validators) foresee(r *fsmpb.SigningRequest) (list []foreseen) {
 	for _, s := range r.GetSigners() {
 		for _, k := range s.GetPubkeys() {
-			no, final := v.r.View().ForeseeSignature(s.GetPod(), k, r)
-			list = append(list, foreseen{no, final})
+			refusal, final := v.r.View().ForeseeSignature(s.GetPod(), k, r)
+			list = append(list, foreseen{refusal, final})
 		}
 	}
 	return list
@@ -183,7 +183,7 @@ func (v *validators) signWithKeystores() {
 	for _, name := range slices.Sorted(maps.Keys(v.runs)) {
 		r := drawSigningRequest(v.t, v.clock("pod's clock"))
 		for _, k := range slices.Sorted(maps.Keys(v.runs[name])) {
-			if next, no := decideMessage(v.runs[name][k], r); no == nil && next != nil {
+			if next, refusal := decideMessage(v.runs[name][k], r); refusal == nil && next != nil {
 				v.runs[name][k] = next
 				v.sign([]byte(k), r)
 			}
@@ -308,8 +308,8 @@ func (r *replica) decide(present uint64, request *fsmpb.SigningRequest) Code {
 	a := r.View().Allocation("ns", "p")
 	request.Signers = []*fsmpb.KeysOfPod{{Pod: a.GetPod(), Pubkeys: a.GetKeys()}}
 	c := &fsmpb.DecideSignatures{PresentSlot: present, SlotsPerEpoch: 32, SlotMs: slotMS, Requests: []*fsmpb.SigningRequest{request}}
-	if no := r.ok(c).(SignatureDecisions)[0]; no != nil {
-		return no.Code
+	if refusal := r.ok(c).(SignatureDecisions)[0]; refusal != nil {
+		return refusal.Code
 	}
 	return ""
 }
@@ -399,8 +399,8 @@ func TestInvalidRequestIsRefusedAlone(t *testing.T) {
 	}}).(SignatureDecisions)
 	require.True(t, ok)
 	require.Len(t, got, 5)
-	for _, no := range got[:4] {
-		require.Equal(t, Invalid, no.Code)
+	for _, refusal := range got[:4] {
+		require.Equal(t, Invalid, refusal.Code)
 	}
 	require.Nil(t, got[4])
 }

@@ -73,8 +73,8 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 	if c.GetBind() {
 		return w.bindToken(asked)
 	}
-	if no := checkTokenAt(asked, w.meta.GetFeatureLevel()); no != nil {
-		return Result{Refusal: no}
+	if refusal := checkTokenAt(asked, w.meta.GetFeatureLevel()); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	t := &fsmpb.Token{
 		Id: tokenID(asked), Name: asked.GetName(), Role: asked.GetRole(),
@@ -90,8 +90,8 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 		t.MaxKeys = asked.GetMaxKeys()
 	}
 	if t.GetRole() == roleUser && asked.GetCloud() != "" {
-		if no := w.setTokenUser(t, asked.GetCloud(), asked.GetUser()); no != nil {
-			return Result{Refusal: no}
+		if refusal := w.setTokenUser(t, asked.GetCloud(), asked.GetUser()); refusal != nil {
+			return Result{Refusal: refusal}
 		}
 	}
 	if old := first[*fsmpb.Token](w.txn, tableTokens, []byte(t.GetId())); old != nil {
@@ -106,8 +106,8 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 		}
 		return Result{Refusal: refuseTokenExists(old.GetId(), old.GetName(), old.GetRole())}
 	}
-	if no := w.makeRoomForToken(t); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.makeRoomForToken(t); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	mustInsert(w.txn, tableTokens, t)
 	w.record("token.create", t.GetId(), tokenText(t))
@@ -203,8 +203,8 @@ func (c *checker) checkTokens() {
 	n := 0
 	for t := range c.view.Tokens("") {
 		n++
-		if no := checkToken(t); no != nil {
-			c.failf("token %s: %w", t.GetId(), no)
+		if refusal := checkToken(t); refusal != nil {
+			c.failf("token %s: %w", t.GetId(), refusal)
 			continue
 		}
 		if t.GetId() != tokenID(t) {
@@ -268,8 +268,8 @@ func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
 		return Result{Value: t}
 	}
 	t = proto.CloneOf(t)
-	if no := w.setTokenUser(t, asked.GetCloud(), ""); no != nil {
-		return Result{Refusal: no}
+	if refusal := w.setTokenUser(t, asked.GetCloud(), ""); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	mustInsert(w.txn, tableTokens, t)
 	w.record("token.bind", t.GetId(), tokenText(t))
