@@ -8,7 +8,7 @@ import (
 
 // BrokenError names the first record that is missing or was changed.
 type BrokenError struct {
-	// Seq of the record that was expected.
+	// Seq is the sequence number of the record that was expected.
 	Seq uint64
 	Why string
 	// Err is [ErrVersion] if the record has an unknown version, else nil.
@@ -25,21 +25,22 @@ func (e *BrokenError) Unwrap() error { return e.Err }
 
 // Chain verifies that each record follows from the one before.
 type Chain struct {
-	head    Head
-	blind   bool   // the hash before the first record is unknown
-	waiting []Head // expected, and not reached yet
+	head Head
+	// anchorUnknown is set while the hash before the next record is unknown, so that this record cannot be verified.
+	anchorUnknown bool
+	// waiting has the expected heads that the chain has not reached yet.
+	waiting []Head
 }
 
-// NewChain begins with the record after the anchor. If the anchor has no hash, the first
-// record cannot be verified.
+// NewChain returns a chain that begins with the record after the anchor. If the anchor has no hash, the first record cannot
+// be verified.
 func NewChain(anchor Head) *Chain {
 	c := &Chain{}
 	c.skip(anchor)
 	return c
 }
 
-// Expect adds heads that were noted earlier: records with their numbers must have their
-// hashes.
+// Expect adds heads that were noted earlier. The record with the number of such a head must have the same hash.
 func (c *Chain) Expect(heads ...Head) { c.waiting = append(c.waiting, heads...) }
 
 // Unseen lists the expected heads that lie after the last record or anchor.
@@ -54,17 +55,17 @@ func (c *Chain) Next(r Record) error {
 	if err != nil {
 		return &BrokenError{Seq: r.Seq, Why: err.Error(), Err: err}
 	}
-	if !c.blind && !bytes.Equal(sum, r.Hash) {
+	if !c.anchorUnknown && !bytes.Equal(sum, r.Hash) {
 		return &BrokenError{Seq: r.Seq, Why: fmt.Sprintf("its hash is %s and its fields give %s", r.Hash, sum)}
 	}
-	c.blind = false
+	c.anchorUnknown = false
 	c.head = Head{Seq: r.Seq, Hash: r.Hash}
 	return c.compare()
 }
 
 // compare compares the head with the expected ones.
 func (c *Chain) compare() error {
-	if c.blind {
+	if c.anchorUnknown {
 		return nil
 	}
 	for _, h := range c.waiting {
@@ -88,8 +89,8 @@ func (c *Chain) Skip(anchor Head) error {
 
 func (c *Chain) skip(anchor Head) {
 	c.head = anchor
-	c.blind = anchor.Seq > 0 && len(anchor.Hash) == 0
+	c.anchorUnknown = anchor.Seq > 0 && len(anchor.Hash) == 0
 }
 
-// Head is the last verified record, or the anchor.
+// Head returns the last verified record, or the anchor if there is none.
 func (c *Chain) Head() Head { return c.head }

@@ -80,7 +80,8 @@ func ParseLine(text []byte) (Line, error) {
 		value = &gapLine{l.Gap}
 	}
 	if err := json.Unmarshal(text, value); err != nil {
-		return Line{}, fmt.Errorf("%w: invalid JSON, or a value in the wrong format", ErrLine) // err quotes the line
+		// The error is not wrapped, because it quotes the line.
+		return Line{}, fmt.Errorf("%w: invalid JSON, or a value in the wrong format", ErrLine)
 	}
 	again, err := l.Encode()
 	if err != nil || !bytes.Equal(bytes.TrimSuffix(again, []byte("\n")), text) {
@@ -89,8 +90,8 @@ func ParseLine(text []byte) (Line, error) {
 	return l, nil
 }
 
-// ReadLines reads the lines of a file. An error ends it: [ErrLine] with the line's number,
-// [ErrTorn] after all complete lines, or a read error.
+// ReadLines iterates over the lines of an audit file, and ends at the first error. That error is [ErrLine] with the line's
+// number, [ErrTorn] after all complete lines, or a read error.
 func ReadLines(in io.Reader) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		r := bufio.NewReaderSize(in, 1<<16)
@@ -121,7 +122,8 @@ func ReadLines(in io.Reader) iter.Seq2[Line, error] {
 	}
 }
 
-// readLine returns a line without its line break; with io.EOF, the rest after the last one.
+// readLine returns a line without its line break. At the end of the file it returns io.EOF, with the bytes after the last
+// line break.
 func readLine(r *bufio.Reader) ([]byte, error) {
 	var line []byte
 	for {

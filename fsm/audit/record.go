@@ -1,12 +1,10 @@
-// Package audit defines audit records and their hash chain. It imports nothing of ours,
-// because three parties must agree on it to the byte: the state machine, which makes the
-// chain; the nodes, which write it to files; and the client, which verifies what a server or a
-// file contains.
+// Package audit defines audit records and their hash chain. Three parties must agree on these byte for byte: the state
+// machine creates the chain, the nodes write it to files, and the client verifies it. The package therefore imports no other
+// package of this module.
 //
-// Each record has the SHA-256 of the previous record's hash and all of its own fields. Whoever
-// noted the hash of a record can later detect that it, or any record before it, was changed,
-// removed or inserted. The chain is no signature: whoever controls a quorum of nodes can make
-// another one, which only a noted head reveals.
+// Each record has a SHA-256 over the previous record's hash and all of its own fields. Anyone who has noted the hash of a
+// record can later detect whether that record or an earlier one was changed, removed or inserted. The chain is not a
+// signature. An attacker who controls a quorum of nodes can create a different chain, and only a noted hash reveals that.
 package audit
 
 import (
@@ -21,24 +19,24 @@ import (
 	"strings"
 )
 
-// Versions of the definition of a record's hash.
+// These are the versions of the definition of a record's hash.
 const (
 	// VersionPlain covers neither term nor outcome, and only three fields of a caller.
 	VersionPlain = 0
-	// Version is that of new records.
+	// Version is the version of new records.
 	Version = 1
 )
 
-// OutcomeDone is the outcome of a record about a change. All others are [Refused].
+// OutcomeDone is the outcome of a record about a change. All other outcomes come from [Refused].
 const OutcomeDone = "done"
 
-// Refused is the outcome of a record about a command that was refused with this code.
+// Refused returns the outcome of a record about a command that was refused with the code.
 func Refused(code string) string { return "refused: " + code }
 
 // ErrVersion means that a newer version of Keysteward made the record.
 var ErrVersion = errors.New("the record is of a newer version: upgrade the program that verifies it")
 
-// Hash is a SHA-256, empty if there is none. As text and in JSON it is 0x and hex digits.
+// Hash is a SHA-256 value, or empty if there is none. In text and JSON it is written as 0x and hex digits.
 type Hash []byte
 
 // String returns 0x and hex digits, or nothing if there is no hash.
@@ -71,13 +69,13 @@ func (h *Hash) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// Record is an audit record. Its JSON is that of the API and of audit files.
+// Record is an audit record. The API and audit files use its JSON form.
 type Record struct {
 	Seq     uint64 `json:"seq"`
 	Index   uint64 `json:"index"`
 	Term    uint64 `json:"term"`
 	Version uint32 `json:"version"`
-	// WallMs is the proposer's wall clock, in milliseconds since 1970. Nothing depends on it.
+	// WallMs is the proposer's wall clock, in milliseconds since 1970. The order of records does not depend on it.
 	WallMs int64 `json:"wallMs"`
 	// Caller has the fields of the caller that have a value: name, role, remote and others.
 	Caller    map[string]string `json:"caller"`
@@ -90,14 +88,14 @@ type Record struct {
 	Hash Hash `json:"hash"`
 }
 
-// Fields of a caller that [VersionPlain] knows.
+// These are the fields of a caller that [VersionPlain] covers.
 const (
 	CallerName   = "name"
 	CallerRole   = "role"
 	CallerRemote = "remote"
 )
 
-// Fields of a caller besides: how it proved who it is, and what with.
+// These further fields say how a caller authenticated, and with which credential.
 const (
 	CallerMethod     = "method"
 	CallerCredential = "credential"
@@ -115,31 +113,32 @@ func (r Record) Sum(before Hash) (Hash, error) {
 	return nil, fmt.Errorf("version %d: %w", r.Version, ErrVersion)
 }
 
-// sum is the SHA-256 of a text that names the definition, and the fields, each after its
-// length. A caller is the number of its fields, then each field's name and value, by name.
+// sum computes the hash as [Version] defines it. The input is a fixed text that names the version, the previous hash, and
+// the record's fields, each with a length prefix. The caller comes last, as the number of its fields and then each name and
+// value, sorted by name.
 func (r Record) sum(before Hash) Hash {
-	var room [256]byte
-	return EncodedCaller(summing(room[:0]).caller(r.Caller)).Sum(r, before)
+	var buffer [256]byte
+	return EncodedCaller(hashInput(buffer[:0]).caller(r.Caller)).Sum(r, before)
 }
 
-// EncodedCaller is a caller as [Version] hashes it. It makes many records of one caller cheaper.
+// EncodedCaller is a caller in the encoding that [Version] hashes. Reusing it speeds up hashing many records of one caller.
 type EncodedCaller []byte
 
 // EncodeCaller encodes the fields of a caller.
 func EncodeCaller(fields map[string]string) EncodedCaller {
-	return EncodedCaller(make(summing, 0, 256).caller(fields))
+	return EncodedCaller(make(hashInput, 0, 256).caller(fields))
 }
 
-// Sum is [Record.Sum] for a record of [Version] with this caller; it does not read r.Caller.
+// Sum is like [Record.Sum] for a record of [Version], but hashes this caller instead of r.Caller.
 func (c EncodedCaller) Sum(r Record, before Hash) Hash {
-	var room usualRecord
-	s := summing(room[:0]).text("keysteward audit record, version 1").bytes(before)
+	var buffer recordBuffer
+	s := hashInput(buffer[:0]).text("keysteward audit record, version 1").bytes(before)
 	s = s.numbers(r.Seq, r.Index, r.Term, uint64(r.WallMs)) //nolint:gosec // the bit pattern is hashed, not the value
 	s = s.text(r.RequestID, r.Action, r.Object, r.Outcome, r.Detail)
 	return append(s, c...).end()
 }
 
-func (s summing) caller(fields map[string]string) summing {
+func (s hashInput) caller(fields map[string]string) hashInput {
 	var names [8]string
 	s = s.numbers(uint64(len(fields)))
 	for _, name := range namesOf(fields, names[:0]) {
@@ -148,7 +147,7 @@ func (s summing) caller(fields map[string]string) summing {
 	return s
 }
 
-// namesOf lists the fields of a caller by name. Known fields need no sorting.
+// namesOf appends the sorted field names of a caller to the slice to. It avoids sorting if all fields are known ones.
 func namesOf(caller map[string]string, to []string) []string {
 	for _, name := range [...]string{CallerCredential, CallerMethod, CallerName, CallerRemote, CallerRole} {
 		if _, has := caller[name]; has {
@@ -174,44 +173,44 @@ func (r Record) plainSum(before Hash) (Hash, error) {
 			return nil, errNotCovered
 		}
 	}
-	var room usualRecord
-	s := summing(room[:0]).bytes(before)
+	var buffer recordBuffer
+	s := hashInput(buffer[:0]).bytes(before)
 	s = s.numbers(r.Seq, r.Index, uint64(r.WallMs)) //nolint:gosec // the bit pattern is hashed, not the value
 	s = s.text(r.Caller[CallerName], r.Caller[CallerRole], r.Caller[CallerRemote], r.RequestID, r.Action, r.Object, r.Detail)
 	return s.end(), nil
 }
 
-// summing collects fields, each after its length.
-type summing []byte
+// hashInput collects the fields to hash, each with a length prefix.
+type hashInput []byte
 
-// usualRecord is room on the stack for most records: one is hashed for each change.
-type usualRecord [768]byte
+// recordBuffer is large enough for most records, so that hashing them needs no buffer on the heap.
+type recordBuffer [768]byte
 
-func (s summing) length(n int) summing { return binary.BigEndian.AppendUint64(s, uint64(n)) } //nolint:gosec // a length
+func (s hashInput) length(n int) hashInput { return binary.BigEndian.AppendUint64(s, uint64(n)) } //nolint:gosec // a length
 
-func (s summing) bytes(b []byte) summing { return append(s.length(len(b)), b...) }
+func (s hashInput) bytes(b []byte) hashInput { return append(s.length(len(b)), b...) }
 
-func (s summing) text(list ...string) summing {
+func (s hashInput) text(list ...string) hashInput {
 	for _, t := range list {
 		s = append(s.length(len(t)), t...)
 	}
 	return s
 }
 
-func (s summing) numbers(list ...uint64) summing {
+func (s hashInput) numbers(list ...uint64) hashInput {
 	for _, n := range list {
 		s = binary.BigEndian.AppendUint64(s.length(8), n)
 	}
 	return s
 }
 
-func (s summing) end() Hash {
+func (s hashInput) end() Hash {
 	sum := sha256.Sum256(s)
 	return sum[:]
 }
 
-// Head is a record's number and hash. Noted outside of the cluster, it reveals later changes
-// of the history. The zero Head is the place before the first record.
+// Head is the number and hash of a record. If it is noted outside the cluster, it reveals later changes of the history. The
+// zero Head stands for the position before the first record.
 type Head struct {
 	Seq  uint64 `json:"seq"`
 	Hash Hash   `json:"hash"`
@@ -229,7 +228,7 @@ func ParseHead(text string) (Head, error) {
 	return h, err
 }
 
-// ParseMark is ParseHead for a head whose hash may be unknown.
+// ParseMark is like [ParseHead], but also accepts a head without a hash.
 func ParseMark(text string) (Head, error) {
 	var h Head
 	seq, hash, ok := strings.Cut(text, ":")

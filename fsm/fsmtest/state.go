@@ -18,11 +18,11 @@ var ErrOutcomeUnknown = errors.New("outcome unknown")
 // State applies each command at once, as a log entry of its own. Its fields may be set before others use it.
 type State struct {
 	Machine *fsm.StateMachine
-	// Index of the last entry, and the Raft term of the newest session.
+	// Index is the Raft index of the last entry. Term is the Raft term of the newest session.
 	Index, Term uint64
-	// Clock returns the wall clock of commands in Unix milliseconds. Without it they keep their own.
+	// Clock returns the wall clock for commands, in Unix milliseconds. If it is nil, commands keep their own time.
 	Clock func() int64
-	// Caller is that of commands without one.
+	// Caller is used for commands that have no caller.
 	Caller *fsmpb.Caller
 	// Applied gets each log entry after it was applied.
 	Applied func(entry []byte)
@@ -40,7 +40,7 @@ func New(clusterID string) *State {
 // Begin starts the leadership session of a new leader, which ends all earlier ones.
 func (s *State) Begin() *Session { return s.BeginAs("n", "c") }
 
-// BeginAs is [State.Begin] with the leader's ID, and the ID for a cluster that has none.
+// BeginAs is like [State.Begin], but sets the leader's node ID, and the cluster ID if the cluster has none yet.
 func (s *State) BeginAs(nodeID, clusterID string) *Session {
 	s.mu.Lock()
 	s.Term++
@@ -64,10 +64,10 @@ func (s *State) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	return s.Session().Propose(ctx, cmd)
 }
 
-// Apply is [State.Propose] without a context.
+// Apply is like [State.Propose], but without a context.
 func (s *State) Apply(cmd *fsmpb.Command) (any, error) { return s.apply(cmd, s.Session().term) }
 
-// Must applies a command that is not refused, and returns its value.
+// Must applies a command and returns its value. It panics if the command is refused.
 func (s *State) Must(cmd *fsmpb.Command) any {
 	value, err := s.Apply(cmd)
 	if err != nil {
@@ -76,7 +76,7 @@ func (s *State) Must(cmd *fsmpb.Command) any {
 	return value
 }
 
-// RaiseFeatureLevel allows all commands.
+// RaiseFeatureLevel raises the state to the highest feature level, which allows all commands.
 func (s *State) RaiseFeatureLevel() {
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
 }
@@ -108,7 +108,8 @@ func (s *State) apply(cmd *fsmpb.Command, session uint64) (any, error) {
 	return results[0].Value, results[0].Err()
 }
 
-// Session is a leadership session. If Before returns false, the command is not applied; if After does, its result is lost.
+// Session is a leadership session with optional hooks. If Before returns false, the command is not applied. If After returns
+// false, the command is applied but its result is lost.
 type Session struct {
 	Before, After func(*fsmpb.Command) bool
 

@@ -8,17 +8,18 @@ import (
 // pending has rows that were appended to a table and are not in its indexes yet.
 type pending struct {
 	indexes []appendList
-	// unsorted has the indexes whose entries arrived out of order.
+	// unsorted says for each index whether its entries arrived out of order.
 	unsorted []bool
 }
 
-// appendList grows without being copied.
+// appendList is a list of entries that grows in pieces, so that growing never copies it.
 type appendList struct {
 	full [][]entry
 	list []entry
 }
 
-const appendListEntries = 4096 // maximum entries per piece
+// appendListEntries is the maximum number of entries in one piece.
+const appendListEntries = 4096
 
 func (p *appendList) add(e entry) {
 	if len(p.list) == cap(p.list) && len(p.list) > 0 {
@@ -42,9 +43,8 @@ func (p *appendList) all() []entry {
 	return slices.Concat(append(p.full, p.list)...)
 }
 
-// Append is [Txn.Insert] for filling an empty table in the order of IDs. The indexes are built
-// at once when the table is next read or changed otherwise. Rows that arrive out of order are
-// inserted one by one.
+// Append is a faster [Txn.Insert] for filling an empty table in the order of its IDs. The indexes are built in one pass when
+// the table is next read or changed in another way. Rows that arrive out of order are inserted one by one.
 func (t *Txn) Append(tableName string, row any) error {
 	c, err := t.changeUnindexed(tableName)
 	if err != nil {
@@ -65,7 +65,8 @@ func (t *Txn) Append(tableName string, row any) error {
 	if last := c.pending.indexes[0].last(); last != nil && compare(last, &first) >= 0 {
 		return t.Insert(tableName, row)
 	}
-	var keys [16]entry // on the stack
+	// This array stays on the stack.
+	var keys [16]entry
 	all := append(keys[:0], first)
 	for _, x := range s.indexes[1:] {
 		key, in, err := x.key(s.name, row)
@@ -79,11 +80,11 @@ func (t *Txn) Append(tableName string, row any) error {
 		all = append(all, e)
 	}
 	c.pending.add(all)
-	t.touch(c, id)
+	t.markRowChanged(c, id)
 	return nil
 }
 
-// add adds a row's entry to each index; an entry without a row is in no index.
+// add adds one entry to each index. It skips entries without a row, which stand for indexes that omit the row.
 func (p *pending) add(all []entry) {
 	for n := range all {
 		if all[n].row == nil {
@@ -114,19 +115,19 @@ func (c *change) indexPending() {
 	}
 }
 
-// sortEntries keeps the last of those that have the same key. It sorts copies of the
-// keys' first 16 bytes, which saves two cache misses in each comparison.
+// sortEntries sorts entries by key, and keeps only the last of those with equal keys. It sorts copies of the first 16 bytes
+// of each key, which saves two cache misses in each comparison.
 func sortEntries(list []entry) []entry {
 	type sortKey struct {
-		begin, next uint64
-		at          int
+		head, next uint64
+		at         int
 	}
 	keys := make([]sortKey, len(list))
 	for i, e := range list {
-		keys[i] = sortKey{e.begin, beginOf(e.key[min(8, len(e.key)):]), i}
+		keys[i] = sortKey{e.head, headOf(e.key[min(8, len(e.key)):]), i}
 	}
 	byKey := func(a, b sortKey) int {
-		if c := cmp.Or(cmp.Compare(a.begin, b.begin), cmp.Compare(a.next, b.next)); c != 0 {
+		if c := cmp.Or(cmp.Compare(a.head, b.head), cmp.Compare(a.next, b.next)); c != 0 {
 			return c
 		}
 		return compare(&list[a.at], &list[b.at])

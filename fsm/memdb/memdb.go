@@ -9,7 +9,8 @@ import (
 // MemDB is a set of tables. It is safe for concurrent use.
 type MemDB struct {
 	layout *layout
-	root   atomic.Pointer[Txn] // shared by all readers
+	// root is the read transaction of the current state, which all readers share.
+	root   atomic.Pointer[Txn]
 	writer sync.Mutex
 }
 
@@ -19,8 +20,8 @@ type table struct {
 	indexes []*tree
 	// changed is closed by the next change of the table.
 	changed chan struct{}
-	// rows are closed by the next change of a row whose ID has this hash; nil unless the
-	// schema enables it.
+	// rows has one channel for each hash bucket, which is closed by the next change of a row in that bucket. It is nil unless
+	// the schema sets WatchRows.
 	rows *[buckets]chan struct{}
 }
 
@@ -51,15 +52,14 @@ func NewMemDB(schema *DBSchema) (*MemDB, error) {
 	return db, nil
 }
 
-// bucket is a hash of an ID (FNV-1a).
+// bucket returns the hash bucket of an ID (FNV-1a).
 func bucket(id []byte) uint8 {
 	h := fnv.New32a()
 	_, _ = h.Write(id)
 	return uint8(h.Sum32() % buckets)
 }
 
-// Txn starts a transaction on the present state. A writing one waits until the previous one is committed or
-// aborted.
+// Txn starts a transaction on the current state. A write transaction waits until the previous one is committed or aborted.
 func (db *MemDB) Txn(write bool) *Txn {
 	if !write {
 		return db.root.Load()

@@ -63,10 +63,10 @@ func newWords(t rapid.TB) *MemDB {
 }
 
 // all lists the rows of an index.
-func all(t rapid.TB, txn *Txn, index, begin string) []word {
+func all(t rapid.TB, txn *Txn, index, head string) []word {
 	t.Helper()
 	var list []word
-	require.NoError(t, txn.Prefix("words", index, []byte(begin), func(row any) bool {
+	require.NoError(t, txn.Prefix("words", index, []byte(head), func(row any) bool {
 		list = append(list, *row.(*word))
 		return true
 	}))

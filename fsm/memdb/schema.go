@@ -29,8 +29,7 @@ type IndexSchema struct {
 
 // Indexer computes the keys of an index.
 type Indexer interface {
-	// FromObject returns a row's key, which must not change later. ok is false for a row that
-	// the index omits.
+	// FromObject returns a row's key, which must not change later. It returns false for a row that the index omits.
 	FromObject(row any) (ok bool, key []byte, err error)
 }
 
@@ -38,7 +37,7 @@ type Indexer interface {
 // ID.
 const IDIndex = "id"
 
-// Errors of a schema, and of code that does not fit it.
+// These errors report an invalid schema, or a call that does not fit the schema.
 var (
 	ErrSchema  = errors.New("invalid schema")
 	ErrTable   = errors.New("no such table")
@@ -47,8 +46,8 @@ var (
 	ErrMissed  = errors.New("there is no such row")
 )
 
-// layout is a schema whose indexes are numbered, the ID first. Searching its few names is faster
-// than hashing one.
+// layout is a schema whose tables and indexes are numbered. The index of IDs has number 0. Names are found by a linear
+// search, which is faster than a map for so few.
 type layout struct {
 	names []string
 	list  []*tableLayout
@@ -58,7 +57,8 @@ type tableLayout struct {
 	name      string
 	watchRows bool
 	indexes   []*IndexSchema
-	names     []string // of indexes
+	// names has the names of the indexes, in the same order.
+	names []string
 }
 
 func (t *tableLayout) number(index string) (int, error) {
@@ -91,7 +91,7 @@ func newLayout(schema *DBSchema) (*layout, error) {
 	return l, nil
 }
 
-// key is a row's key in an index.
+// key returns a row's key in the index, and whether the row is in the index.
 func (x *IndexSchema) key(table string, row any) (key []byte, ok bool, err error) {
 	ok, key, err = x.Indexer.FromObject(row)
 	switch {

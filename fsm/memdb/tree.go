@@ -8,33 +8,34 @@ import (
 
 // entry is a row in an index.
 type entry struct {
-	// begin is the first eight bytes of the key. Most comparisons need no more, which saves a memory access.
-	begin uint64
-	// key shares the bytes of the [Indexer], which never change. A slice would make entries a fifth larger.
+	// head is the first eight bytes of the key. Most comparisons need no more, which saves a memory access.
+	head uint64
+	// key shares the bytes that the [Indexer] returned, which never change. It is a string because a slice would make entries a
+	// fifth larger.
 	key string
 	row any
 }
 
 func entryOf(key []byte, row any) entry {
 	text := unsafe.String(unsafe.SliceData(key), len(key)) //nolint:gosec // see entry.key
-	return entry{begin: beginOf(text), key: text, row: row}
+	return entry{head: headOf(text), key: text, row: row}
 }
 
-// beginOf returns the first eight bytes, padded with zeros, as a number that sorts like them.
-func beginOf(key string) uint64 {
+// headOf returns the first eight bytes, padded with zeros, as a number that sorts like them.
+func headOf(key string) uint64 {
 	if len(key) >= 8 {
 		return binary.BigEndian.Uint64([]byte(key[:8]))
 	}
-	var begin [8]byte
-	copy(begin[:], key)
-	return binary.BigEndian.Uint64(begin[:])
+	var head [8]byte
+	copy(head[:], key)
+	return binary.BigEndian.Uint64(head[:])
 }
 
 func compare(a, b *entry) int {
 	switch {
-	case a.begin < b.begin:
+	case a.head < b.head:
 		return -1
-	case a.begin > b.begin:
+	case a.head > b.head:
 		return 1
 	case len(a.key) <= 8 && len(b.key) <= 8:
 		return len(a.key) - len(b.key)
@@ -42,7 +43,7 @@ func compare(a, b *entry) int {
 	return cmp.Compare(a.key, b.key)
 }
 
-// tree is one index: a B-tree that copies shared nodes before it changes them. Visible trees are never changed.
+// tree is one index. It is a B-tree that copies shared nodes before it changes them, so a tree that readers can see never changes.
 type tree struct {
 	root *node
 	size int
@@ -59,21 +60,22 @@ type node struct {
 	own      *owner
 	entries  []entry
 	children []*node
-	// shared says that another node has the same entries: see [node.ownEntries].
+	// shared is set while the entries belong to another node too (see [node.ownEntries]).
 	shared bool
 }
 
-// Limits of the entries in a node; the root can have fewer. Small nodes keep copies cheap.
+// These constants limit the entries in a node. Only the root can have fewer than the minimum. Small nodes keep copies cheap.
 const (
-	mostEntries  = 31
-	leastEntries = mostEntries / 2
+	maxEntries = 31
+	minEntries = maxEntries / 2
 )
 
 func newTree() *tree { return &tree{own: &owner{}} }
 
 // Clone returns an independent tree with the same entries.
 func (t *tree) Clone() *tree {
-	t.own = &owner{} // neither tree may change shared nodes
+	// The original gets a new owner too, because neither tree may change the nodes that they now share.
+	t.own = &owner{}
 	return &tree{root: t.root, size: t.size, own: &owner{}}
 }
 
@@ -133,7 +135,8 @@ func (t *tree) AscendGreaterOrEqual(from entry, yield func(entry) bool) {
 	}
 }
 
-// ascend begins with the first entry if from is nil.
+// ascend yields the entries of the subtree that are not less than from, or all entries if from is nil. It reports whether to
+// continue.
 func (n *node) ascend(from *entry, yield func(entry) bool) bool {
 	at := 0
 	found := false
@@ -164,16 +167,16 @@ func (n *node) changeable(own *owner) *node {
 	}
 	c := &node{own: own, entries: n.entries, shared: true}
 	if len(n.children) > 0 {
-		c.children = make([]*node, len(n.children), mostEntries+1)
+		c.children = make([]*node, len(n.children), maxEntries+1)
 		copy(c.children, n.children)
 	}
 	return c
 }
 
-// ownEntries must be called before the entries of a changeable node are changed.
+// ownEntries gives the node its own copy of the entries. It must be called before the entries are changed.
 func (n *node) ownEntries() *node {
 	if n.shared {
-		entries := make([]entry, len(n.entries), min(2*len(n.entries)+1, mostEntries))
+		entries := make([]entry, len(n.entries), min(2*len(n.entries)+1, maxEntries))
 		copy(entries, n.entries)
 		n.entries = entries
 		n.shared = false

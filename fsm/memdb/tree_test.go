@@ -30,7 +30,7 @@ func listed(t rapid.TB, tr *tree) []int {
 // depth returns the distance from a node to its leaves, which must be the same for all.
 func depth(t rapid.TB, n *node, root bool) int {
 	t.Helper()
-	require.LessOrEqual(t, len(n.entries), mostEntries)
+	require.LessOrEqual(t, len(n.entries), maxEntries)
 	require.GreaterOrEqual(t, len(n.entries), leastOf(root))
 	if len(n.children) == 0 {
 		return 0
@@ -47,7 +47,7 @@ func leastOf(root bool) int {
 	if root {
 		return 1
 	}
-	return leastEntries
+	return minEntries
 }
 
 // TestTreeIsBuilt builds trees of all sizes around the limits of nodes.

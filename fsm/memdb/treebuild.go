@@ -1,34 +1,35 @@
 package memdb
 
-// buildTree builds a tree from sorted entries with unique keys. Its nodes are nearly full, so it needs half the
-// memory, and much less time than inserting the entries.
+// buildTree builds a tree from sorted entries with unique keys. That is much faster than inserting them. The nodes are
+// nearly full, so the tree also needs only half the memory.
 func buildTree(entries []entry) *tree {
 	t := &tree{size: len(entries), own: &owner{}}
 	if t.size == 0 {
 		return t
 	}
-	most := mostEntries // maximum for a tree of this height
-	for most < t.size {
-		most = (most+1)*(mostEntries+1) - 1
+	// capacity is the maximum number of entries in a tree of the current height.
+	capacity := maxEntries
+	for capacity < t.size {
+		capacity = (capacity+1)*(maxEntries+1) - 1
 	}
-	t.root = buildNode(t.own, entries, most)
+	t.root = buildNode(t.own, entries, capacity)
 	return t
 }
 
-// buildNode builds a node and its subtree, which can hold most entries.
-func buildNode(own *owner, entries []entry, most int) *node {
+// buildNode builds a subtree whose height allows at most capacity entries.
+func buildNode(own *owner, entries []entry, capacity int) *node {
 	n := &node{own: own}
-	if most == mostEntries {
+	if capacity == maxEntries {
 		n.entries = append(n.entries, entries...)
 		return n
 	}
-	below := (most+1)/(mostEntries+1) - 1 // maximum for a child
-	parts := (len(entries) + 1 + below) / (below + 1)
+	childCapacity := (capacity+1)/(maxEntries+1) - 1
+	parts := (len(entries) + 1 + childCapacity) / (childCapacity + 1)
 	n.entries = make([]entry, 0, parts-1)
 	n.children = make([]*node, 0, parts)
 	for left := parts; left > 0; left-- {
 		size := (len(entries)+1)/left - 1
-		n.children = append(n.children, buildNode(own, entries[:size], below))
+		n.children = append(n.children, buildNode(own, entries[:size], childCapacity))
 		if left > 1 {
 			n.entries = append(n.entries, entries[size])
 			entries = entries[size+1:]

@@ -8,10 +8,10 @@ func (t *tree) ReplaceOrInsert(e entry) entry {
 		t.root = &node{own: t.own}
 	}
 	t.root = t.root.changeable(t.own)
-	if len(t.root.entries) == mostEntries {
+	if len(t.root.entries) == maxEntries {
 		middle, right := t.root.split()
 		t.root = &node{
-			own: t.own, entries: append(make([]entry, 0, mostEntries), middle), children: append(make([]*node, 0, mostEntries+1), t.root, right),
+			own: t.own, entries: append(make([]entry, 0, maxEntries), middle), children: append(make([]*node, 0, maxEntries+1), t.root, right),
 		}
 	}
 	old, replaced := t.root.insert(e)
@@ -23,13 +23,13 @@ func (t *tree) ReplaceOrInsert(e entry) entry {
 
 // split keeps the lower half of a full node, and returns the middle entry and a node with the upper half.
 func (n *node) split() (entry, *node) {
-	const at = mostEntries / 2
+	const at = maxEntries / 2
 	middle := n.ownEntries().entries[at]
-	right := &node{own: n.own, entries: append(make([]entry, 0, mostEntries), n.entries[at+1:]...)}
+	right := &node{own: n.own, entries: append(make([]entry, 0, maxEntries), n.entries[at+1:]...)}
 	clear(n.entries[at:])
 	n.entries = n.entries[:at]
 	if len(n.children) > 0 {
-		right.children = append(make([]*node, 0, mostEntries+1), n.children[at+1:]...)
+		right.children = append(make([]*node, 0, maxEntries+1), n.children[at+1:]...)
 		clear(n.children[at+1:])
 		n.children = n.children[:at+1]
 	}
@@ -50,11 +50,12 @@ func (n *node) insert(e entry) (old entry, replaced bool) {
 			n.entries = slices.Insert(n.ownEntries().entries, at, e)
 			return entry{}, false
 		}
-		if c := n.child(at); len(c.entries) == mostEntries {
+		if c := n.child(at); len(c.entries) == maxEntries {
 			middle, right := c.split()
 			n.entries = slices.Insert(n.ownEntries().entries, at, middle)
 			n.children = slices.Insert(n.children, at+1, right)
-			continue // search again: the split has moved entries
+			// The split has moved entries, so the node must be searched again.
+			continue
 		}
 		n = n.children[at]
 	}
@@ -80,8 +81,8 @@ func (t *tree) Delete(e entry) (entry, bool) {
 	return out, found
 }
 
-// remove removes an entry, or the last one if e is nil. The node
-// is the root, or has more than leastEntries.
+// remove removes the entry e from the subtree, or the last entry if e is nil. The node must be the root, or have more than
+// minEntries entries.
 func (n *node) remove(e *entry) (entry, bool) {
 	for {
 		at := len(n.entries)
@@ -99,11 +100,13 @@ func (n *node) remove(e *entry) (entry, bool) {
 			out := n.ownEntries().entries[at]
 			n.entries = slices.Delete(n.entries, at, at+1)
 			return out, true
-		case len(n.children[at].entries) <= leastEntries:
-			n.fill(at) // search again: the entry may have moved
+		case len(n.children[at].entries) <= minEntries:
+			// Filling may move the entry, so the loop searches the node again.
+			n.fill(at)
 		case found:
 			out := n.ownEntries().entries[at]
-			n.entries[at], _ = n.child(at).remove(nil) // its predecessor
+			// The entry's predecessor takes its place.
+			n.entries[at], _ = n.child(at).remove(nil)
 			return out, true
 		default:
 			n = n.child(at)
@@ -111,11 +114,11 @@ func (n *node) remove(e *entry) (entry, bool) {
 	}
 }
 
-// fill moves an entry from a neighboring child to this one, or merges them.
+// fill gives a child one more entry from a neighboring child, or merges the two if the neighbor has none to spare.
 func (n *node) fill(at int) {
 	n.ownEntries()
 	switch {
-	case at > 0 && len(n.children[at-1].entries) > leastEntries:
+	case at > 0 && len(n.children[at-1].entries) > minEntries:
 		left := n.child(at - 1).ownEntries()
 		c := n.child(at).ownEntries()
 		last := len(left.entries) - 1
@@ -126,7 +129,7 @@ func (n *node) fill(at int) {
 			c.children = slices.Insert(c.children, 0, left.children[last+1])
 			left.children = slices.Delete(left.children, last+1, last+2)
 		}
-	case at < len(n.entries) && len(n.children[at+1].entries) > leastEntries:
+	case at < len(n.entries) && len(n.children[at+1].entries) > minEntries:
 		c := n.child(at).ownEntries()
 		right := n.child(at + 1).ownEntries()
 		c.entries = append(c.entries, n.entries[at])

@@ -6,21 +6,23 @@ import (
 	"slices"
 )
 
-// Txn reads the tables as they were when it began, with its own changes. One that only reads
-// can be used by several goroutines, and needs no end.
+// Txn is a transaction. It sees the tables as they were when it began, together with its own changes. A read transaction can
+// be used by several goroutines, and need not be ended.
 type Txn struct {
 	db     *MemDB
 	tables []*table
-	// write has the changes by table; nil if the transaction only reads or has ended.
+	// write has the changes by table. It is nil if the transaction only reads or has ended.
 	write []*change
 }
 
 // change is a transaction's change of one table.
 type change struct {
 	table *table
-	own   []bool  // indexes that are the transaction's own already
-	rows  []uint8 // buckets of changed rows, each once
-	// pending has appended rows, nil if there are none.
+	// own says for each index whether the transaction has already copied it.
+	own []bool
+	// rows lists the hash buckets of the changed rows, without duplicates.
+	rows []uint8
+	// pending has the appended rows that are not indexed yet. It is nil if there are none.
 	pending *pending
 }
 
@@ -50,7 +52,7 @@ func (t *Txn) index(tableName, index string) (rows *tree, own bool, err error) {
 	return tab.indexes[n], t.write != nil && t.write[at] != nil && t.write[at].own[n], nil
 }
 
-// First returns the row with this key in the index, nil if there is none.
+// First returns the row with this key in the index, or nil if there is none.
 func (t *Txn) First(tableName, index string, key []byte) (any, error) {
 	rows, _, err := t.index(tableName, index)
 	if err != nil {
@@ -60,7 +62,7 @@ func (t *Txn) First(tableName, index string, key []byte) (any, error) {
 	return e.row, nil
 }
 
-// Lowest returns the first row of an index, nil if it is empty.
+// Lowest returns the first row of an index, or nil if it is empty.
 func (t *Txn) Lowest(tableName, index string) (any, error) {
 	rows, _, err := t.index(tableName, index)
 	if err != nil {
@@ -70,7 +72,7 @@ func (t *Txn) Lowest(tableName, index string) (any, error) {
 	return e.row, nil
 }
 
-// Len is the number of rows in an index.
+// Len returns the number of rows in an index.
 func (t *Txn) Len(tableName, index string) (int, error) {
 	rows, _, err := t.index(tableName, index)
 	if err != nil {
@@ -86,7 +88,7 @@ func (t *Txn) Ascend(tableName, index string, from []byte, yield func(row any) b
 	return t.ascend(tableName, index, from, func(e entry) bool { return yield(e.row) })
 }
 
-// Prefix is [Txn.Ascend] for the rows whose keys have the prefix.
+// Prefix is like [Txn.Ascend], but yields only the rows whose keys have the prefix.
 func (t *Txn) Prefix(tableName, index string, prefix []byte, yield func(row any) bool) error {
 	return t.ascend(tableName, index, prefix, func(e entry) bool {
 		return len(e.key) >= len(prefix) && e.key[:len(prefix)] == string(prefix) && yield(e.row)
@@ -102,7 +104,8 @@ func (t *Txn) ascend(tableName, index string, from []byte, yield func(entry) boo
 		return nil
 	}
 	if own {
-		rows = rows.Clone() // yield cannot change the clone
+		// The iteration uses a clone, so that yield can change the index meanwhile.
+		rows = rows.Clone()
 	}
 	rows.AscendGreaterOrEqual(entryOf(from, nil), yield)
 	return nil
@@ -130,7 +133,7 @@ func (t *Txn) Insert(tableName string, row any) error {
 			c.index(n).ReplaceOrInsert(entryOf(key, row))
 		}
 	}
-	t.touch(c, id)
+	t.markRowChanged(c, id)
 	return nil
 }
 
@@ -163,7 +166,7 @@ func (t *Txn) Delete(tableName string, row any) error {
 			return err
 		}
 	}
-	t.touch(c, id)
+	t.markRowChanged(c, id)
 	return nil
 }
 
@@ -186,7 +189,7 @@ func (t *Txn) change(tableName string) (*change, error) {
 	return c, err
 }
 
-// changeUnindexed is change, but leaves appended rows pending.
+// changeUnindexed is like change, but does not index the appended rows.
 func (t *Txn) changeUnindexed(tableName string) (*change, error) {
 	n := slices.Index(t.db.layout.names, tableName)
 	switch {
@@ -212,7 +215,7 @@ func (c *change) index(n int) *tree {
 	return c.table.indexes[n]
 }
 
-func (t *Txn) touch(c *change, id []byte) {
+func (t *Txn) markRowChanged(c *change, id []byte) {
 	if !c.table.layout.watchRows {
 		return
 	}
@@ -261,8 +264,7 @@ func (t *Txn) Commit() {
 	}
 }
 
-// Watch returns a channel that is closed by the next change of the table after the moment that
-// the transaction reads.
+// Watch returns a channel that is closed by the first change of the table after the transaction began.
 func (t *Txn) Watch(tableName string) (<-chan struct{}, error) {
 	tab, _, err := t.table(tableName)
 	if err != nil {
@@ -271,7 +273,7 @@ func (t *Txn) Watch(tableName string) (<-chan struct{}, error) {
 	return tab.changed, nil
 }
 
-// WatchRow is [Txn.Watch] for the row with the ID, even if there is none yet. The channel can
+// WatchRow is like [Txn.Watch] for the row with the ID, even if there is none yet. The channel can
 // also be closed by the change of another row. The table's schema must allow it.
 func (t *Txn) WatchRow(tableName string, id []byte) (<-chan struct{}, error) {
 	tab, _, err := t.table(tableName)

@@ -1,6 +1,5 @@
-// Package refusaltext says in words why the state machine refused a command. The state
-// machine itself records reasons with arguments, because its records are hashed: here
-// words can change with any version.
+// Package refusaltext turns the refusals of the state machine into messages for users. The state machine records only
+// reasons with arguments, because its records are hashed. The messages in this package can change with any version.
 package refusaltext
 
 import (
@@ -9,11 +8,11 @@ import (
 	"strings"
 )
 
-// Of returns the words for the detail of a refusal or of its audit record:
+// Of returns the message for the detail of a refusal or of its audit record, such as:
 //
 //	fence-outdated fence=3 pod=ns/a current=4
 //
-// Any other detail is returned unchanged, like the texts in records below feature level 2.
+// Any other detail is returned unchanged. That includes the texts that records store below fsm.RefusalCodeLevel.
 func Of(detail string) string {
 	reason := detail
 	earlier := ""
@@ -40,8 +39,8 @@ func Of(detail string) string {
 
 var placeholder = regexp.MustCompile(`\{[a-z-]+\}`)
 
-// arguments reads a list of name=value, where a value with spaces is quoted. It is not ok
-// for a list that was cut, as long records are.
+// arguments parses a list of name=value pairs, in which a value with spaces is quoted. It can fail for a list that was
+// truncated, as the details of long records are.
 func arguments(list string) (values map[string]string, ok bool) {
 	values = make(map[string]string)
 	for list != "" {

@@ -1,6 +1,6 @@
 package refusaltext
 
-// words are the texts by reason, with the names of arguments in braces.
+// words has the message for each reason. The names of arguments are in braces.
 var words = map[string]string{ //nolint:gosec // no credentials
 	"account-incomplete": "a funding account needs a chain ID, a genesis hash, an address and a nonce below 2^63",
 	"account-settled":    "the next nonce of funding account {account} on chain {chain} is already known",
