@@ -12,14 +12,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// AuditKept is how many audit records the state keeps, unless Meta has another number.
+// AuditKept is the number of audit records that the state keeps, unless Meta sets another number.
 const AuditKept = 100_000
 
-// auditedVersion is the command version that introduced records as [audit.Version] defines
-// them. Older entries must keep leaving the records that they left when they were written.
+// auditedVersion is the first command version whose audit records follow [audit.Version]. Older entries must still produce
+// exactly the records that they produced when they were written.
 const auditedVersion = 2
 
-// audited reports whether the current command leaves records of the present definition.
+// audited reports whether the current command writes audit records of the current format.
 func (w *entryTxn) audited() bool { return w.cmd.GetVersion() >= auditedVersion }
 
 // record adds an audit record about a change.
@@ -34,7 +34,7 @@ func (w *entryTxn) record(action, object, detail string) {
 	})
 }
 
-// plainCaller has only the fields that the records of older entries cover.
+// plainCaller returns a copy of the caller with only the fields that records of [audit.VersionPlain] cover.
 func plainCaller(c *fsmpb.Caller) *fsmpb.Caller {
 	if c == nil {
 		return nil
@@ -42,14 +42,14 @@ func plainCaller(c *fsmpb.Caller) *fsmpb.Caller {
 	return &fsmpb.Caller{Name: c.GetName(), Role: c.GetRole(), Remote: c.GetRemote()}
 }
 
-// recordIfAudited is record with a format, for records that older entries do not leave.
+// recordIfAudited formats and writes an audit record, but only for commands from [auditedVersion] on.
 func (w *entryTxn) recordIfAudited(action, object, format string, args ...any) {
 	if w.audited() {
 		w.record(action, object, fmt.Sprintf(format, args...))
 	}
 }
 
-// textIfAudited is a part of a detail that older entries do not have.
+// textIfAudited formats a part of a record's detail. For commands before [auditedVersion] it returns the empty string.
 func (w *entryTxn) textIfAudited(format string, args ...any) string {
 	if !w.audited() {
 		return ""
@@ -57,7 +57,7 @@ func (w *entryTxn) textIfAudited(format string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
-// auditCaller is the caller of the current command. Records of one entry share it.
+// auditCaller returns the caller of the current command. Consecutive records with the same caller share one message.
 func (w *entryTxn) auditCaller() *fsmpb.Caller {
 	if w.recorded.cmd != w.cmd {
 		w.recorded.cmd = w.cmd
@@ -71,7 +71,7 @@ func (w *entryTxn) auditCaller() *fsmpb.Caller {
 	return w.recorded.caller
 }
 
-// recorded is what the records of a command have in common.
+// recorded caches the caller of the last audit record and its encoding, for the next records of the entry.
 type recorded struct {
 	cmd     *fsmpb.Command
 	from    origin
@@ -79,10 +79,10 @@ type recorded struct {
 	encoded audit.EncodedCaller
 }
 
-// origin has the fields of a caller; a test compares it with the protocol.
+// origin has the fields of a caller in a comparable form. A test checks that it has all fields of [fsmpb.Caller].
 type origin struct{ name, role, remote, method, credential string }
 
-// origin is the command's caller. Controllers have no address but the node of the session.
+// origin returns the command's caller. A controller has no remote address, so the leader's node ID is used instead.
 func (w *entryTxn) origin() origin {
 	c := w.cmd.GetCaller()
 	return origin{
@@ -123,12 +123,13 @@ func (w *entryTxn) auditSum(a *fsmpb.Audit) audit.Hash {
 	}
 	sum, err := AuditRecord(a).Sum(w.auditHash())
 	if err != nil {
-		panic(fmt.Sprintf("audit record %d: %v", a.GetSeq(), err)) // we made it
+		// This program made the record, so it is valid.
+		panic(fmt.Sprintf("audit record %d: %v", a.GetSeq(), err))
 	}
 	return sum
 }
 
-// auditHash is the hash of the newest record before the one being added.
+// auditHash returns the hash of the record before the one that is being added.
 func (w *entryTxn) auditHash() []byte {
 	if last := w.changeAuditLog().by(w.meta.GetNextAudit() - 1); last != nil {
 		return last.GetHash()
@@ -143,7 +144,7 @@ func (w *entryTxn) auditKept() uint64 {
 	return AuditKept
 }
 
-// dropAudit drops the oldest record and keeps its hash, which verifies the next one.
+// dropAudit drops the oldest record. It keeps the record's hash, which is needed to verify the next record.
 func (w *entryTxn) dropAudit() {
 	anchor := w.changeAuditLog().dropOldest(w.meta.GetFirstAudit()).GetHash()
 	w.meta.FirstAudit++
@@ -153,8 +154,8 @@ func (w *entryTxn) dropAudit() {
 	}
 }
 
-// callerFields lists every field of a caller; a test compares it with the protocol. Fields
-// that are not listed are neither hashed nor shown.
+// callerFields returns every field of a caller by name. A field that is missing here would be neither hashed nor shown, so a
+// test compares the list with [fsmpb.Caller].
 func callerFields(c *fsmpb.Caller) map[string]string {
 	return map[string]string{
 		audit.CallerName:   c.GetName(),
@@ -177,8 +178,7 @@ func callerText(c *fsmpb.Caller) map[string]string {
 	return caller
 }
 
-// AuditRecord returns a record of the state as the hash chain, the API and the audit file have
-// it.
+// AuditRecord converts a stored record to the form that the hash chain, the API and the audit file use.
 func AuditRecord(a *fsmpb.Audit) audit.Record { return auditRecord(a, callerText(a.GetCaller())) }
 
 func auditRecord(a *fsmpb.Audit, caller map[string]string) audit.Record {
@@ -189,15 +189,15 @@ func auditRecord(a *fsmpb.Audit, caller map[string]string) audit.Record {
 	}
 }
 
-// AuditAnchor is the place before the oldest kept record. It has no hash if an older version
-// of this program dropped the record there.
+// AuditAnchor returns the number and hash of the record before the oldest kept one. The hash is empty if an older version of
+// this program dropped that record.
 func (v *View) AuditAnchor() audit.Head { return auditAnchor(v.Meta()) }
 
 func auditAnchor(m *fsmpb.Meta) audit.Head {
 	return audit.Head{Seq: max(m.GetFirstAudit(), 1) - 1, Hash: m.GetAuditAnchor()}
 }
 
-// AuditHead is the newest record, or the anchor if there is none.
+// AuditHead returns the number and hash of the newest record, or the anchor if there is no record.
 func (v *View) AuditHead() audit.Head { return auditHead(v.txn, v.Meta()) }
 
 func auditHead(txn *memdb.Txn, m *fsmpb.Meta) audit.Head {
@@ -208,11 +208,11 @@ func auditHead(txn *memdb.Txn, m *fsmpb.Meta) audit.Head {
 	return auditAnchor(m)
 }
 
-// AuditBy returns the record with the sequence number, nil if it is not kept.
+// AuditBy returns the record with the sequence number, or nil if it is not kept.
 func (v *View) AuditBy(seq uint64) *fsmpb.Audit { return auditLogOf(v.txn).by(seq) }
 
-// AuditRecords is [View.Audit] as [AuditRecord] has them. Consecutive records share the fields
-// of their caller, which must not be changed.
+// AuditRecords is like [View.Audit], but converts each record with [AuditRecord]. Consecutive records may share the map of
+// their caller, so it must not be modified.
 func (v *View) AuditRecords(from uint64) iter.Seq[audit.Record] {
 	return func(yield func(audit.Record) bool) {
 		var of *fsmpb.Caller
@@ -229,7 +229,7 @@ func (v *View) AuditRecords(from uint64) iter.Seq[audit.Record] {
 	}
 }
 
-// WatchAudit returns what changes with every new audit record.
+// WatchAudit watches for new audit records.
 func (v *View) WatchAudit() Changes { return v.watch(tableAudit) }
 
 // checkAudit verifies the chain from the anchor to the newest record.
@@ -248,20 +248,20 @@ func (c *checker) checkAudit() {
 	}
 }
 
-// truncateList joins the first names of a list.
+// truncateList joins the first eight names of a list, and adds how many it left out.
 func truncateList(names []string) string {
-	const most = 8
-	if len(names) > most {
-		names = append(names[:most:most], fmt.Sprintf("and %d more", len(names)-most))
+	const limit = 8
+	if len(names) > limit {
+		names = append(names[:limit:limit], fmt.Sprintf("and %d more", len(names)-limit))
 	}
 	return strings.Join(names, ", ")
 }
 
-// auditLog has the kept audit records, oldest first. It is the only row of its table: a command adds
-// and drops several records, and a tree of them would cost a fifth of its time.
+// auditLog has the kept audit records, oldest first. The whole list is a single row, because a command adds and drops
+// several records, and updating a tree would take a fifth of the command's time.
 //
-// Versions of the log share one array. That is safe because only the newest version is extended, and
-// no older one reaches beyond its own length.
+// All versions of the log share one array. That is safe because only the newest version is extended, and an older version
+// never reads beyond its own length.
 type auditLog struct{ records []*fsmpb.Audit }
 
 func auditLogOf(txn *memdb.Txn) auditLog {
@@ -286,7 +286,7 @@ func (l auditLog) from(seq uint64) []*fsmpb.Audit {
 	return l.records[at:]
 }
 
-// by returns the record with the sequence number, nil if it is not kept.
+// by returns the record with the sequence number, or nil if it is not kept.
 func (l auditLog) by(seq uint64) *fsmpb.Audit {
 	if len(l.records) == 0 {
 		return nil
@@ -301,7 +301,8 @@ func (l auditLog) by(seq uint64) *fsmpb.Audit {
 	return nil
 }
 
-// dropOldest drops and returns the oldest record if it has this sequence number, else nil.
+// dropOldest drops and returns the oldest record. If that record does not have this sequence number, it does nothing and
+// returns nil.
 func (l *auditLog) dropOldest(seq uint64) *fsmpb.Audit {
 	if len(l.records) == 0 || l.records[0].GetSeq() != seq {
 		return nil
@@ -320,10 +321,9 @@ func (l *auditLog) restore(a *fsmpb.Audit) error {
 	return nil
 }
 
-// recordAct records an operation that changes no state: what the leader does in Raft, or what
-// was read. It is logged before it is done, so nothing is done unrecorded; another record
-// follows if it fails. The proposer names the operation, so that versions of the program
-// cannot differ about which ones exist. Its value is nil.
+// recordAct audits an operation that does not change the state, such as a change of the Raft configuration or a read. The
+// record is written before the operation, so no operation goes unrecorded. If the operation fails, a second record follows.
+// The proposer names the operation, so that versions of the program cannot disagree about which operations exist.
 func (w *entryTxn) recordAct(c *fsmpb.RecordAct) Result {
 	if c.GetAction() == "" {
 		return Result{Refusal: refuseOperationUnnamed()}

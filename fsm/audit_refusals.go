@@ -5,23 +5,24 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Limits for records of refusals, so that a pod that repeats a refused request does not
-// displace records of changes.
+// These constants limit the audit records of refusals, so that a pod that repeats a refused request does not displace the
+// records of changes.
 const (
-	// refusalsAtOnce is how many can be recorded within a short time.
-	refusalsAtOnce = 100
-	// refusalEveryMS is the cluster time after which one more can be recorded.
+	// refusalBurst is the number of refusals that can be recorded in quick succession.
+	refusalBurst = 100
+	// refusalEveryMS is the cluster time after which one more refusal can be recorded.
 	refusalEveryMS = 60_000
-	// refusalMemory is how many records are searched for the same refusal, which is then not
-	// recorded again.
-	refusalMemory = 64
+	// refusalLookback is the number of recent records that are searched for the same refusal. A refusal that is found there is
+	// not recorded again.
+	refusalLookback = 64
 )
 
-// recordRefusal records a refused command of a caller outside of the cluster: it may be an attempt
-// to gain access. Repeats, and those beyond the limits, are only counted; the next record
-// has their number. Refusals that ask the client to retry are not recorded.
+// recordRefusal audits a refused command of an external caller, because it may be an attempt to gain access. Repeated
+// refusals and refusals beyond the rate limit are only counted, and the next recorded refusal states their number. Refusals
+// that ask the client to retry are not recorded.
 func (w *entryTxn) recordRefusal(refusal *Refusal) {
-	if !w.audited() || isInternal(w.cmd.GetCaller()) || refusal.Code == StaleSession || refusal.Code == PoolShort || refusal.Code == RestoreUnconfirmed {
+	if !w.audited() || isInternal(w.cmd.GetCaller()) ||
+		refusal.Code == StaleSession || refusal.Code == PoolShort || refusal.Code == RestoreUnconfirmed {
 		return
 	}
 	about := subjectOf(w.cmd)
@@ -29,7 +30,7 @@ func (w *entryTxn) recordRefusal(refusal *Refusal) {
 		Version: audit.Version, Term: w.term, Caller: w.auditCaller(), Action: about.action, Object: truncate(about.object),
 		Outcome: audit.Refused(string(refusal.Code)), Detail: truncate(w.recordedDetail(refusal)),
 	}
-	if w.repeated(a) || !w.mayRecordRefusal() {
+	if w.isRepeatedRefusal(a) || !w.mayRecordRefusal() {
 		w.meta.AuditLeftOut++
 		return
 	}
@@ -44,7 +45,7 @@ func (w *entryTxn) recordRefusal(refusal *Refusal) {
 	w.append(a)
 }
 
-// recordsReasons reports whether records have reasons with arguments, and not texts.
+// recordsReasons reports whether audit records store the reason of a refusal with its arguments, instead of its text.
 func (w *entryTxn) recordsReasons() bool { return w.atLevel(RefusalCodeLevel) }
 
 func (w *entryTxn) recordedDetail(refusal *Refusal) string {
@@ -59,11 +60,11 @@ func isInternal(c *fsmpb.Caller) bool {
 	return c.GetName() == "" || c.GetRole() == "duty" || c.GetRole() == "member"
 }
 
-// repeated reports whether the caller was refused the same a short while ago.
-func (w *entryTxn) repeated(a *fsmpb.Audit) bool {
+// isRepeatedRefusal reports whether a recent record has the same caller, action, object and outcome.
+func (w *entryTxn) isRepeatedRefusal(a *fsmpb.Audit) bool {
 	log := auditLogOf(w.txn)
 	newest := w.meta.GetNextAudit()
-	for seq := newest; seq > 0 && newest-seq < refusalMemory; seq-- {
+	for seq := newest; seq > 0 && newest-seq < refusalLookback; seq-- {
 		b := log.by(seq)
 		if b == nil {
 			return false
@@ -76,26 +77,26 @@ func (w *entryTxn) repeated(a *fsmpb.Audit) bool {
 	return false
 }
 
-// sameCaller compares what callers proved, since another certificate or token can have the
-// same name. Callers of older entries have a name only.
+// sameCaller compares two callers by name and credential, because different certificates or tokens can have the same name.
+// Callers in older entries have no credential.
 func sameCaller(a, b *fsmpb.Caller) bool {
 	return a.GetName() == b.GetName() && a.GetMethod() == b.GetMethod() && a.GetCredential() == b.GetCredential()
 }
 
-// mayRecordRefusal uses one of the places for refusals, which return with cluster time.
+// mayRecordRefusal takes one token from a bucket that refills with cluster time, and reports whether there was one.
 func (w *entryTxn) mayRecordRefusal() bool {
 	since := w.meta.GetClusterTimeMs() - w.meta.GetAuditRefusalsAtMs()
-	back := since / refusalEveryMS
-	w.meta.AuditRefusalsAtMs += back * refusalEveryMS
-	w.meta.AuditRefusals -= uint32(min(back, uint64(w.meta.GetAuditRefusals()))) //nolint:gosec // at most what it was
-	if w.meta.GetAuditRefusals() >= refusalsAtOnce {
+	refilled := since / refusalEveryMS
+	w.meta.AuditRefusalsAtMs += refilled * refusalEveryMS
+	w.meta.AuditRefusals -= uint32(min(refilled, uint64(w.meta.GetAuditRefusals()))) //nolint:gosec // at most what it was
+	if w.meta.GetAuditRefusals() >= refusalBurst {
 		return false
 	}
 	w.meta.AuditRefusals++
 	return true
 }
 
-// hexNames lists public keys, as many as fit a record.
+// hexNames formats public keys for an audit record. It shortens a long list.
 func hexNames(list [][]byte) string {
 	names := make([]string, len(list))
 	for i, b := range list {

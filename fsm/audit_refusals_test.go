@@ -40,16 +40,16 @@ func TestRefusalsCanNotFlood(t *testing.T) {
 	for i := range 1000 {
 		r.do(&fsmpb.Release{Namespace: "ns", Pod: "p" + itoa(uint64(i)), Fence: 1})
 	}
-	require.Len(t, records(r.View(), before), refusalsAtOnce)
+	require.Len(t, records(r.View(), before), refusalBurst)
 	r.ok(&fsmpb.Tick{ElapsedMs: refusalEveryMS - 1})
 	r.refused(NotFound, &fsmpb.Release{Namespace: "ns", Pod: "x", Fence: 1})
-	require.Len(t, records(r.View(), before), refusalsAtOnce)
+	require.Len(t, records(r.View(), before), refusalBurst)
 	r.ok(&fsmpb.Tick{ElapsedMs: 1})
 	r.refused(NotFound, &fsmpb.Release{Namespace: "ns", Pod: "y", Fence: 1})
 	r.refused(NotFound, &fsmpb.Release{Namespace: "ns", Pod: "z", Fence: 1})
 	got := records(r.View(), before)
-	require.Len(t, got, refusalsAtOnce+1, "a minute gives back one place")
-	require.Contains(t, got[refusalsAtOnce].Detail, "left-out=901 ")
+	require.Len(t, got, refusalBurst+1, "a minute gives back one place")
+	require.Contains(t, got[refusalBurst].Detail, "left-out=901 ")
 }
 
 func TestRefusalsThatAreNoNews(t *testing.T) {

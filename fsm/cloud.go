@@ -20,7 +20,7 @@ var actionTexts = map[fsmpb.ActOnCloud_Action]string{
 	fsmpb.ActOnCloud_ACTION_STOP:        "stop",
 }
 
-// statesForAction are the states in which an action is possible.
+// statesForAction lists the states in which each action is possible.
 var statesForAction = map[fsmpb.ActOnCloud_Action][]fsmpb.CloudState{
 	fsmpb.ActOnCloud_ACTION_INSTANTIATE: {fsmpb.CloudState_CLOUD_STATE_CREATED, fsmpb.CloudState_CLOUD_STATE_TERMINATED},
 	fsmpb.ActOnCloud_ACTION_UPDATE:      upStates,
@@ -30,12 +30,12 @@ var statesForAction = map[fsmpb.ActOnCloud_Action][]fsmpb.CloudState{
 	fsmpb.ActOnCloud_ACTION_TERMINATE: append(slices.Clone(upStates), fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED),
 }
 
-// upStates are the states of a cloud that is in its clusters, or is being applied to them.
+// upStates are the states of a cloud that has been applied to its Kubernetes clusters, or is being applied.
 var upStates = []fsmpb.CloudState{
 	fsmpb.CloudState_CLOUD_STATE_INSTANTIATING, fsmpb.CloudState_CLOUD_STATE_INSTANTIATED, fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED,
 }
 
-// IsUp reports whether a cloud is in its clusters, or is being applied to them.
+// IsUp reports whether a cloud has been applied to its Kubernetes clusters, or is being applied.
 func IsUp(c *fsmpb.LogicalCloud) bool { return slices.Contains(upStates, c.GetState()) }
 
 // isLive reports whether a cloud is up or is being terminated.
@@ -53,7 +53,7 @@ var stateTexts = map[fsmpb.CloudState]string{
 	fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED:   "TerminateFailed",
 }
 
-// StateText is a cloud's state the way the API writes it.
+// StateText returns a cloud's state as the API spells it.
 func StateText(s fsmpb.CloudState) string { return stateTexts[s] }
 
 func statesText(states []fsmpb.CloudState) string {
@@ -66,8 +66,8 @@ func statesText(states []fsmpb.CloudState) string {
 
 func stateText(c *fsmpb.LogicalCloud) string { return StateText(c.GetState()) }
 
-// copyCloud copies a cloud's row for changes. Messages in it are shared and must not be
-// changed.
+// copyCloud returns a shallow copy of a cloud's row, and the cloud in that copy. Nested messages are shared with the
+// original, so they must be replaced and not modified.
 func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 	old := o.GetCloud()
 	c := &fsmpb.LogicalCloud{
@@ -85,10 +85,11 @@ func (w *entryTxn) nextGeneration() uint64 {
 	return w.meta.GetGeneration()
 }
 
-// NextGeneration is the generation of the next cloud that is instantiated or gets a new key.
+// NextGeneration returns the generation that the next cloud gets when it is instantiated or its key is rotated.
 func NextGeneration(m *fsmpb.Meta) uint64 { return m.GetGeneration() + perGeneration }
 
-// perGeneration is how far a new generation moves the counter: for its revision and itself.
+// perGeneration is how many numbers a new generation takes from the counter: one for the plan's revision, and one for the
+// generation.
 const perGeneration = 2
 
 // actOnCloud starts an operator's action on a cloud. Its value is the resulting
@@ -122,14 +123,15 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	w.remember(c, actionTexts[a.GetAction()])
-	w.dropRemarked(c)
+	w.appendAction(c, actionTexts[a.GetAction()])
+	w.dropRowsKeptForRemarks(c)
 	w.putObject(next)
 	w.updateCloudState(a.GetProject(), a.GetCloud())
 	w.record("cloud."+actionTexts[a.GetAction()], objectPath(o),
 		fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))
 	if k := a.GetKey(); k != nil && k.GetProject() == a.GetProject() && k.GetCloud() == a.GetCloud() {
-		_ = w.installCloudKey(k) // after a refusal the controller generates another key
+		// If the key is refused, the controller generates another one.
+		_ = w.installCloudKey(k)
 	}
 	return Result{Value: w.cloud(a.GetProject(), a.GetCloud()).GetCloud()}
 }
@@ -148,21 +150,21 @@ func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// stop makes a pending action count as failed, so that a cloud can be deleted although a cluster is
-// unreachable. The leader keeps trying until then.
+// stop marks a pending action as failed, so that a cloud can be deleted although one of its Kubernetes clusters is
+// unreachable. The leader keeps retrying the action until the cloud is deleted.
 func (w *entryTxn) stop(c *fsmpb.LogicalCloud) *Refusal {
 	switch past := c.GetActions(); {
 	case len(past) > 0 && past[len(past)-1].GetAction() == actionTexts[fsmpb.ActOnCloud_ACTION_STOP]:
 		return refuseCloudStopped(c.GetProject(), c.GetMetadata().GetName())
 	case c.GetState() == fsmpb.CloudState_CLOUD_STATE_INSTANTIATING:
-		w.enter(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED)
+		w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED)
 	case c.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATING:
-		w.enter(c, fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED)
+		w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED)
 	}
 	return nil
 }
 
-func (w *entryTxn) remember(c *fsmpb.LogicalCloud, action string) {
+func (w *entryTxn) appendAction(c *fsmpb.LogicalCloud, action string) {
 	past := c.GetActions()
 	c.Actions = append(slices.Clone(past[max(0, len(past)-maxActions+1):]), &fsmpb.CloudAction{
 		Action: action, Revision: c.GetPlan().GetRevision(), Generation: c.GetGeneration(),
@@ -170,12 +172,12 @@ func (w *entryTxn) remember(c *fsmpb.LogicalCloud, action string) {
 	})
 }
 
-func (w *entryTxn) enter(c *fsmpb.LogicalCloud, s fsmpb.CloudState) {
+func (w *entryTxn) setCloudState(c *fsmpb.LogicalCloud, s fsmpb.CloudState) {
 	c.State = s
 	c.SinceMs = w.meta.GetClusterTimeMs()
 }
 
-// updateCloudState records that an action has finished in all clusters.
+// updateCloudState stores the state that follows from the cloud's certificates, if it has changed.
 func (w *entryTxn) updateCloudState(project, name string) {
 	o := w.cloud(project, name)
 	state := w.cloudState(o.GetCloud())
@@ -183,7 +185,7 @@ func (w *entryTxn) updateCloudState(project, name string) {
 		return
 	}
 	next, c := copyCloud(o)
-	w.enter(c, state)
+	w.setCloudState(c, state)
 	w.putObject(next)
 	w.record("cloud.state", objectPath(o), stateText(c))
 }
@@ -195,7 +197,8 @@ func (w *entryTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 	stuck := false
 	for row := range certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName()) {
 		if row.GetRemoving() && IsUp(c) {
-			continue // the cloud is leaving this cluster, which may be lost
+			// The cloud is being removed from this Kubernetes cluster. That cluster may be lost, so it must not hold the cloud up.
+			continue
 		}
 		done = done && !isOpenCertificate(row)
 		refused = refused || isRefusedCertificate(row) && row.GetPem() == ""
@@ -227,7 +230,8 @@ func isStuck(row *fsmpb.Certificate) bool {
 	return row.GetRemoving() && !row.GetRemoved() && row.GetCode() == CodeStuck
 }
 
-// plan is what the cloud's clusters should contain from now on: nothing at level 0.
+// plan returns what the cloud's Kubernetes clusters should contain from now on. The plan of an admin cloud (EMCO's level 0)
+// is empty.
 func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 	project := c.GetProject()
 	name := c.GetMetadata().GetName()
@@ -242,7 +246,7 @@ func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 			return nil, refusal
 		}
 	}
-	// An update must be able to take the last permission away.
+	// A cloud that is up needs no permission on its namespace, so that an update can remove the last one.
 	primary := len(c.GetClusterRoles()) > 0 || IsUp(c) && LiveChanges(w.meta)
 	for o := range objectsUnder(w.txn, kindPermission, project, name) {
 		p.Permissions = append(p.Permissions, o.GetPermission())
@@ -264,8 +268,8 @@ func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 	return p, nil
 }
 
-// checkNamespace refuses a namespace that a cloud of another project uses, or still has objects
-// in, in the same Kubernetes cluster: their users would have each other's rights.
+// checkNamespace refuses a namespace if a cloud of another project uses it in the same Kubernetes cluster, or still has
+// objects in it. The users of both clouds would otherwise have each other's rights.
 func (w *entryTxn) checkNamespace(c *fsmpb.LogicalCloud, r *fsmpb.ClusterReference) *Refusal {
 	for _, k := range w.sameKubernetes(r.GetProvider(), r.GetCluster()) {
 		for other := range certificatesOn(w.txn, indexOn, k.GetProvider(), k.GetMetadata().GetName()) {
@@ -280,15 +284,14 @@ func (w *entryTxn) checkNamespace(c *fsmpb.LogicalCloud, r *fsmpb.ClusterReferen
 	return nil
 }
 
-// planWithRevision is the same plan under another revision.
+// planWithRevision returns a copy of the plan with another revision.
 func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
 	return &fsmpb.CloudPlan{
 		Revision: revision, References: p.GetReferences(), Permissions: p.GetPermissions(), Quotas: p.GetQuotas(), Settings: p.GetSettings(),
 	}
 }
 
-// WantedSettings are the settings that the next update of a cloud applies. Its users have no
-// generations.
+// WantedSettings returns the settings that the next update of a cloud will apply. The generations of their users are not set.
 func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	s := &fsmpb.CloudSettings{
 		Labels: c.GetLabels(), ExpirationSeconds: c.GetExpirationSeconds(), Groups: c.GetGroups(), ClusterRoles: c.GetClusterRoles(),
@@ -300,8 +303,7 @@ func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	return s
 }
 
-// PlannedSettings are the settings that a cloud's clusters should have now. They have at least
-// one user.
+// PlannedSettings returns the settings that a cloud's Kubernetes clusters should have now. The settings list at least one user.
 func PlannedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	if s := c.GetPlan().GetSettings(); len(s.GetUsers()) > 0 {
 		return s
@@ -311,18 +313,19 @@ func PlannedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	return s
 }
 
-// planWithSettings is the cloud's plan, independent of later changes of the cloud.
+// planWithSettings returns a copy of the cloud's plan that includes its settings, so that later edits of the cloud do not
+// affect it.
 func planWithSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudPlan {
 	p := planWithRevision(c.GetPlan(), c.GetPlan().GetRevision())
 	p.Settings = PlannedSettings(c)
 	return p
 }
 
-// LiveChanges reports whether the feature level allows to change users, labels and references of
-// live clouds, and to record the health of Kubernetes clusters.
+// LiveChanges reports whether the feature level allows changing the users, labels and references of a live cloud, and
+// recording the health of Kubernetes clusters.
 func LiveChanges(m *fsmpb.Meta) bool { return m.GetFeatureLevel() >= ExportLevel }
 
-// cloudFieldsLevel is the feature level that the fields of an older command need.
+// cloudFieldsLevel returns the feature level that a command about clouds needs because of the fields that it sets.
 func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
 	o := cmd.GetPutObject().GetObject()
 	c := o.GetCloud()
@@ -338,10 +341,10 @@ func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
 		}) {
 		return ExportLevel
 	}
-	return 0
+	return baseLevel
 }
 
-// isForEMCO reports whether a command has kinds, fields or actions that serve EMCO's users.
+// isForEMCO reports whether a command uses a kind, field or action that exists for compatibility with EMCO.
 func isForEMCO(cmd *fsmpb.Command) bool {
 	o := cmp.Or(cmd.GetPutObject().GetObject(), cmd.GetDeleteObject().GetObject())
 	return o.GetClusterLabel() != nil || o.GetClusterKeyValues() != nil || o.GetController() != nil ||

@@ -9,11 +9,15 @@ import (
 )
 
 const (
-	maxRequestName = 253      // of Kubernetes
-	maxCertificate = 64 << 10 // bytes of PEM
-	maxObserve     = 1024     // observations or requests in one command
-	maxCloudKey    = 16 << 10 // bytes, of each part
-	maxRemarks     = 16
+	// maxRequestName is the maximum length of a name in Kubernetes.
+	maxRequestName = 253
+	// maxCertificate is the maximum length of a certificate in PEM, in bytes.
+	maxCertificate = 64 << 10
+	// maxObserve is the maximum number of observations or requests in one command.
+	maxObserve = 1024
+	// maxCloudKey is the maximum length, in bytes, of each part of a cloud's key.
+	maxCloudKey = 16 << 10
+	maxRemarks  = 16
 )
 
 // CodeStuck means that objects of a terminated cloud cannot be removed from a cluster.
@@ -23,8 +27,7 @@ func isRefusedCertificate(c *fsmpb.Certificate) bool {
 	return c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
-// installCloudKey stores the key of a generation that has none, and its first certificate
-// requests. Its value is nil.
+// installCloudKey stores the key of a generation that has none, and its first certificate requests.
 func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	switch cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
@@ -64,11 +67,11 @@ func checkCloudKey(k *fsmpb.CloudKey) *Refusal {
 	return nil
 }
 
-// Requested is the value of a RequestCertificates command: how many were recorded.
+// Requested is the value of a RequestCertificates command. It counts the requests that were recorded.
 type Requested int
 
-// requestCertificates records requests that are about to be created in Kubernetes. Outdated
-// ones are skipped; if all are, the command is refused.
+// requestCertificates records certificate requests before they are created in Kubernetes. It skips outdated requests, and is
+// refused if all of them are outdated.
 func (w *entryTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 	if n := len(c.GetRequests()); n == 0 || n > maxObserve {
 		return Result{Refusal: refuseCertificateRequestCountInvalid(n, maxObserve)}
@@ -85,7 +88,7 @@ func (w *entryTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 	return Result{Value: Requested(done)}
 }
 
-// recordRequest records one request, if the certificate waits for one or is renewed.
+// recordRequest records a request for a certificate that is wanted or is being renewed. It reports whether it recorded the request.
 func (w *entryTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
 	old := w.certificateFor(r.GetProject(), r.GetCloud(), r.GetReference(), r.GetGeneration())
 	cloud := w.cloudFor(r.GetProject(), r.GetCloud(), r.GetGeneration())
@@ -123,8 +126,7 @@ func (w *entryTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
 	row.Detail = detail
 }
 
-// discloseKubeconfig records that the caller is about to get the key and certificates of this
-// generation. Its value is nil.
+// discloseKubeconfig records that the caller is about to get the key and certificates of this generation.
 func (w *entryTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration())
@@ -150,12 +152,11 @@ func (w *entryTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	return Result{}
 }
 
-// Observed is the value of an ObserveCertificates command: how many observations were
-// accepted.
+// Observed is the value of an ObserveCertificates command. It counts the observations that were accepted.
 type Observed int
 
-// observeCertificates records what the leader did and saw in the clusters. Observations of an
-// older generation, round or request are skipped; if all are, the command is refused.
+// observeCertificates records what the leader did and saw in the Kubernetes clusters. It skips observations of an older
+// generation, round or request, and is refused if it skips all of them.
 func (w *entryTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 	if n := len(c.GetObservations()); n == 0 || n > maxObserve {
 		return Result{Refusal: refuseObservationCountInvalid(n, maxObserve)}
@@ -195,14 +196,16 @@ func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal 
 	if refusal != nil {
 		return refusal
 	}
-	if !isRefusedCertificate(old) || !isRefusedCertificate(row) || !LiveChanges(w.meta) { // the reason of a refusal stays
+	// A certificate that remains denied or failed keeps the reason for that.
+	if !isRefusedCertificate(old) || !isRefusedCertificate(row) || !LiveChanges(w.meta) {
 		w.setWaitReason(row, o.GetCode(), o.GetDetail())
 	}
 	if proto.Equal(row, old) {
 		return nil
 	}
 	mustInsert(w.txn, tableCertificates, row)
-	if row.GetRemoved() && w.isLeaving(row) && len(row.GetRemarks()) == 0 { // remarks stay until the next action
+	// A row with remarks is kept until the cloud's next action.
+	if row.GetRemoved() && w.isLeaving(row) && len(row.GetRemarks()) == 0 {
 		mustDelete(w.txn, tableCertificates, row)
 	}
 	w.updateCloudState(o.GetProject(), o.GetCloud())
@@ -308,7 +311,7 @@ func (w *entryTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 	return nil
 }
 
-// observeRejected discards a certificate that no longer logs in, and requests another one.
+// observeRejected discards a certificate that Kubernetes no longer accepts, and marks a new one as wanted.
 func (w *entryTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	if row.GetPem() == "" || row.GetSerial() != o.GetSerial() {
 		return refuseCertificateRequestsOutdated()
@@ -319,7 +322,7 @@ func (w *entryTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateO
 	w.record("certificate.rejected", certificatePath(row), "serial number "+row.GetRejectedSerial())
 	next, c := copyCloud(w.cloud(row.GetProject(), row.GetCloud()))
 	if c.GetState() == fsmpb.CloudState_CLOUD_STATE_INSTANTIATED {
-		w.enter(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
+		w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
 		w.putObject(next)
 	}
 	return nil

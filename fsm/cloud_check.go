@@ -114,8 +114,8 @@ func (c *checker) checkCertificateState(row *fsmpb.Certificate, cloud *fsmpb.Log
 	}
 }
 
-// numberUsers gives each user of the plan a generation: the one in known, or a new one. It deletes
-// the keys of all other generations.
+// numberUsers gives each user of the plan a generation. A user who is listed in known keeps that generation, and any other
+// user gets a new one. The keys of all other generations are deleted.
 func (w *entryTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) {
 	if c.GetPlan().GetSettings() == nil {
 		return
@@ -138,7 +138,7 @@ func (w *entryTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) 
 	}
 }
 
-// userName is the planned user with a generation, empty if there is none.
+// userName returns the name of the planned user with the generation, or the empty string if there is none.
 func userName(c *fsmpb.LogicalCloud, generation uint64) string {
 	for _, u := range PlannedSettings(c).GetUsers() {
 		if u.GetGeneration() == generation {
@@ -148,7 +148,7 @@ func userName(c *fsmpb.LogicalCloud, generation uint64) string {
 	return ""
 }
 
-// hasInvalidUser reports whether a name is empty or duplicate.
+// hasInvalidUser reports whether the name of one of the cloud's users is empty or duplicate.
 func hasInvalidUser(c *fsmpb.LogicalCloud) bool {
 	names := append([]string{"", c.GetUser()}, c.GetUsers()...)
 	slices.Sort(names)
@@ -161,9 +161,9 @@ func (w *entryTxn) userKeys(c *fsmpb.LogicalCloud) []*fsmpb.Object {
 	return gather(objectsUnder(w.txn, kindUserKey, c.GetProject(), c.GetMetadata().GetName()))
 }
 
-// CloudFor returns a cloud as it is planned for the user with a generation: with that user's name,
-// generation and key, and the planned labels and expiration. If no user has the generation, it has
-// no user, and the cloud's own generation. It is nil if the cloud does not exist.
+// CloudFor returns the cloud as it applies to the user with the generation. The result has that user's name, generation and
+// key, and the labels and expiration of the plan. If no user has the generation, the result has no user and keeps the
+// cloud's own generation. It is nil if the cloud does not exist.
 func (v *View) CloudFor(project, name string, generation uint64) *fsmpb.LogicalCloud {
 	return (&entryTxn{txn: v.txn}).cloudFor(project, name, generation)
 }
@@ -185,7 +185,8 @@ func (w *entryTxn) cloudFor(project, name string, generation uint64) *fsmpb.Logi
 	return c
 }
 
-// CertificateFor returns the row of the user with a generation, or else the reference's main row.
+// CertificateFor returns the certificate row of the user with the generation. If that user has no row of its own, it returns
+// the main row of the reference.
 func (v *View) CertificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
 	return (&entryTxn{txn: v.txn}).certificateFor(project, cloud, reference, generation)
 }

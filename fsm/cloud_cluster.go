@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// identifyCluster records the UID of a registered Kubernetes cluster. It cannot change while
-// logical clouds are applied to it. Its value is nil.
+// identifyCluster records the UID of a registered Kubernetes cluster. The UID cannot change while logical clouds are applied
+// to that cluster.
 func (w *entryTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	switch was := o.GetCluster().GetUid(); {
@@ -39,7 +39,7 @@ func (w *entryTxn) hasClouds(provider, cluster string) bool {
 	return false
 }
 
-// sameKubernetes lists the registrations of the same Kubernetes cluster, this one first.
+// sameKubernetes returns all registrations of the same Kubernetes cluster, starting with the given one.
 func (w *entryTxn) sameKubernetes(provider, cluster string) []*fsmpb.KubernetesCluster {
 	mine := w.object(kindCluster, provider, cluster).GetCluster()
 	list := []*fsmpb.KubernetesCluster{mine}
@@ -52,7 +52,6 @@ func (w *entryTxn) sameKubernetes(provider, cluster string) []*fsmpb.KubernetesC
 }
 
 // observeCluster records the health of a registered Kubernetes cluster, or how its users log in.
-// Its value is nil.
 func (w *entryTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	if o == nil {
@@ -80,7 +79,7 @@ func (w *entryTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
 	return Result{}
 }
 
-// UserCredentialText is a kind of credential the way the API writes it, empty if it is unknown.
+// UserCredentialText returns a kind of credential as the API spells it, or the empty string for an unknown kind.
 func UserCredentialText(c fsmpb.UserCredential) string {
 	switch c {
 	case fsmpb.UserCredential_USER_CREDENTIAL_CERTIFICATE:
@@ -92,12 +91,13 @@ func UserCredentialText(c fsmpb.UserCredential) string {
 	}
 }
 
-// UserEndpoint is the URL of a Kubernetes cluster in the kubeconfigs of users.
+// UserEndpoint returns the URL that the kubeconfigs of users have for a Kubernetes cluster.
 func UserEndpoint(k *fsmpb.KubernetesCluster) string {
 	return cmp.Or(k.GetUserEndpoint(), k.GetServer())
 }
 
-// keepClusterFields copies what a new kubeconfig does not replace. Its health is unknown.
+// keepClusterFields copies the fields that survive a new kubeconfig from was to k. The health is not copied, because it is
+// unknown for the new kubeconfig.
 func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	k.Uid = was.GetUid()
 	k.UserCredential = was.GetUserCredential()
@@ -107,8 +107,8 @@ func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	}
 }
 
-// checkRsync checks the fields for EMCO's rsync and monitor. A provider cannot move to rsync while
-// it has clusters: what was applied to them directly would never be removed.
+// checkRsync checks the fields for EMCO's rsync and monitor. A provider cannot switch to rsync while it has clusters,
+// because the objects that were applied to them directly would never be removed.
 func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	o := c.GetObject()
 	via := o.GetProvider().GetRsync()
@@ -127,7 +127,8 @@ func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	return w.checkCiphertext(via.GetSealed())
 }
 
-// keepRsync keeps the connection of a provider that is replaced without one: clients cannot read it.
+// keepRsync keeps a provider's connection to rsync if the replacement has none. Clients cannot read the connection, so they
+// cannot send it back.
 func keepRsync(old, asked *fsmpb.Object) {
 	if p := asked.GetProvider(); p != nil && p.GetRsync() == nil {
 		p.Rsync = old.GetProvider().GetRsync()

@@ -11,13 +11,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Bounds of what operators describe.
+// These constants limit the objects that operators create.
 const (
-	// MaxCloudParts is how many references, permissions, quotas, or key-values a logical cloud
-	// can have, of each.
+	// MaxCloudParts is the maximum number of objects of each kind below a logical cloud: references, permissions, quotas and
+	// key-values.
 	MaxCloudParts = 256
-	// maxObject is the maximum length of an object, in bytes, so that a plan fits a record of
-	// a snapshot.
+	// maxObject is the maximum length of an object, in bytes. Permissions and quotas are limited to maxPart instead, so that a
+	// plan with all of them fits into one snapshot record.
 	maxObject     = 1 << 20
 	maxPart       = 8 << 10
 	maxObjectName = 128
@@ -60,7 +60,7 @@ func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	return Result{Value: asked}
 }
 
-// operatorFields is a copy of an object with only the fields that an operator sets.
+// operatorFields returns a copy of an object with only the fields that an operator sets.
 func operatorFields(o *fsmpb.Object) *fsmpb.Object {
 	if o == nil || o.GetUserKey() != nil {
 		return &fsmpb.Object{}
@@ -84,8 +84,8 @@ func operatorFields(o *fsmpb.Object) *fsmpb.Object {
 	return o
 }
 
-// sameOperatorFields reports whether an operator sets the same in two objects. Ciphertexts
-// cannot be compared here; the Idempotency-Key says that it is the same request.
+// sameOperatorFields reports whether two objects agree in the fields that an operator sets. It ignores ciphertexts, which
+// differ even for equal secrets. A repeated creation is recognized by its Idempotency-Key instead.
 func sameOperatorFields(a, b *fsmpb.Object) bool {
 	a = operatorFields(a)
 	b = operatorFields(b)
@@ -135,7 +135,7 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 	return Result{Value: asked}
 }
 
-// checkReplace refuses to change what an update cannot apply to a live cloud.
+// checkReplace refuses changes that an update could not apply to a live cloud.
 func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	if asked.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
 		return refuseCloudLevelFixed(objectText(old))
@@ -163,8 +163,8 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// checkNotLive refuses to change the cluster references of a cloud that is being terminated; before
-// [LiveChanges], of any live cloud.
+// checkNotLive refuses to change the cluster references of a cloud that is being terminated. Without [LiveChanges] it
+// refuses that for every live cloud.
 func (w *entryTxn) checkNotLive(project, cloud, done string) *Refusal {
 	if c := w.cloud(project, cloud).GetCloud(); isLive(c) && (!IsUp(c) || !LiveChanges(w.meta)) {
 		return refuseReferencesInUse(project, cloud, stateText(c), done)
@@ -246,12 +246,13 @@ func checkObject(o *fsmpb.Object) *Refusal {
 			return refuseObjectNameInvalid(kindTexts[kind], maxObjectName)
 		}
 	}
-	most := maxObject
+	limit := maxObject
 	if kind == kindPermission || kind == kindQuota {
-		most = maxPart // a cloud's plan contains all of them
+		// A cloud's plan contains all of its permissions and quotas.
+		limit = maxPart
 	}
-	if n := proto.Size(o); n > most {
-		return refuseObjectTooLong(objectText(o), n, most)
+	if n := proto.Size(o); n > limit {
+		return refuseObjectTooLong(objectText(o), n, limit)
 	}
 	if c := o.GetCloud(); c != nil && !fitsLevel(c) {
 		return refuseCloudIncomplete(objectText(o))
@@ -259,7 +260,7 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// fitsLevel reports whether a cloud has a namespace and valid users, or at level 0 neither.
+// fitsLevel reports whether a cloud has a namespace and valid users. An admin cloud (EMCO's level 0) must have neither.
 func fitsLevel(c *fsmpb.LogicalCloud) bool {
 	if c.GetAdmin() {
 		return c.GetNamespace() == "" && c.GetUser() == "" && len(c.GetUsers()) == 0
@@ -267,8 +268,7 @@ func fitsLevel(c *fsmpb.LogicalCloud) bool {
 	return c.GetNamespace() != "" && !hasInvalidUser(c)
 }
 
-// deleteObject deletes an object that nothing else uses, and everything below a cloud or a
-// Kubernetes cluster. Its value is nil.
+// deleteObject deletes an object that nothing else uses, and everything below a cloud or a Kubernetes cluster.
 func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 	kind, names := objectNames(c.GetObject())
 	if kind == 0 || kind == kindUserKey {
@@ -309,7 +309,7 @@ func (w *entryTxn) dropBelow(kinds []byte, parent ...string) {
 	}
 }
 
-// dropLeaving gives up removing clouds from a lost cluster.
+// dropLeaving abandons the pending removals of clouds from a Kubernetes cluster that is being deleted.
 func (w *entryTxn) dropLeaving(provider, cluster string) {
 	for _, row := range gather(certificatesOn(w.txn, indexOpen, provider, cluster)) {
 		mustDelete(w.txn, tableCertificates, row)
@@ -320,9 +320,9 @@ func (w *entryTxn) dropLeaving(provider, cluster string) {
 func (w *entryTxn) checkDelete(o *fsmpb.Object) *Refusal {
 	switch k := o.GetKind().(type) {
 	case *fsmpb.Object_Project:
-		return w.empty(o, kindCloud, k.Project.GetMetadata().GetName())
+		return w.requireNoChildren(o, kindCloud, k.Project.GetMetadata().GetName())
 	case *fsmpb.Object_Provider:
-		return w.empty(o, kindCluster, k.Provider.GetMetadata().GetName())
+		return w.requireNoChildren(o, kindCluster, k.Provider.GetMetadata().GetName())
 	case *fsmpb.Object_Cluster:
 		provider := k.Cluster.GetProvider()
 		name := k.Cluster.GetMetadata().GetName()
@@ -348,7 +348,7 @@ func (w *entryTxn) checkDelete(o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-func (w *entryTxn) empty(o *fsmpb.Object, kind byte, name string) *Refusal {
+func (w *entryTxn) requireNoChildren(o *fsmpb.Object, kind byte, name string) *Refusal {
 	for child := range objectsUnder(w.txn, kind, name) {
 		return refuseObjectNotEmpty(objectText(o), objectText(child))
 	}

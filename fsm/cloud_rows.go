@@ -8,8 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A cloud has one main row per reference of its plan, with the progress of its objects and the
-// certificate for the cloud's key. Each user with a generation of its own has another row there.
+// A cloud has one main row in the table of certificates for each reference of its plan. The main row tracks the cloud's
+// objects in that Kubernetes cluster, and the certificate for the cloud's key. Each user with a separate generation has an
+// additional row for each reference.
 
 const (
 	certificateWanted    = fsmpb.CertificateState_CERTIFICATE_STATE_WANTED
@@ -24,8 +25,8 @@ func (w *entryTxn) referenceOf(c *fsmpb.LogicalCloud, name string) *fsmpb.Cluste
 	return w.object(kindReference, c.GetProject(), c.GetMetadata().GetName(), name).GetReference()
 }
 
-// dropRemarked deletes the rows of clusters that a cloud has left, which were kept for their remarks.
-func (w *entryTxn) dropRemarked(c *fsmpb.LogicalCloud) {
+// dropRowsKeptForRemarks deletes the rows of Kubernetes clusters that a cloud has left. They were kept only to show their remarks.
+func (w *entryTxn) dropRowsKeptForRemarks(c *fsmpb.LogicalCloud) {
 	for _, row := range w.rowsOf(c) {
 		if row.GetRemoved() && len(row.GetRemarks()) > 0 && w.isLeaving(row) {
 			mustDelete(w.txn, tableCertificates, row)
@@ -48,7 +49,8 @@ func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 	c.Generation = w.nextGeneration()
 	c.Key = nil
 	w.numberUsers(c, []*fsmpb.CloudUser{{Name: PlannedSettings(c).GetUsers()[0].GetName(), Generation: c.GetGeneration()}})
-	planned := make(map[string]location) // references may have changed since the plan was made
+	// The old rows say where the plan was applied. The references may have changed since the plan was made.
+	planned := make(map[string]location)
 	for _, row := range w.rowsOf(c) {
 		mustDelete(w.txn, tableCertificates, row)
 		switch {
@@ -68,11 +70,11 @@ func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 		}
 		w.planRows(c, reference, at, false)
 	}
-	w.enter(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
+	w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
 }
 
-// applyPlan has a changed plan applied to the clusters. Certificates stay, except that denied
-// and failed ones are requested again, and all are renewed if their lifetime changes.
+// applyPlan updates the rows for a changed plan, so that the leader applies it. Issued certificates are kept, and denied or
+// failed ones are requested again. If the lifetime of certificates has changed, all are renewed.
 func (w *entryTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings) {
 	w.numberUsers(c, before.GetUsers())
 	for _, row := range w.rowsOf(c) {
@@ -89,10 +91,10 @@ func (w *entryTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings)
 	for _, reference := range c.GetPlan().GetReferences() {
 		w.planRows(c, reference, w.referenceOf(c, reference), renew)
 	}
-	w.enter(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
+	w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
 }
 
-// planRows makes the rows of a reference follow the plan.
+// planRows creates or updates the rows of one reference to match the plan.
 func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location, renew bool) {
 	generations := []uint64{c.GetGeneration()}
 	for _, u := range PlannedSettings(c).GetUsers() {
@@ -122,9 +124,9 @@ func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location
 	}
 }
 
-// continueRow returns a copy of a row, or a new one if the cloud is new in that cluster. If the
-// reference named another cluster before, the cloud leaves that one under a name that no reference can
-// have; below [PoolLevel] only the drift check removes it from there.
+// continueRow returns a copy of the existing row, or a new row if the cloud is new in that Kubernetes cluster. If the
+// reference named another cluster before, the old row is marked for removal, under a name that no reference can have. Below
+// [PoolLevel], only the drift check removes the cloud from the old cluster.
 func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at location, generation uint64) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
 		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
@@ -139,7 +141,8 @@ func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at locat
 		former.Reference += "@" + old.GetProvider() + "+" + old.GetCluster()
 		w.removeRow(former)
 	}
-	row.Round = old.GetRound() // late observations of its requests must not count
+	// The rounds continue, so that late observations of the old row's requests are ignored.
+	row.Round = old.GetRound()
 	return row
 }
 
@@ -154,7 +157,7 @@ func forgetCertificate(row *fsmpb.Certificate, next fsmpb.CertificateState) {
 	row.RenewWallMs = 0
 }
 
-// terminate deletes the keys and the certificates, and has the cloud removed from its clusters.
+// terminate deletes the cloud's keys and certificates, and marks the cloud for removal from its Kubernetes clusters.
 func (w *entryTxn) terminate(c *fsmpb.LogicalCloud) {
 	c.Key = nil
 	c.Plan = planWithRevision(c.GetPlan(), w.nextGeneration())
@@ -164,10 +167,10 @@ func (w *entryTxn) terminate(c *fsmpb.LogicalCloud) {
 	for _, o := range w.userKeys(c) {
 		w.dropObject(o)
 	}
-	w.enter(c, fsmpb.CloudState_CLOUD_STATE_TERMINATING)
+	w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_TERMINATING)
 }
 
-// removeRow deletes a row's certificate, and has its objects removed from the cluster.
+// removeRow deletes a row's certificate, and marks the cloud's objects in that Kubernetes cluster for removal.
 func (w *entryTxn) removeRow(old *fsmpb.Certificate) {
 	if old.GetUserOnly() {
 		mustDelete(w.txn, tableCertificates, old)
@@ -184,7 +187,7 @@ func (w *entryTxn) removeRow(old *fsmpb.Certificate) {
 	mustInsert(w.txn, tableCertificates, row)
 }
 
-// isLeaving reports whether a row is of a cluster that was taken out of its cloud's plan.
+// isLeaving reports whether a row belongs to a reference that is no longer in its cloud's plan.
 func (w *entryTxn) isLeaving(row *fsmpb.Certificate) bool {
 	return !slices.Contains(w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetPlan().GetReferences(), row.GetReference())
 }

@@ -10,22 +10,25 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// Tables of the logical clouds: what operators describe, and what the leader sees of it in the
-// Kubernetes clusters.
+// The logical clouds have two tables. The objects are what operators describe. The certificates track the leader's progress
+// in each Kubernetes cluster.
 const (
 	tableObjects      = "objects"
 	tableCertificates = "certificates"
 )
 
-// Indexes of these tables besides "id" and "sealed"; partial like the others.
 const (
-	indexUses  = "uses"  // references, by Kubernetes cluster
-	indexOn    = "on"    // certificates, by Kubernetes cluster
-	indexOpen  = "open"  // certificates with pending work, by Kubernetes cluster
-	indexRenew = "renew" // issued certificates, by the time of their renewal
+	// indexUses has the cluster references, by Kubernetes cluster.
+	indexUses = "uses"
+	// indexOn has all certificates, by Kubernetes cluster.
+	indexOn = "on"
+	// indexOpen has the certificates with pending work, by Kubernetes cluster.
+	indexOpen = "open"
+	// indexRenew has the issued certificates, by the time of their renewal.
+	indexRenew = "renew"
 )
 
-// Kinds of objects, the first byte of their key.
+// The kind of an object is the first byte of its key.
 const (
 	kindProject byte = iota + 1
 	kindProvider
@@ -35,16 +38,16 @@ const (
 	kindPermission
 	kindQuota
 	kindKeyValues
-	kindUserKey // created by the state machine only
+	kindUserKey // Only the state machine creates objects of this kind.
 	kindClusterLabel
 	kindClusterKeyValues
 	kindController
 )
 
-// cloudKinds are what is below a logical cloud in its path.
+// cloudKinds are the kinds of objects that belong to a logical cloud.
 var cloudKinds = []byte{kindReference, kindPermission, kindQuota, kindKeyValues}
 
-// clusterKinds are what is below a Kubernetes cluster.
+// clusterKinds are the kinds of objects that belong to a Kubernetes cluster.
 var clusterKinds = []byte{kindClusterLabel, kindClusterKeyValues}
 
 func objectTable() *memdb.TableSchema {
@@ -76,8 +79,8 @@ func certificateTable() *memdb.TableSchema {
 	)
 }
 
-// path makes a key of names; the zero byte occurs in none, so no key is the
-// beginning of another's.
+// path builds an index key from names. Each name ends with a zero byte, which no name contains, so a search by prefix
+// matches only whole names.
 func path(names ...string) []byte {
 	var key []byte
 	for _, name := range names {
@@ -88,10 +91,10 @@ func path(names ...string) []byte {
 
 func kindPath(kind byte, names ...string) []byte { return append([]byte{kind}, path(names...)...) }
 
-// wallKey sorts a wall-clock time, which is not negative here.
+// wallKey encodes a wall-clock time so that the bytes sort in order of time. A negative time counts as 0.
 func wallKey(ms int64) []byte { return orderKey(uint64(max(ms, 0))) }
 
-// objectNames are the kind of an object and the names that it goes by, 0 for none.
+// objectNames returns the kind of an object and the names that identify it. The kind is 0 for an empty object.
 func objectNames(o *fsmpb.Object) (byte, []string) {
 	switch k := o.GetKind().(type) {
 	case *fsmpb.Object_Project:
@@ -136,7 +139,7 @@ func certificateKey(c *fsmpb.Certificate) []byte {
 	return path(c.GetProject(), c.GetCloud(), c.GetReference())
 }
 
-// sealedIn is the ciphertext in an object, nil if it has none.
+// sealedIn returns the ciphertext in an object, or nil if it has none.
 func sealedIn(o *fsmpb.Object) []byte {
 	if c := o.GetCloud(); c != nil {
 		return c.GetKey().GetSealed()
@@ -150,7 +153,7 @@ func sealedIn(o *fsmpb.Object) []byte {
 	return o.GetCluster().GetSealed()
 }
 
-// isOpenCertificate reports whether a leader has something to do.
+// isOpenCertificate reports whether the leader has work to do for the row.
 func isOpenCertificate(c *fsmpb.Certificate) bool {
 	if c.GetRemoving() {
 		return !c.GetRemoved()
@@ -165,7 +168,7 @@ func isOpenCertificate(c *fsmpb.Certificate) bool {
 	return c.GetApplied() < c.GetWanted()
 }
 
-// isRenewable reports whether the certificate is one that is renewed in time.
+// isRenewable reports whether the certificate will be renewed when its time comes.
 func isRenewable(c *fsmpb.Certificate) bool {
 	return !c.GetRemoving() && c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED
 }
@@ -190,7 +193,7 @@ func (w *entryTxn) dropObject(o *fsmpb.Object) {
 	mustDelete(w.txn, tableObjects, o)
 }
 
-// objectsUnder iterates over the objects of a kind whose names begin with these.
+// objectsUnder iterates over the objects of a kind whose path begins with the given names.
 func objectsUnder(txn *memdb.Txn, kind byte, names ...string) iter.Seq[*fsmpb.Object] {
 	return rows[*fsmpb.Object](txn, tableObjects, indexID, kindPath(kind, names...)...)
 }
@@ -203,7 +206,7 @@ func certificatesOn(txn *memdb.Txn, index, provider, cluster string) iter.Seq[*f
 	return rows[*fsmpb.Certificate](txn, tableCertificates, index, path(provider, cluster)...)
 }
 
-// gather keeps the rows of an iteration that is about to change what it goes over.
+// gather collects the rows of an iteration into a slice, for a caller that is about to change their table.
 func gather[T any](seq iter.Seq[T]) []T {
 	var list []T
 	for row := range seq {
@@ -218,14 +221,14 @@ var kindTexts = map[byte]string{
 	kindUserKey: "user key", kindClusterLabel: "cluster label", kindClusterKeyValues: "cluster key-values", kindController: "controller",
 }
 
-// actionNames are the kinds of objects in the actions of audit records.
+// actionNames has the name of each kind of object as it appears in the actions of audit records.
 var actionNames = map[byte]string{
 	kindProject: "project", kindProvider: "provider", kindCluster: "cluster", kindCloud: "cloud",
 	kindReference: "reference", kindPermission: "permission", kindQuota: "quota", kindKeyValues: "key-values",
 	kindClusterLabel: "cluster-label", kindClusterKeyValues: "cluster-key-values", kindController: "controller",
 }
 
-// objectText names an object for people: logical cloud p/c.
+// objectText returns the kind and the path of an object, such as "logical cloud p/c".
 func objectText(o *fsmpb.Object) string {
 	kind, names := objectNames(o)
 	return kindTexts[kind] + " " + strings.Join(names, "/")

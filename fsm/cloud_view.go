@@ -10,7 +10,7 @@ func (v *View) object(kind byte, names ...string) *fsmpb.Object {
 	return first[*fsmpb.Object](v.txn, tableObjects, kindPath(kind, names...))
 }
 
-// listed iterates over what get finds in the objects of a kind, by name.
+// listed iterates over the objects of a kind in the order of their names, and yields what get returns for each.
 func listed[T any](v *View, get func(*fsmpb.Object) T, kind byte, names ...string) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for o := range objectsUnder(v.txn, kind, names...) {
@@ -21,7 +21,7 @@ func listed[T any](v *View, get func(*fsmpb.Object) T, kind byte, names ...strin
 	}
 }
 
-// Project returns the project with the name, nil if there is none.
+// Project returns the project with the name, or nil if there is none.
 func (v *View) Project(name string) *fsmpb.Project { return v.object(kindProject, name).GetProject() }
 
 // Projects iterates over all projects by name.
@@ -29,7 +29,7 @@ func (v *View) Projects() iter.Seq[*fsmpb.Project] {
 	return listed(v, (*fsmpb.Object).GetProject, kindProject)
 }
 
-// ClusterProvider returns the provider with the name, nil if there is none.
+// ClusterProvider returns the provider with the name, or nil if there is none.
 func (v *View) ClusterProvider(name string) *fsmpb.ClusterProvider {
 	return v.object(kindProvider, name).GetProvider()
 }
@@ -39,7 +39,7 @@ func (v *View) ClusterProviders() iter.Seq[*fsmpb.ClusterProvider] {
 	return listed(v, (*fsmpb.Object).GetProvider, kindProvider)
 }
 
-// KubernetesCluster returns the cluster of a provider, nil if there is none.
+// KubernetesCluster returns the cluster of a provider, or nil if there is none.
 func (v *View) KubernetesCluster(provider, name string) *fsmpb.KubernetesCluster {
 	return v.object(kindCluster, provider, name).GetCluster()
 }
@@ -94,7 +94,7 @@ func (v *View) CloudCreatedAt(project, name string) int64 {
 	return v.object(kindCloud, project, name).GetCreatedWallMs()
 }
 
-// Cloud returns the logical cloud of a project, nil if there is none.
+// Cloud returns the logical cloud of a project, or nil if there is none.
 func (v *View) Cloud(project, name string) *fsmpb.LogicalCloud {
 	return v.object(kindCloud, project, name).GetCloud()
 }
@@ -109,7 +109,7 @@ func (v *View) AllClouds() iter.Seq[*fsmpb.LogicalCloud] {
 	return listed(v, (*fsmpb.Object).GetCloud, kindCloud)
 }
 
-// ClusterReference returns a reference of a cloud, nil if there is none.
+// ClusterReference returns a reference of a cloud, or nil if there is none.
 func (v *View) ClusterReference(project, cloud, name string) *fsmpb.ClusterReference {
 	return v.object(kindReference, project, cloud, name).GetReference()
 }
@@ -119,7 +119,7 @@ func (v *View) ClusterReferences(project, cloud string) iter.Seq[*fsmpb.ClusterR
 	return listed(v, (*fsmpb.Object).GetReference, kindReference, project, cloud)
 }
 
-// UserPermission returns a permission of a cloud, nil if there is none.
+// UserPermission returns a permission of a cloud, or nil if there is none.
 func (v *View) UserPermission(project, cloud, name string) *fsmpb.UserPermission {
 	return v.object(kindPermission, project, cloud, name).GetPermission()
 }
@@ -129,7 +129,7 @@ func (v *View) UserPermissions(project, cloud string) iter.Seq[*fsmpb.UserPermis
 	return listed(v, (*fsmpb.Object).GetPermission, kindPermission, project, cloud)
 }
 
-// ClusterQuota returns a quota of a cloud, nil if there is none.
+// ClusterQuota returns a quota of a cloud, or nil if there is none.
 func (v *View) ClusterQuota(project, cloud, name string) *fsmpb.ClusterQuota {
 	return v.object(kindQuota, project, cloud, name).GetQuota()
 }
@@ -139,7 +139,7 @@ func (v *View) ClusterQuotas(project, cloud string) iter.Seq[*fsmpb.ClusterQuota
 	return listed(v, (*fsmpb.Object).GetQuota, kindQuota, project, cloud)
 }
 
-// KeyValues returns key-values of a cloud, nil if there are none of the name.
+// KeyValues returns the key-values of a cloud that have the name, or nil if there are none.
 func (v *View) KeyValues(project, cloud, name string) *fsmpb.KeyValues {
 	return v.object(kindKeyValues, project, cloud, name).GetKeyValues()
 }
@@ -149,14 +149,13 @@ func (v *View) AllKeyValues(project, cloud string) iter.Seq[*fsmpb.KeyValues] {
 	return listed(v, (*fsmpb.Object).GetKeyValues, kindKeyValues, project, cloud)
 }
 
-// Certificate returns how far a cloud is at one of the references of its plan, nil
-// if the reference was in no plan yet.
+// Certificate returns the main row of a cloud for one reference, which shows the cloud's progress in that Kubernetes
+// cluster. It returns nil if there is no such row.
 func (v *View) Certificate(project, cloud, reference string) *fsmpb.Certificate {
 	return first[*fsmpb.Certificate](v.txn, tableCertificates, path(project, cloud, reference))
 }
 
-// Certificates iterates over the main rows of a cloud by reference. [View.CertificateFor] has those
-// of further users.
+// Certificates iterates over the main rows of a cloud by reference. [View.CertificateFor] returns the rows of additional users.
 func (v *View) Certificates(project, cloud string) iter.Seq[*fsmpb.Certificate] {
 	return func(yield func(*fsmpb.Certificate) bool) {
 		for row := range certificatesOf(v.txn, project, cloud) {
@@ -173,24 +172,22 @@ func (v *View) CertificatesOn(provider, cluster string) iter.Seq[*fsmpb.Certific
 	return certificatesOn(v.txn, indexOn, provider, cluster)
 }
 
-// OpenCertificates iterates over those of [View.CertificatesOn] for which the
-// leader has something to do, renewals aside.
+// OpenCertificates is like [View.CertificatesOn], but yields only the rows for which the leader has work other than a renewal.
 func (v *View) OpenCertificates(provider, cluster string) iter.Seq[*fsmpb.Certificate] {
 	return certificatesOn(v.txn, indexOpen, provider, cluster)
 }
 
-// AllOpenCertificates iterates over those of all Kubernetes clusters, by cluster.
+// AllOpenCertificates is like [View.OpenCertificates] for all Kubernetes clusters, ordered by cluster.
 func (v *View) AllOpenCertificates() iter.Seq[*fsmpb.Certificate] {
 	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexOpen)
 }
 
-// Renewals iterates over the certificates that were issued, the one that is to be
-// renewed first in front.
+// Renewals iterates over the issued certificates in the order in which they must be renewed.
 func (v *View) Renewals() iter.Seq[*fsmpb.Certificate] {
 	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexRenew)
 }
 
-// WatchClouds returns what changes when anything of a logical cloud does.
+// WatchClouds watches the objects and certificates of all logical clouds.
 func (v *View) WatchClouds() Changes { return v.watch(tableObjects, tableCertificates) }
 
 // ObjectsEncryptedBelow is [View.EncryptedBelow] for Kubernetes clusters and logical clouds.

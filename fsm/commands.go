@@ -8,35 +8,36 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Whether a command may run while a restore is unconfirmed. It must not if it could assign, sign or apply something a
-// second time, because the lost history may have done so. A replacement transaction may: it has the nonce of the known
-// one, so the chain includes only one of them.
+// These values say whether a command may run while a restore is unconfirmed. A command must wait if it could repeat an
+// assignment, a signature or a change in Kubernetes that was made after the backup. A replacement transaction need not wait:
+// it has the nonce of the transaction that it replaces, so the chain includes only one of them.
 const (
 	duringRestore = true
 	afterRestore  = false
 )
 
-// commands has one row for each command of fsm.proto: its handler, the feature level that brought it, whether it may run
-// during a restore, and the subject of the audit record of its refusal. docs/development.md says how to add one.
+// commands has one row for each command of fsm.proto. A row names the handler, the feature level that introduced the
+// command, whether the command may run during a restore, and the subject under which its refusals are audited.
+// docs/development.md explains how to add a command.
 var commands = commandTable(
 	// The cluster
-	row((*entryTxn).beginSession, 0, duringRestore, nil),
-	row((*entryTxn).tick, 0, duringRestore, nil),
-	row((*entryTxn).setMember, 0, duringRestore, nil),
-	row((*entryTxn).removeMember, 0, duringRestore, nil),
-	row((*entryTxn).raiseFeatureLevel, 0, duringRestore, nil),
+	row((*entryTxn).beginSession, baseLevel, duringRestore, nil),
+	row((*entryTxn).tick, baseLevel, duringRestore, nil),
+	row((*entryTxn).setMember, baseLevel, duringRestore, nil),
+	row((*entryTxn).removeMember, baseLevel, duringRestore, nil),
+	row((*entryTxn).raiseFeatureLevel, baseLevel, duringRestore, nil),
 	row((*entryTxn).checkpoint, RestoreLevel, duringRestore, nil),
 	row((*entryTxn).recordAct, RestoreLevel, duringRestore, nil),
 
 	// Encryption and access
-	row((*entryTxn).installKeyring, 0, duringRestore, nil),
-	row((*entryTxn).updateKeyring, 0, duringRestore, nil),
-	row((*entryTxn).reseal, 0, duringRestore, nil),
-	row((*entryTxn).installSeed, 0, duringRestore, func(*fsmpb.InstallSeed) subject { return subject{"seed.install", SecretSeed} }),
-	row((*entryTxn).createToken, 0, duringRestore, func(c *fsmpb.CreateToken) subject {
+	row((*entryTxn).installKeyring, baseLevel, duringRestore, nil),
+	row((*entryTxn).updateKeyring, baseLevel, duringRestore, nil),
+	row((*entryTxn).reseal, baseLevel, duringRestore, nil),
+	row((*entryTxn).installSeed, baseLevel, duringRestore, func(*fsmpb.InstallSeed) subject { return subject{"seed.install", SecretSeed} }),
+	row((*entryTxn).createToken, baseLevel, duringRestore, func(c *fsmpb.CreateToken) subject {
 		return subject{"token.create", tokenID(c.GetToken())}
 	}),
-	row((*entryTxn).revokeToken, 0, duringRestore, func(c *fsmpb.RevokeToken) subject { return subject{"token.revoke", c.GetId()} }),
+	row((*entryTxn).revokeToken, baseLevel, duringRestore, func(c *fsmpb.RevokeToken) subject { return subject{"token.revoke", c.GetId()} }),
 
 	// Restores
 	row((*entryTxn).stageRestore, RestoreLevel, duringRestore, nil),
@@ -45,32 +46,36 @@ var commands = commandTable(
 		return subject{"restore.finish", c.GetClusterId()}
 	}),
 	row((*entryTxn).settleAccount, RestoreLevel, duringRestore, nil),
-	row((*entryTxn).confirmRestore, RestoreLevel, duringRestore, func(*fsmpb.ConfirmRestore) subject { return subject{"restore.confirm", ""} }),
-	row((*entryTxn).confirmToken, RestoreLevel, duringRestore, func(c *fsmpb.ConfirmToken) subject { return subject{"token.confirm", c.GetId()} }),
+	row((*entryTxn).confirmRestore, RestoreLevel, duringRestore, func(*fsmpb.ConfirmRestore) subject {
+		return subject{"restore.confirm", ""}
+	}),
+	row((*entryTxn).confirmToken, RestoreLevel, duringRestore, func(c *fsmpb.ConfirmToken) subject {
+		return subject{"token.confirm", c.GetId()}
+	}),
 
 	// Allocations
-	row((*entryTxn).allocate, 0, afterRestore, requestSubject[*fsmpb.Allocate]),
+	row((*entryTxn).allocate, baseLevel, afterRestore, requestSubject[*fsmpb.Allocate]),
 	row((*entryTxn).allocateToSigner, SignerLevel, afterRestore, requestSubject[*fsmpb.AllocateToSigner]),
-	row((*entryTxn).release, 0, duringRestore, func(c *fsmpb.Release) subject {
+	row((*entryTxn).release, baseLevel, duringRestore, func(c *fsmpb.Release) subject {
 		return subject{"allocation.release", c.GetNamespace() + "/" + c.GetPod()}
 	}),
-	row((*entryTxn).observePods, 0, duringRestore, nil),
-	row((*entryTxn).renewLease, 0, afterRestore, nil),
+	row((*entryTxn).observePods, baseLevel, duringRestore, nil),
+	row((*entryTxn).renewLease, baseLevel, afterRestore, nil),
 
 	// Keys
-	row((*entryTxn).generateKeys, 0, afterRestore, nil),
-	row((*entryTxn).setSpareKeys, 0, duringRestore, nil),
-	row((*entryTxn).adoptKeys, 0, duringRestore, nil),
+	row((*entryTxn).generateKeys, baseLevel, afterRestore, nil),
+	row((*entryTxn).setSpareKeys, baseLevel, duringRestore, nil),
+	row((*entryTxn).adoptKeys, baseLevel, duringRestore, nil),
 	row((*entryTxn).adoptMoreKeys, ExportLevel, duringRestore, nil),
-	row((*entryTxn).importKeys, 0, duringRestore, func(*fsmpb.ImportKeys) subject { return subject{"key.import", ""} }),
+	row((*entryTxn).importKeys, baseLevel, duringRestore, func(*fsmpb.ImportKeys) subject { return subject{"key.import", ""} }),
 	row((*entryTxn).observeImports, ExportLevel, duringRestore, nil),
 	row((*entryTxn).waiveDeposit, ExportLevel, duringRestore, keySubject[*fsmpb.WaiveDeposit]("key.waive-deposit")),
-	row((*entryTxn).confirmStopped, 0, duringRestore, keySubject[*fsmpb.ConfirmStopped]("key.proof")),
-	row((*entryTxn).observeValidators, 0, duringRestore, nil),
-	row((*entryTxn).retireKeys, 0, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
+	row((*entryTxn).confirmStopped, baseLevel, duringRestore, keySubject[*fsmpb.ConfirmStopped]("key.proof")),
+	row((*entryTxn).observeValidators, baseLevel, duringRestore, nil),
+	row((*entryTxn).retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
 	row((*entryTxn).exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
 
-	// Pools. Their fields in older commands have that level too: see poolFieldsLevel.
+	// Pools. Older commands have fields for pools, which also need PoolLevel (see poolFieldsLevel).
 	row((*entryTxn).putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject { return subject{"pool.put", c.GetName()} }),
 	row((*entryTxn).deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) subject { return subject{"pool.delete", c.GetName()} }),
 	row((*entryTxn).moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys]("key.move")),
@@ -90,17 +95,17 @@ var commands = commandTable(
 	row((*entryTxn).observeActivity, PoolLevel, afterRestore, nil),
 
 	// Deposits and stakes
-	row((*entryTxn).openAccount, 0, duringRestore, nil),
-	row((*entryTxn).stopAccount, 0, duringRestore, nil),
-	row((*entryTxn).resumeDeposits, 0, duringRestore, func(c *fsmpb.ResumeDeposits) subject {
+	row((*entryTxn).openAccount, baseLevel, duringRestore, nil),
+	row((*entryTxn).stopAccount, baseLevel, duringRestore, nil),
+	row((*entryTxn).resumeDeposits, baseLevel, duringRestore, func(c *fsmpb.ResumeDeposits) subject {
 		return subject{"deposits.resume", hexName(c.GetAccount())}
 	}),
-	row((*entryTxn).advanceNonce, 0, duringRestore, nil),
-	row((*entryTxn).seeFinal, 0, duringRestore, nil),
-	row((*entryTxn).setDepositStatus, 0, duringRestore, nil),
-	row((*entryTxn).signDeposits, 0, afterRestore, nil),
-	row((*entryTxn).replaceDeposit, 0, duringRestore, nil),
-	row((*entryTxn).observeDeposits, 0, duringRestore, nil),
+	row((*entryTxn).advanceNonce, baseLevel, duringRestore, nil),
+	row((*entryTxn).seeFinal, baseLevel, duringRestore, nil),
+	row((*entryTxn).setDepositStatus, baseLevel, duringRestore, nil),
+	row((*entryTxn).signDeposits, baseLevel, afterRestore, nil),
+	row((*entryTxn).replaceDeposit, baseLevel, duringRestore, nil),
+	row((*entryTxn).observeDeposits, baseLevel, duringRestore, nil),
 	row((*entryTxn).allowExits, SafeguardLevel, afterRestore, exitsSubject),
 	row((*entryTxn).planStakeChange, ExportLevel, afterRestore, func(c *fsmpb.PlanStakeChange) subject {
 		return subject{"stake.plan", hexName(c.GetOperation().GetPubkey())}
@@ -108,40 +113,40 @@ var commands = commandTable(
 	row((*entryTxn).signStakeChange, ExportLevel, duringRestore, nil),
 	row((*entryTxn).finishStakeChange, ExportLevel, duringRestore, nil),
 
-	// Logical clouds. Later fields have levels of their own: see cloudFieldsLevel.
-	row(revokingFormerUsers((*entryTxn).createOrReplace), 0, duringRestore, func(c *fsmpb.PutObject) subject {
+	// Logical clouds. Fields that were added later need higher levels (see cloudFieldsLevel).
+	row(revokingFormerUsers((*entryTxn).createOrReplace), baseLevel, duringRestore, func(c *fsmpb.PutObject) subject {
 		if c.GetReplace() {
 			return objectSubject(c.GetObject(), "change")
 		}
 		return objectSubject(c.GetObject(), "create")
 	}),
-	row(revokingFormerUsers((*entryTxn).deleteObject), 0, duringRestore, func(c *fsmpb.DeleteObject) subject {
+	row(revokingFormerUsers((*entryTxn).deleteObject), baseLevel, duringRestore, func(c *fsmpb.DeleteObject) subject {
 		return objectSubject(c.GetObject(), "delete")
 	}),
-	row((*entryTxn).actOnCloud, 0, afterRestore, func(c *fsmpb.ActOnCloud) subject {
+	row((*entryTxn).actOnCloud, baseLevel, afterRestore, func(c *fsmpb.ActOnCloud) subject {
 		return subject{"cloud." + actionTexts[c.GetAction()], c.GetProject() + "/" + c.GetCloud()}
 	}),
-	row((*entryTxn).installCloudKey, 0, afterRestore, nil),
-	row((*entryTxn).requestCertificates, 0, afterRestore, nil),
-	row((*entryTxn).observeCertificates, 0, duringRestore, nil),
-	row((*entryTxn).identifyCluster, 0, duringRestore, nil),
+	row((*entryTxn).installCloudKey, baseLevel, afterRestore, nil),
+	row((*entryTxn).requestCertificates, baseLevel, afterRestore, nil),
+	row((*entryTxn).observeCertificates, baseLevel, duringRestore, nil),
+	row((*entryTxn).identifyCluster, baseLevel, duringRestore, nil),
 	row((*entryTxn).observeCluster, ExportLevel, duringRestore, nil),
-	row((*entryTxn).discloseKubeconfig, 0, afterRestore, func(c *fsmpb.DiscloseKubeconfig) subject {
+	row((*entryTxn).discloseKubeconfig, baseLevel, afterRestore, func(c *fsmpb.DiscloseKubeconfig) subject {
 		return subject{"kubeconfig.disclose", c.GetProject() + "/" + c.GetCloud()}
 	}),
 )
 
-// commandRow is all that the state machine knows of a kind of command.
+// commandRow describes one kind of command.
 type commandRow struct {
 	body          reflect.Type
 	handle        func(*entryTxn, proto.Message) Result
 	level         uint32
 	duringRestore bool
-	// subject is nil if the action is the command's name in fsm.proto, without an object.
+	// subject may be nil. The action is then the command's name in fsm.proto, and there is no object.
 	subject func(proto.Message) subject
 }
 
-// subject is the action and the object of an audit record. It is hashed: never change one.
+// subject is the action and the object of an audit record. Both are hashed, so existing values must never change.
 type subject struct{ action, object string }
 
 func row[T proto.Message](handle func(*entryTxn, T) Result, level uint32, duringRestore bool, subjectOf func(T) subject) commandRow {
@@ -163,7 +168,7 @@ func commandTable(rows ...commandRow) map[reflect.Type]commandRow {
 	return byBody
 }
 
-// commandOf returns the body of a command, its name in fsm.proto, and its row. All are zero if it has no body.
+// commandOf returns the body of a command, its name in fsm.proto, and its row. All three are zero if the command has no body.
 func commandOf(c *fsmpb.Command) (body proto.Message, name string, row commandRow) {
 	m := c.ProtoReflect()
 	field := m.WhichOneof(m.Descriptor().Oneofs().Get(0))

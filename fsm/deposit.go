@@ -11,8 +11,8 @@ import (
 // PubkeyLength is the length in bytes of a compressed BLS12-381 public key.
 const PubkeyLength = 48
 
-// generateKeys adds the keys of the seed's next indexes. The command names the first index, so
-// a late repeat is refused. The index of an imported key is skipped: it has a deposit already.
+// generateKeys adds the keys of the seed's next indexes. The command names the first index, so a delayed duplicate is
+// refused. If a key was already imported, its index is skipped, because the cluster must not pay for that key.
 func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	if w.secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
@@ -56,7 +56,7 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 func (w *entryTxn) planDeposit(k *fsmpb.Key, pool uint32) *fsmpb.Key {
 	k.Origin = pool<<termsBits | poolByID(w.txn, pool).GetTerms()
 	k.State = fsmpb.KeyState_KEY_STATE_DEPOSITING
-	w.count(pool, 1)
+	w.addToPoolCount(pool, 1)
 	w.meta.NextDeposit++
 	w.putDeposit(&fsmpb.Deposit{
 		Pubkey: k.GetPubkey(), Seq: w.meta.GetNextDeposit(), State: fsmpb.DepositState_DEPOSIT_STATE_PLANNED, Pool: pool,
@@ -68,20 +68,19 @@ func isPlanned(d *fsmpb.Deposit) bool {
 	return d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_PLANNED
 }
 
-// isUnpaid reports whether no transaction was ever signed for this deposit. Only such a
-// deposit may be dropped: the others explain nonces of the account.
+// isUnpaid reports whether no transaction was ever signed for the deposit. Only such a deposit may be dropped freely,
+// because any other deposit is the record of what a nonce was used for.
 func isUnpaid(d *fsmpb.Deposit) bool { return isPlanned(d) && len(d.GetLosses()) == 0 }
 
-// isWanted reports whether a deposit may be signed: it is planned, for a request or as a spare
-// key. A lost deposit is repeated only for a request, or for a shared pool that lacks it.
+// isWanted reports whether a deposit may be signed. It must be planned, and its key must not be marked by a restore. A lost
+// deposit is signed again only if a request reserves its key or a shared pool needs it.
 func (w *entryTxn) isWanted(d *fsmpb.Deposit) bool {
 	k := w.key(d.GetPubkey())
 	return isPlanned(d) && !k.GetRestored() && (isUnpaid(d) || k.GetReservedBy() != "" ||
-		isLoose(k) && PoolID(k) != 0 && lackingShared(poolByID(w.txn, PoolID(k))) >= 0)
+		isUnreservedDepositing(k) && PoolID(k) != 0 && lackingShared(poolByID(w.txn, PoolID(k))) >= 0)
 }
 
-// firstUnpaidDeposit returns the first deposit that is planned for a request and was never
-// signed, nil if there is none.
+// firstUnpaidDeposit returns the first deposit that is planned for a request and was never signed, or nil if there is none.
 func (w *entryTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
 	for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...) {
 		if w.key(d.GetPubkey()).GetReservedBy() != "" {
@@ -92,14 +91,14 @@ func (w *entryTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
 }
 
 const (
-	// maxNonce is so far below the highest nonce (EIP-2681: 2^64-2) that none can overflow.
+	// maxNonce is so far below the highest possible nonce (EIP-2681: 2^64-2) that computations with nonces cannot overflow.
 	maxNonce = 1<<63 - 1
 	// maxRaw is the longest transaction, in bytes, that execution clients forward.
 	maxRaw = 128 << 10
 )
 
-// openAccount records a funding account with its next nonce. A repeat changes nothing. All
-// accounts of a chain ID must have the same genesis.
+// openAccount records a funding account with its next nonce. Repeating it changes nothing. All accounts of a chain ID must
+// have the same genesis hash.
 func (w *entryTxn) openAccount(c *fsmpb.OpenAccount) Result {
 	a := c.GetAccount()
 	if a.GetChainId() == 0 || len(a.GetAddress()) != 20 || len(a.GetGenesisHash()) != 32 || a.GetNextNonce() > maxNonce {
@@ -122,8 +121,8 @@ func (w *entryTxn) account(chainID uint64, address []byte) *fsmpb.Account {
 	return first[*fsmpb.Account](w.txn, tableAccounts, accountKey(chainID, address))
 }
 
-// signDeposits records signed transactions, all or none. Every deposit must be planned, and
-// the nonces must be the account's next ones, in order.
+// signDeposits records signed transactions. If one is refused, none is recorded. Every deposit must be planned, and the
+// nonces must be the account's next ones, in order.
 func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	account, refusal := w.signingAccount(c.GetChainId(), c.GetAccount())
 	if refusal != nil {
@@ -148,7 +147,7 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	}
 	for _, s := range c.GetDeposits() {
 		d := copyDeposit(w.deposit(s.GetPubkey()))
-		w.touch(d.GetPool())
+		w.markPoolChanged(d.GetPool())
 		d.State = fsmpb.DepositState_DEPOSIT_STATE_SIGNED
 		d.Pool = 0
 		d.AmountGwei = s.GetAmountGwei()
@@ -162,11 +161,12 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		w.record("deposit.sign", hexName(d.GetPubkey()), hexName(s.GetAttempt().GetTxHash()))
 	}
 	w.moveNonce(account, account.GetNextNonce()+uint64(len(c.GetDeposits())))
-	w.assignKeys() // signed spare keys replace planned ones that a request has reserved
+	// A spare key that is now signed can replace a key whose unsigned deposit a request reserves.
+	w.assignKeys()
 	return Result{}
 }
 
-// signingAccount returns an account whose next nonce may be used.
+// signingAccount returns the account if its next nonce may be used. It refuses an unknown, stopped or unsettled account.
 func (w *entryTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Account, *Refusal) {
 	account := w.account(chainID, address)
 	if account == nil {
@@ -181,8 +181,8 @@ func (w *entryTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Accoun
 	return account, nil
 }
 
-// checkSigned checks lengths: the deposit contract takes withdrawal credentials of 32 bytes
-// and a BLS signature of 96.
+// checkSigned checks the lengths of a signed deposit's fields. The deposit contract takes withdrawal credentials of 32 bytes
+// and a BLS signature of 96 bytes.
 func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 	a := s.GetAttempt()
 	switch n := len(a.GetRaw()); {
@@ -194,12 +194,12 @@ func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 	return nil
 }
 
-// MaxAttempts is the maximum number of transactions for one deposit. Each has a higher fee
-// than the one before, so reaching it is a fault.
+// MaxAttempts is the maximum number of transactions for one deposit. Each has a higher fee than the one before, so only a
+// fault reaches this limit.
 const MaxAttempts = 64
 
-// replaceDeposit records a replacement transaction before it is sent. It has the nonce of the
-// others, so the chain includes only one of them. All are kept: it may be any.
+// replaceDeposit records a replacement transaction before it is sent. All transactions of a deposit have the same nonce, so
+// the chain includes only one of them. All are kept, because any of them may be that one.
 func (w *entryTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	d := w.deposit(c.GetPubkey())
 	a := c.GetAttempt()
@@ -239,8 +239,7 @@ func isPending(d *fsmpb.Deposit) bool {
 // DayMS is a day in milliseconds of cluster time.
 const DayMS = 24 * 60 * 60 * 1000
 
-// indexSigned is a partial index of deposits: those that are not planned, by the
-// cluster time at which they were signed.
+// indexSigned has the deposits that are not planned, by the cluster time at which they were signed.
 const indexSigned = "signed"
 
 func isSigned(d *fsmpb.Deposit) bool { return !isPlanned(d) }
@@ -249,15 +248,14 @@ func signedKey(d *fsmpb.Deposit) []byte {
 	return append(orderKey(d.GetSignedAtMs()), orderKey(d.GetSeq())...)
 }
 
-// SignedToday iterates over the deposits that were signed within the last 24
-// hours of cluster time, the oldest first. A deposit counts once, whatever the
-// number of its transactions; one that was lost counts from its next
-// signature. Those signed before times were recorded count from the cluster's beginning.
+// SignedToday iterates over the deposits that were signed within the last 24 hours of cluster time, oldest first. A deposit
+// appears once, however many transactions it has. A lost deposit appears again when it is signed again. A deposit from a
+// version that did not record this time counts as signed at cluster time 0.
 func (v *View) SignedToday() iter.Seq[*fsmpb.Deposit] {
 	return lastDay[*fsmpb.Deposit](v, tableDeposits, indexSigned)
 }
 
-// lastDay iterates over the last 24 hours of an index by cluster time.
+// lastDay iterates over the rows of the last 24 hours in an index that is ordered by cluster time.
 func lastDay[T any](v *View, table, index string) iter.Seq[T] {
 	now := v.Meta().GetClusterTimeMs()
 	return func(yield func(T) bool) {
@@ -267,8 +265,8 @@ func lastDay[T any](v *View, table, index string) iter.Seq[T] {
 	}
 }
 
-// recordStepTime stores when a changed deposit reached its state, and deletes the times of steps that
-// a reorg or a loss has undone. old is nil for a new deposit.
+// recordStepTime stores the time at which a deposit reached its state, and clears the times of steps that a reorg or a loss
+// has undone. The argument old is nil for a new deposit.
 func (w *entryTxn) recordStepTime(old, d *fsmpb.Deposit) {
 	if !w.atLevel(ExportLevel) {
 		return

@@ -8,9 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// stopAccount records that another party uses a funding account. Nonces that an operator has
-// confirmed, or that are below the next one, are refused: a late repeat must not stop the
-// account again.
+// stopAccount records that another party uses a funding account. It refuses a report about nonces that are below the next
+// one or that an operator has confirmed, so that a delayed duplicate does not stop the account again.
 func (w *entryTxn) stopAccount(c *fsmpb.StopAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
@@ -42,8 +41,8 @@ func (w *entryTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 	w.record("account.stop", hexName(a.GetAddress()), a.GetStop().GetReason())
 }
 
-// resumeDeposits ends an account's stop and lets its nonces be skipped. A stop that covers
-// more than the operator confirmed stays. Repeating it is safe.
+// resumeDeposits ends the stop of an account, and allows the nonces of that stop to be skipped. It is refused if the stop
+// covers more nonces than the operator confirmed. Repeating it is safe.
 func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
@@ -66,8 +65,8 @@ func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	return Result{}
 }
 
-// advanceNonce skips nonces that the chain used for third-party transactions. Each needs an
-// operator's confirmation ([fsmpb.ResumeDeposits]), which counts once.
+// advanceNonce skips nonces that third-party transactions have used. An operator must have confirmed these nonces with a
+// [fsmpb.ResumeDeposits].
 func (w *entryTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	switch {
@@ -90,7 +89,7 @@ func (w *entryTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 	return Result{}
 }
 
-// moveNonce sets an account's next nonce. A confirmation for nonces below it ends.
+// moveNonce sets the next nonce of an account. It clears the operator's confirmation once all confirmed nonces are used.
 func (w *entryTxn) moveNonce(a *fsmpb.Account, next uint64) {
 	a = proto.CloneOf(a)
 	a.NextNonce = next
@@ -100,8 +99,8 @@ func (w *entryTxn) moveNonce(a *fsmpb.Account, next uint64) {
 	mustInsert(w.txn, tableAccounts, a)
 }
 
-// depositWithNonce returns a pending deposit of the account that has an attempt at this nonce
-// or a later one. There should be none: nonces of deposits are below the next one.
+// depositWithNonce returns an unfinished deposit of the account that was signed with this nonce or a later one. For the
+// account's next nonce there should be none.
 func (w *entryTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Deposit {
 	for _, state := range []fsmpb.DepositState{
 		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED,
@@ -116,8 +115,8 @@ func (w *entryTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Depos
 	return nil
 }
 
-// stopAfterLoss stops the account of a deposit that was lost to a third-party transaction, in
-// the same step: nothing is signed in between.
+// stopAfterLoss stops the account if a deposit was lost to a third-party transaction. This happens in the command that
+// records the loss, so that nothing can be signed in between.
 func (w *entryTxn) stopAfterLoss(lost *fsmpb.Deposit, o *fsmpb.Observation) {
 	a := w.account(lost.GetChainId(), lost.GetAccount())
 	if !o.GetForeignTransaction() || a == nil {

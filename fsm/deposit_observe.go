@@ -9,12 +9,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// observeDeposits records what the leader saw on the chain. Observations that are outdated, or
-// about other transactions than the recorded ones, are skipped, so repeating is safe.
+// observeDeposits records what the leader saw on the chain. It skips observations that are outdated or that concern
+// unrecorded transactions, so repeating it is safe.
 func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 	var freed []*fsmpb.Key
 	var sent, mined []string
-	gone := newRetirement()
+	retired := newRetirement()
 	for _, o := range c.GetObservations() {
 		old := w.deposit(o.GetPubkey())
 		if old == nil || w.mayBeFromLostHistory(o) {
@@ -25,11 +25,11 @@ func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 			continue
 		}
 		if o.GetKind() == fsmpb.Observation_KIND_FOREIGN {
-			w.retire(gone, w.key(old.GetPubkey()), RetiredForeign, o.GetReason())
+			w.retire(retired, w.key(old.GetPubkey()), RetiredForeign, o.GetReason())
 			continue
 		}
 		w.putDeposit(d)
-		w.touch(PoolID(w.key(d.GetPubkey())))
+		w.markPoolChanged(PoolID(w.key(d.GetPubkey())))
 		switch o.GetKind() {
 		case fsmpb.Observation_KIND_FINAL:
 			w.record("deposit.final", hexName(d.GetPubkey()), hexName(d.GetTxHash()))
@@ -40,7 +40,7 @@ func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 			w.record("deposit.lost", hexName(d.GetPubkey()), truncate(o.GetReason()))
 			w.stopAfterLoss(d, o)
 			if k := w.key(d.GetPubkey()); k.GetRestored() {
-				w.retire(gone, k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
+				w.retire(retired, k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
 			}
 		case fsmpb.Observation_KIND_UNMINED:
 			w.record("deposit.unmined", hexName(d.GetPubkey()), truncate(o.GetReason()))
@@ -53,19 +53,18 @@ func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 	}
 	w.recordSeen("deposits.sent", sent)
 	w.recordSeen("deposits.mined", mined)
-	w.dropRetired(gone)
+	w.dropRetired(retired)
 	w.free(freed)
 	return Result{}
 }
 
-// mayBeFromLostHistory reports whether a transaction made after the restored backup can be why
-// a deposit looks lost, or made by a third party.
+// mayBeFromLostHistory reports whether the observation may be wrong because of an unconfirmed restore. A transaction that
+// the cluster signed after the backup makes a deposit look lost, or look like a third party's.
 func (w *entryTxn) mayBeFromLostHistory(o *fsmpb.Observation) bool {
 	return isRestoreOpen(w.meta) && (o.GetKind() == fsmpb.Observation_KIND_LOST || o.GetKind() == fsmpb.Observation_KIND_FOREIGN)
 }
 
-// recordSeen adds one record for all deposits that progressed: there may be hundreds at a
-// time.
+// recordSeen writes a single audit record for all deposits that made the same step, because there may be hundreds at a time.
 func (w *entryTxn) recordSeen(action string, pubkeys []string) {
 	if len(pubkeys) > 0 {
 		w.recordIfAudited(action, "", "%s: %s", plural(len(pubkeys), "deposit"), truncateList(pubkeys))
@@ -74,7 +73,7 @@ func (w *entryTxn) recordSeen(action string, pubkeys []string) {
 
 const blockHashLength = 32
 
-// observe changes the deposit if the observation matches it.
+// observe applies the observation to the deposit if it matches, and reports whether it did.
 func observe(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	if !matches(d, o) {
 		return false
@@ -102,14 +101,14 @@ func observe(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	return true
 }
 
-// dropSignedBytes shortens attempts that are never sent again.
+// dropSignedBytes removes the raw transactions from attempts that will never be sent again.
 func dropSignedBytes(attempts []*fsmpb.Attempt) {
 	for i, a := range attempts {
 		attempts[i] = &fsmpb.Attempt{Nonce: a.GetNonce(), TxHash: a.GetTxHash(), FeeCapWei: a.GetFeeCapWei(), TipWei: a.GetTipWei()}
 	}
 }
 
-// matches reports whether an observation is about a recorded transaction or block, and news.
+// matches reports whether an observation concerns a recorded transaction or block of the deposit, and says something new.
 func matches(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	var (
 		ours      = hasAttempt(d.GetAttempts(), o.GetTxHash())
@@ -153,8 +152,8 @@ func recordLoss(d *fsmpb.Deposit, reason string) {
 	d.Attempts = nil
 }
 
-// seeFinal records the newest finalized block, by which later leaders recognize a chain that
-// was reset. A block of another chain replaces it, whatever its number.
+// seeFinal records the newest finalized block. Later leaders use it to recognize a chain that was reset. A block of another
+// chain always replaces it, whatever its number.
 func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
 	b := c.GetBlock()
 	if b.GetChainId() == 0 || len(b.GetGenesisHash()) != blockHashLength || len(b.GetHash()) != blockHashLength {
@@ -165,7 +164,8 @@ func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
 	}
 	old := w.meta.GetFinalBlock()
 	if old.GetChainId() == b.GetChainId() && bytes.Equal(old.GetGenesisHash(), b.GetGenesisHash()) && old.GetNumber() >= b.GetNumber() {
-		return Result{} // outdated, or a repeat
+		// The block is older than the recorded one, or the same.
+		return Result{}
 	}
 	w.meta.FinalBlock = b
 	return Result{}
@@ -173,7 +173,7 @@ func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
 
 // checkGenesis refuses a chain that is recorded with another genesis.
 func (w *entryTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
-	// Whichever account was the chain's first, all have the same genesis.
+	// All accounts of a chain have the same genesis hash, so checking the first one is enough.
 	for known := range rows[*fsmpb.Account](w.txn, tableAccounts, indexID, orderKey(chainID)...) {
 		if !bytes.Equal(known.GetGenesisHash(), genesis) {
 			return refuseChainDiffers(chainID, known.GetGenesisHash(), genesis)
@@ -183,7 +183,7 @@ func (w *entryTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
 	return nil
 }
 
-// setDepositStatus records why deposits wait, since when, and the funding account's balance.
+// setDepositStatus records why deposits are waiting and since when, together with the balance of the funding account.
 func (w *entryTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 	if refusal := checkFunds(c.GetFunds()); refusal != nil {
 		return Result{Refusal: refusal}
@@ -203,7 +203,8 @@ func (w *entryTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 	if old.GetCode() == s.GetCode() {
 		s.SinceWallMs = old.GetSinceWallMs()
 		if old != nil && old.GetDetail() == s.GetDetail() && proto.Equal(s.GetFunds(), old.GetFunds()) {
-			return Result{} // wake no watcher
+			// Nothing has changed, and a write would wake the watchers.
+			return Result{}
 		}
 	}
 	mustInsert(w.txn, tableStatus, s)
@@ -214,7 +215,7 @@ func (w *entryTxn) depositStatus() *fsmpb.DepositStatus {
 	return first[*fsmpb.DepositStatus](w.txn, tableStatus, []byte{0})
 }
 
-// maxWeiDigits is the longest amount in wei: 256 bits have 78 digits.
+// maxWeiDigits is the maximum length of an amount in wei. A number of 256 bits has at most 78 decimal digits.
 const maxWeiDigits = 78
 
 func checkFunds(f *fsmpb.Funds) *Refusal {

@@ -11,16 +11,20 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// packedDeposit is a final deposit as the tables store it. There is one for almost every key and
-// they are rarely read, so its fields stay encoded, and what other rows have is not repeated.
+// packedDeposit is the form in which the table stores a final deposit. Almost every key has one and they are rarely read, so
+// the fields stay encoded, and values that other rows have too are shared.
 type packedDeposit struct {
-	key      *[PubkeyLength]byte   // shared with the key's row
-	settings unique.Handle[string] // amount, credentials, chain and account
-	own      []byte                // the other fields
-	signed   [16]byte              // key in indexSigned
+	// key points to the public key in the key's row.
+	key *[PubkeyLength]byte
+	// settings has the encoded amount, credentials, chain and account, which many deposits have in common.
+	settings unique.Handle[string]
+	// own has the other encoded fields.
+	own []byte
+	// signed is the deposit's key in indexSigned.
+	signed [16]byte
 }
 
-// Field numbers of [fsmpb.Deposit].
+// These are field numbers of [fsmpb.Deposit].
 const (
 	depositPubkey      = 1
 	depositState       = 2
@@ -33,7 +37,7 @@ const (
 	depositSignedAt    = 20
 )
 
-// pack converts a row to what the tables store. The few deposits with losses are not packed.
+// pack converts a row to the form that the tables store. Only final deposits are packed, except the few that have losses.
 func pack(row any) any {
 	d, ok := row.(*fsmpb.Deposit)
 	if !ok || isOpen(d) {
@@ -41,7 +45,8 @@ func pack(row any) any {
 	}
 	encoded, err := marshal.Marshal(d)
 	if err != nil {
-		panic(fmt.Sprintf("encode the deposit for %x: %v", d.GetPubkey(), err)) // it was decoded before
+		// A message that was decoded can always be encoded.
+		panic(fmt.Sprintf("encode the deposit for %x: %v", d.GetPubkey(), err))
 	}
 	p := packedOf(encoded)
 	if p == nil {
@@ -56,7 +61,7 @@ func pack(row any) any {
 func packedOf(encoded []byte) *packedDeposit {
 	p := &packedDeposit{}
 	final := false
-	// on the stack
+	// These buffers stay on the stack.
 	settings := make([]byte, 0, 128)
 	own := make([]byte, 0, 512)
 	ok := canonicalFields(encoded, depositFields, func(f field) bool {
@@ -86,7 +91,7 @@ func packedOf(encoded []byte) *packedDeposit {
 	return p
 }
 
-// size is the length of the encoding.
+// size returns the length of the deposit's encoding, in bytes.
 func (p *packedDeposit) size() int {
 	return protowire.SizeTag(depositPubkey) + protowire.SizeBytes(PubkeyLength) + len(p.settings.Value()) + len(p.own)
 }
@@ -109,13 +114,14 @@ func (p *packedDeposit) appendTo(b []byte) []byte {
 	return append(append(b, settings...), own...)
 }
 
-// Types of the fields of deposits without losses, and of attempts, by field number.
+// These strings give the type of each field by its number, in the notation of [canonicalFields]. They omit a deposit's
+// losses, so a deposit with losses is not packed.
 const (
 	depositFields = "?bnnnbbnb*nbb???????nnnnnnn"
 	attemptFields = "?nbbnnnn"
 )
 
-// unpack converts a stored row to its message. That of a packed row belongs to the caller.
+// unpack converts a stored row to its message. For a packed row it returns a new message, which belongs to the caller.
 func unpack(row any) any {
 	p, ok := row.(*packedDeposit)
 	if !ok {
@@ -123,7 +129,8 @@ func unpack(row any) any {
 	}
 	d := &fsmpb.Deposit{}
 	if err := proto.Unmarshal(p.appendTo(make([]byte, 0, p.size())), d); err != nil {
-		panic(fmt.Sprintf("decode a final deposit: %v", err)) // we encoded it
+		// This program made the encoding, so it is valid.
+		panic(fmt.Sprintf("decode a final deposit: %v", err))
 	}
 	return d
 }
@@ -132,7 +139,8 @@ func unpack(row any) any {
 type depositIndex struct {
 	rowIndex[*fsmpb.Deposit]
 
-	packed func(*packedDeposit) []byte // nil: packed deposits are not in the index
+	// packed returns the index key of a packed deposit. It is nil if the index omits packed deposits.
+	packed func(*packedDeposit) []byte
 }
 
 // FromObject implements memdb.Indexer.

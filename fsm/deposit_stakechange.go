@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// planStakeChange adds a top-up, withdrawal or consolidation. An ID is signed for at most once, so
-// repeating is safe. Its value is the [*fsmpb.StakeChange].
+// planStakeChange adds a top-up, withdrawal, exit or consolidation. Each ID gets at most one nonce, so repeating the command
+// is safe. Its value is the [*fsmpb.StakeChange].
 func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	old := w.stakeChange(c.GetId())
 	op := c.GetOperation()
@@ -28,7 +28,7 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		return Result{Refusal: refuseKeyUnknown(hexName(op.GetPubkey()))}
 	case awaitsDeposit(w.key(op.GetPubkey())):
 		return Result{Refusal: refuseKeyOffered(hexName(op.GetPubkey()))}
-	case w.atLevel(PoolLevel) && op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && wasTaken(w.key(op.GetPubkey())):
+	case w.atLevel(PoolLevel) && op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && wasFrontRun(w.key(op.GetPubkey())):
 		return Result{Refusal: refuseKeyRetired(hexName(op.GetPubkey()), RetiredForeign)}
 	}
 	for other := range rows[*fsmpb.StakeChange](w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
@@ -60,7 +60,8 @@ func CanPlanAgain(s *fsmpb.StakeChange) bool {
 	return s == nil || s.GetState() == fsmpb.StakeChange_STATE_FAILED && len(s.GetAttempts()) == 0 && len(s.GetTxHash()) == 0
 }
 
-// isValidOperation also rejects a withdrawal of 0 gwei, which is an exit in EIP-7002.
+// isValidOperation reports whether the amount and the target fit the kind of operation. A withdrawal of 0 gwei is invalid,
+// because EIP-7002 treats it as an exit.
 func isValidOperation(op *fsmpb.StakeOperation) bool {
 	amount := op.GetAmountGwei()
 	target := len(op.GetTarget())
@@ -76,8 +77,8 @@ func isValidOperation(op *fsmpb.StakeOperation) bool {
 	}
 }
 
-// signStakeChange records a transaction before it is sent. The first one takes the account's next
-// nonce, replacements have the same. Its value is nil.
+// signStakeChange records a transaction before it is sent. The first transaction takes the account's next nonce, and
+// replacements keep that nonce.
 func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	s := w.stakeChange(c.GetId())
 	a := c.GetAttempt()
@@ -114,8 +115,8 @@ func (w *entryTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
 	return nil
 }
 
-// finishStakeChange records the outcome. If it is unknown, another party may have used the nonce,
-// so the account stops. Its value is nil.
+// finishStakeChange records the outcome of a stake change. If the outcome is unknown, another party may have used the nonce,
+// so the account stops.
 func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	s := w.stakeChange(c.GetId())
 	if awaitsVerdict(s) && c.GetFrom() == fsmpb.StakeChange_STATE_FINAL {
@@ -144,7 +145,8 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	return Result{}
 }
 
-// recordVerdict lets an ignored request fail. It keeps its transaction, so its ID is not signed again.
+// recordVerdict records what the beacon chain did with a finalized request. An ignored request makes the change fail. The
+// change keeps its transaction, so its ID is never signed again.
 func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) Result {
 	s = proto.CloneOf(s)
 	s.Reason = truncate(c.GetReason())
@@ -178,8 +180,9 @@ func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
 	}
 }
 
-// rewindStakeChanges keeps a restored state from executing an ID that the lost history may have
-// executed. Changes that the backup has a nonce for continue; other nonces are given up later.
+// rewindStakeChanges prevents a restored state from executing a stake change that the lost history may have executed. A
+// change that has a nonce in the backup continues. All other changes of both states keep their ID but lose their nonce,
+// which [entryTxn.settleAccount] later records as given up.
 func (w *entryTxn) rewindStakeChanges(old *entryTxn) {
 	changes := gather(lowerBound[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
 	for _, s := range append(changes, gather(lowerBound[*fsmpb.StakeChange](old.txn, tableStakeChanges, nil))...) {
@@ -211,10 +214,14 @@ func (w *entryTxn) putStakeChange(s *fsmpb.StakeChange, action, detail string) {
 const (
 	tableStakeChanges = "stake_changes"
 
-	indexChangesOfKey = "key"     // by public key
-	indexOpenChanges  = "open"    // planned or pending, oldest first
-	indexTopUps       = "top_ups" // signed top-ups, oldest first
-	indexAwaited      = "awaited" // final, without the beacon chain's verdict, oldest first
+	// indexChangesOfKey has all changes by public key.
+	indexChangesOfKey = "key"
+	// indexOpenChanges has the planned and pending changes, oldest first.
+	indexOpenChanges = "open"
+	// indexTopUps has the signed top-ups, oldest first.
+	indexTopUps = "top_ups"
+	// indexAwaited has the final changes that await the beacon chain's verdict, oldest first.
+	indexAwaited = "awaited"
 )
 
 func stakeChangeTable() *memdb.TableSchema {
@@ -239,12 +246,12 @@ func isOpenChange(s *fsmpb.StakeChange) bool {
 
 func awaitsVerdict(s *fsmpb.StakeChange) bool { return s.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED }
 
-// StakeChange returns a top-up, withdrawal or consolidation, nil if the ID is unknown.
+// StakeChange returns a top-up, withdrawal or consolidation, or nil if the ID is unknown.
 func (v *View) StakeChange(id string) *fsmpb.StakeChange {
 	return first[*fsmpb.StakeChange](v.txn, tableStakeChanges, []byte(id))
 }
 
-// StakeChanges iterates over all by ID, from the first that is not less than from.
+// StakeChanges iterates over the stake changes in the order of their IDs, starting at from.
 func (v *View) StakeChanges(from string) iter.Seq[*fsmpb.StakeChange] {
 	return lowerBound[*fsmpb.StakeChange](v.txn, tableStakeChanges, []byte(from))
 }
@@ -254,7 +261,7 @@ func (v *View) StakeChangesOf(pubkey []byte) iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexChangesOfKey, pubkey...)
 }
 
-// OpenStakeChangeOf returns the planned or pending change of a key, nil if there is none.
+// OpenStakeChangeOf returns the planned or pending change of a key, or nil if there is none.
 func (v *View) OpenStakeChangeOf(pubkey []byte) *fsmpb.StakeChange {
 	for s := range v.StakeChangesOf(pubkey) {
 		if isOpenChange(s) {
@@ -269,7 +276,7 @@ func (v *View) OpenStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexOpenChanges)
 }
 
-// AwaitedStakeChanges iterates over final changes of which it is not known yet what the beacon chain did.
+// AwaitedStakeChanges iterates over the final changes that await the beacon chain's verdict.
 func (v *View) AwaitedStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexAwaited)
 }

@@ -9,27 +9,28 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// entryTxn is the change made by one log entry: a transaction, a copy of the counters, and the
-// command being decided.
+// entryTxn is the change that one log entry makes. It holds a write transaction, a copy of the counters, and the command
+// that is being decided.
 type entryTxn struct {
 	txn   *memdb.Txn
 	meta  *fsmpb.Meta
 	index uint64
 	term  uint64
 	cmd   *fsmpb.Command
-	// next is the store of the transaction if a restore replaced the state, else nil.
-	next *store
-	// large reports whether the entry may contain a command that is too long.
-	large    bool
-	recorded recorded
+	// replacement is the new store if the entry restores a backup, and nil otherwise. The transaction then belongs to that store.
+	replacement *store
+	// mayBeTooLong is set if the entry is long enough to contain a command that exceeds [maxCommand].
+	mayBeTooLong bool
+	recorded     recorded
 	// dueChanged is set by a command that may have changed the number of [dueKeys].
 	dueChanged bool
-	// touched are the named pools that the command has changed, and spared says that it has left a key without a deposit.
-	touched []uint32
-	spared  bool
-	// auditLog is nil until the entry changes it.
+	// changedPools lists the named pools that the command has changed. [entryTxn.assignKeys] visits them.
+	changedPools []uint32
+	// storedGeneratedKey is set when the command stores a key in the state generated. Any pool that lacks keys can use it.
+	storedGeneratedKey bool
+	// auditLog is nil until the entry adds an audit record.
 	auditLog *auditLog
-	// unreadable is why this node cannot read the entry, nil if it can.
+	// unreadable is set if this node cannot read a backup that the entry restores. The node must then stop.
 	unreadable error
 }
 
@@ -46,10 +47,11 @@ func (w *entryTxn) commit() {
 	w.txn.Commit()
 }
 
-// abort does nothing after a commit.
+// abort discards the transaction. After a commit it does nothing.
 func (w *entryTxn) abort() { w.txn.Abort() }
 
-// view reads the tables as this entry has changed them. Its counters are those from before the entry: use w.meta.
+// view returns a view of the tables that includes the changes of this entry. The view's counters do not include them, so
+// read those from w.meta.
 func (w *entryTxn) view() *View { return &View{txn: w.txn} }
 
 func (w *entryTxn) nextFence() uint64 {
@@ -71,13 +73,14 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	k.Paused = w.hasOwnPause(k)
 	w.dueChanged = w.dueChanged || quarantineEnds(k) || k.GetPaused() || old.GetPaused()
 	w.countCiphertext(old.GetSealed(), k.GetSealed())
-	for int(k.GetState()) >= len(w.meta.GetKeyCounts()) { // the counts are hashed, so they grow only with a key in a newer state
+	// The counts are hashed, so the list gets a place for a newer state only when the first key enters that state.
+	for int(k.GetState()) >= len(w.meta.GetKeyCounts()) {
 		w.meta.KeyCounts = append(w.meta.KeyCounts, 0)
 	}
 	w.meta.KeyCounts[k.GetState()]++
-	w.spared = w.spared || isSpare(k)
-	w.touch(PoolID(old))
-	w.touch(PoolID(k))
+	w.storedGeneratedKey = w.storedGeneratedKey || isGenerated(k)
+	w.markPoolChanged(PoolID(old))
+	w.markPoolChanged(PoolID(k))
 	mustInsert(w.txn, tableKeys, k)
 }
 
@@ -95,7 +98,7 @@ func (w *entryTxn) putDeposit(d *fsmpb.Deposit) {
 func (w *entryTxn) deleteDeposit(d *fsmpb.Deposit) {
 	w.meta.DepositCounts[d.GetState()]--
 	mustDelete(w.txn, tableDeposits, d)
-	w.count(d.GetPool(), -1)
+	w.addToPoolCount(d.GetPool(), -1)
 }
 
 func (w *entryTxn) key(pubkey []byte) *fsmpb.Key {
@@ -114,7 +117,7 @@ func (w *entryTxn) request(p *fsmpb.Pod) *fsmpb.Request {
 	return first[*fsmpb.Request](w.txn, tableRequests, podKey(p.GetNamespace(), p.GetName()))
 }
 
-// first returns the row with this id, nil if there is none. No row has an empty id.
+// first returns the row with this id, or nil if there is none. No row has an empty id.
 func first[T any](txn *memdb.Txn, table string, id []byte) T {
 	if len(id) == 0 {
 		var none T
@@ -124,17 +127,16 @@ func first[T any](txn *memdb.Txn, table string, id []byte) T {
 	return rowOf[T](row, err)
 }
 
-// lowest returns the first row of a partial index, nil if it is empty.
+// lowest returns the first row of a partial index, or nil if it is empty.
 func lowest[T any](txn *memdb.Txn, table, index string) T {
 	row, err := txn.Lowest(table, index)
 	return rowOf[T](row, err)
 }
 
-// rows iterates over the rows of an index whose keys have this prefix. Changes meanwhile are
-// not seen.
-func rows[T any](txn *memdb.Txn, table, index string, begin ...byte) iter.Seq[T] {
+// rows iterates over the rows of an index whose keys have the prefix. It does not see changes made during the iteration.
+func rows[T any](txn *memdb.Txn, table, index string, prefix ...byte) iter.Seq[T] {
 	return func(yield func(T) bool) {
-		must(txn.Prefix(table, index, begin, func(row any) bool { return yield(rowOf[T](row, nil)) }))
+		must(txn.Prefix(table, index, prefix, func(row any) bool { return yield(rowOf[T](row, nil)) }))
 	}
 }
 
@@ -172,9 +174,8 @@ func mustDelete(txn *memdb.Txn, table string, row any) {
 	}
 }
 
-// Rows are immutable, so a changed row is a shallow copy: it shares the bytes
-// and messages that it does not replace. That keeps an allocation of thousands
-// of keys cheap and lets all tables share one copy of each public key.
+// Rows are immutable, so a row is changed by storing a shallow copy. The copy shares all bytes and messages that it does not
+// replace. That keeps an allocation of thousands of keys cheap, and lets all tables share one copy of each public key.
 
 func copyKey(k *fsmpb.Key) *fsmpb.Key {
 	return &fsmpb.Key{
@@ -225,8 +226,8 @@ func copyDeposit(d *fsmpb.Deposit) *fsmpb.Deposit {
 	}
 }
 
-// copyMeta runs for every log entry. Commands change the counts and the seal in place, and replace
-// the other messages.
+// copyMeta returns a copy of the counters for one log entry. The counts and the seal state are copied deeply, because
+// commands change them in place. Commands replace the other messages as a whole.
 func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 	c := &fsmpb.Meta{
 		ClusterId: m.GetClusterId(), Session: m.GetSession(), SessionNode: m.GetSessionNode(), ClusterTimeMs: m.GetClusterTimeMs(),
@@ -239,7 +240,8 @@ func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 		RunningHash: m.GetRunningHash(), Mark: m.GetMark(), Restore: m.GetRestore(), NextSigningRefusal: m.GetNextSigningRefusal(),
 		Staging: m.GetStaging(), NextRemotePod: m.GetNextRemotePod(), Offers: m.GetOffers(),
 	}
-	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 { // counters of a later version
+	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 {
+		// Counters that a later version has added must be kept.
 		c.ProtoReflect().SetUnknown(unknown)
 	}
 	return c
@@ -259,7 +261,7 @@ func copySeal(s *fsmpb.SealState) *fsmpb.SealState {
 	return c
 }
 
-// firstWith returns the first row of an index with this prefix, nil if there is none.
+// firstWith returns the first row of an index with this prefix, or nil if there is none.
 func firstWith[T any](txn *memdb.Txn, table, index string, prefix []byte) (row T) {
 	for row = range rows[T](txn, table, index, prefix...) {
 		break
@@ -267,8 +269,8 @@ func firstWith[T any](txn *memdb.Txn, table, index string, prefix []byte) (row T
 	return row
 }
 
-// countWith counts the rows of an index with this prefix, up to a maximum.
-func countWith(txn *memdb.Txn, table, index string, prefix []byte, most int) (n int) {
-	must(txn.Prefix(table, index, prefix, func(any) bool { n++; return n < most }))
-	return max(0, min(n, most))
+// countWith counts the rows of an index whose keys have the prefix. It stops counting at the limit.
+func countWith(txn *memdb.Txn, table, index string, prefix []byte, limit int) (n int) {
+	must(txn.Prefix(table, index, prefix, func(any) bool { n++; return n < limit }))
+	return max(0, min(n, limit))
 }

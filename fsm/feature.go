@@ -14,6 +14,8 @@ import (
 // while the nodes are upgraded one by one. Each constant is named after the most prominent feature of its level, and
 // docs/development.md lists them all.
 const (
+	// baseLevel is the level of a cluster that has never raised it.
+	baseLevel = 0
 	// RestoreLevel added restores, the running hash and checkpoints.
 	RestoreLevel = 1
 	// RefusalCodeLevel made audit records store the reason of a refusal with its arguments, instead of its text.
@@ -43,8 +45,8 @@ func checkFeatureLevel(level uint32) error {
 	return nil
 }
 
-// Accepts refuses a command that needs a higher feature level than the cluster has. Proposers
-// must check this: in the log it would stop every node of an older version.
+// Accepts refuses a command that needs a higher feature level than the cluster has. Proposers must call it, because such a
+// command in the log would stop every node of an older version.
 func (v *View) Accepts(c *fsmpb.Command) error {
 	if v.Meta().GetFeatureLevel() == FeatureLevel {
 		return nil
@@ -56,13 +58,13 @@ func (v *View) Accepts(c *fsmpb.Command) error {
 	return nil
 }
 
-// raiseFeatureLevel raises the level. A lower or equal one changes nothing.
+// raiseFeatureLevel raises the cluster's feature level. A command with a lower or equal level changes nothing.
 func (w *entryTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	if b.GetLevel() <= w.meta.GetFeatureLevel() {
 		return Result{}
 	}
 	w.meta.FeatureLevel = b.GetLevel()
-	w.beginRunning()
+	w.resetRunningHash()
 	w.dueChanged = true
 	w.markPausedKeys()
 	w.record("feature-level.raise", strconv.FormatUint(uint64(b.GetLevel()), 10), "")
@@ -72,7 +74,7 @@ func (w *entryTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 // atLevel reports whether the cluster has at least this feature level.
 func (w *entryTxn) atLevel(level uint32) bool { return w.meta.GetFeatureLevel() >= level }
 
-// requireLevel refuses a command below its feature level.
+// requireLevel returns a refusal if the cluster is below the feature level.
 func (w *entryTxn) requireLevel(level uint32) *Refusal {
 	if w.atLevel(level) {
 		return nil
@@ -80,13 +82,13 @@ func (w *entryTxn) requireLevel(level uint32) *Refusal {
 	return refuseFeatureLevelLow(level, w.meta.GetFeatureLevel())
 }
 
-// poolFieldsLevel is the feature level of the fields for pools in commands that are older.
+// poolFieldsLevel returns [PoolLevel] for an older command that sets a field for pools.
 func poolFieldsLevel(c *fsmpb.Command) uint32 {
 	if cmp.Or(c.GetAllocate().GetPool(), c.GetAllocateToSigner().GetPool(), c.GetImportKeys().GetPool()) != "" ||
 		c.GetAllocateToSigner().GetShrink() || len(c.GetCreateToken().GetToken().GetPools()) > 0 {
 		return PoolLevel
 	}
-	return 0
+	return baseLevel
 }
 
 // safeguardFieldsLevel returns [SafeguardLevel] for an older command with a field that an older program would ignore.
@@ -97,5 +99,5 @@ func safeguardFieldsLevel(c *fsmpb.Command) uint32 {
 		slices.ContainsFunc(c.GetResumeSigning().GetTargets(), limitedToPool) {
 		return SafeguardLevel
 	}
-	return 0
+	return baseLevel
 }

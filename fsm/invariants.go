@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Check reads the whole state and reports every violated invariant: a key with two holders, a
-// held key outside of its holder's allocation, a nonce with two deposits, wrong counts.
+// Check reads the whole state and reports every violated invariant. Examples are a key with two holders, a held key outside
+// its holder's allocation, a nonce with two deposits, and wrong counts.
 func (v *View) Check() error {
 	c := &checker{
 		view: v, meta: v.Meta(), owner: make(map[string]string),
@@ -38,12 +38,15 @@ func (v *View) Check() error {
 }
 
 type checker struct {
-	view     *View
-	meta     *fsmpb.Meta
-	owner    map[string]string // public key → allocation that lists it
-	reserver map[string]string // public key → request that lists it
-	nonces   map[string][]byte // account and nonce → public key
-	found    []error
+	view *View
+	meta *fsmpb.Meta
+	// owner maps a public key to the allocation that lists it.
+	owner map[string]string
+	// reserver maps a public key to the request that lists it.
+	reserver map[string]string
+	// nonces maps an account and a nonce to the public key for which the nonce was used.
+	nonces map[string][]byte
+	found  []error
 }
 
 func (c *checker) failf(format string, args ...any) {
@@ -97,13 +100,13 @@ func (c *checker) checkRequests() {
 		}
 	}
 	w := &entryTxn{txn: c.view.txn}
-	for _, pool := range hungryPools(w.txn) {
+	for _, pool := range poolsNeedingKeys(w.txn) {
 		var k *fsmpb.Key
 		if lackingKeys(w.txn, pool) > 0 {
 			k = w.firstPaidKey(pool)
 		}
 		if k == nil && c.view.shortfallOf(pool) > 0 {
-			k = lowest[*fsmpb.Key](w.txn, tableKeys, indexSpare)
+			k = lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 		}
 		if k == nil && lackingKeys(w.txn, pool) > dueKeys(w.txn, c.meta, pool) {
 			k = w.firstAvailable(pool)
@@ -164,8 +167,8 @@ func (c *checker) checkKeys() {
 	}
 }
 
-// checkImported checks what differs between imported, adopted and generated keys: only
-// generated ones may have a deposit of ours.
+// checkImported checks the fields that distinguish imported, adopted and generated keys. Only a generated key may have a
+// deposit of the cluster.
 func (c *checker) checkImported(k *fsmpb.Key) {
 	if k.GetImported() != (len(k.GetSealed()) > 0) || k.GetImported() && k.GetIndex() != 0 {
 		c.failf("key %x, imported: %t, has index %d and a sealed secret of %d bytes",
@@ -183,7 +186,7 @@ func (c *checker) checkImported(k *fsmpb.Key) {
 	c.checkQuarantineSinceImport(k)
 }
 
-// checkQuarantineSinceImport checks that such a quarantine ends only by proof.
+// checkQuarantineSinceImport checks that the quarantine after an import or adoption ends only by a proof.
 func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 	if IsQuarantinedSinceImport(k) && (k.GetFence() == 0 || k.GetProofFence() != 0 || k.GetReservedBy() != "") {
 		c.failf("key %x rests since its import at fence %d, its last proof is of fence %d, reserved by %q",
@@ -296,8 +299,8 @@ func (c *checker) checkUsedNonces(a *fsmpb.Account) {
 	}
 }
 
-// checkNonces checks that a nonce belongs to one deposit, and a signed deposit to one nonce,
-// whatever the number of its attempts. A lost nonce is never used again.
+// checkNonces checks that a nonce belongs to one deposit, and that all attempts of a signed deposit have one nonce. The
+// nonce of a lost attempt must never be used again.
 func (c *checker) checkNonces(d *fsmpb.Deposit) {
 	attempts := make([]uint64, 0, len(d.GetAttempts()))
 	for _, a := range d.GetAttempts() {
@@ -312,13 +315,14 @@ func (c *checker) checkNonces(d *fsmpb.Deposit) {
 	}
 	for i, l := range d.GetLosses() {
 		if i > 0 && sameNonce(l, d.GetLosses()[i-1]) {
-			continue // attempts of one nonce
+			// Several lost attempts can have the same nonce.
+			continue
 		}
 		c.claim(d.GetPubkey(), l.GetChainId(), l.GetAccount(), l.GetNonce())
 	}
 }
 
-// checkStakeChanges checks that each has at most one nonce, which belongs to nothing else.
+// checkStakeChanges checks that each stake change has at most one nonce, and that nothing else uses that nonce.
 func (c *checker) checkStakeChanges() {
 	for s := range c.view.StakeChanges("") {
 		attempts := s.GetAttempts()

@@ -9,8 +9,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// WaitsForChain reports whether a confirmed key stays in quarantine because the beacon chain has not shown it to be
-// inactive. It still counts as due: a pod waits for it, and no stake is paid in its place.
+// WaitsForChain reports whether a key stays in quarantine after an operator's confirmation, because the beacon chain has not
+// yet shown that it is inactive. Such a key still counts among the [dueKeys]: pods wait for it, and no deposit is paid to
+// replace it.
 func WaitsForChain(k *fsmpb.Key) bool {
 	return k.GetProof().GetCheck() != fsmpb.Proof_CHECK_UNSPECIFIED
 }
@@ -20,7 +21,8 @@ func IsContradicted(k *fsmpb.Key) bool {
 	return k.GetProof().GetCheck() == fsmpb.Proof_CHECK_CONTRADICTED
 }
 
-// freeAt is the cluster time at which time alone ends a quarantine without a pod.
+// freeAt returns the cluster time at which the quarantine of a key without an allocation ends. While the key waits for the
+// chain, that time is infinitely far away.
 func freeAt(k *fsmpb.Key) uint64 {
 	if WaitsForChain(k) {
 		return math.MaxUint64
@@ -28,8 +30,8 @@ func freeAt(k *fsmpb.Key) uint64 {
 	return k.GetFreeAtMs()
 }
 
-// replacesProof reports whether a confirmation counts although the key has one: the chain contradicted the earlier one,
-// or this one waives the check.
+// replacesProof reports whether a new confirmation replaces the one that the key already has. It does if the chain has
+// contradicted the earlier confirmation, or if the new one waives the check of the chain.
 func replacesProof(c *fsmpb.ConfirmStopped, k *fsmpb.Key) bool {
 	return IsContradicted(k) || WaitsForChain(k) && !c.GetCheckChain()
 }
@@ -48,8 +50,9 @@ func (v *View) IsWithSigner(k *fsmpb.Key) bool {
 		k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && v.Allocation(h.GetNamespace(), h.GetName()).GetRemote()
 }
 
-// SignedElsewhere reports whether another party must have made a key's attestation of the epoch, or its block if the
-// slot is not 0. The caller ensures that the epoch began after the key's last proof.
+// SignedElsewhere reports whether a message that the chain shows for the key must have been signed outside the cluster. The
+// message is the block at blockSlot, or the attestation of the epoch if blockSlot is 0. The caller must ensure that the
+// epoch began after the key's last proof.
 func (v *View) SignedElsewhere(k *fsmpb.Key, epoch, blockSlot uint64) bool {
 	if !v.IsWithSigner(k) && k.GetState() != fsmpb.KeyState_KEY_STATE_FREE {
 		return false
@@ -61,8 +64,9 @@ func (v *View) SignedElsewhere(k *fsmpb.Key, epoch, blockSlot uint64) bool {
 	return h.GetAttestation().GetTarget() < epoch
 }
 
-// observeActivity ends or prolongs quarantines that wait for the chain, and pauses other keys that signed elsewhere.
-// Outdated findings are ignored. Its value is nil.
+// observeActivity applies what the beacon chain showed about keys. For a key in quarantine that waits for the chain,
+// inactivity ends the wait and activity contradicts the confirmation. Any other key that signed outside the cluster is
+// paused. A finding is ignored if the key has received a newer proof.
 func (w *entryTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	current := func(f *fsmpb.ObserveActivity_Finding) *fsmpb.Key {
 		if k := w.key(f.GetPubkey()); k.GetProvenWallMs() == f.GetProvenWallMs() {
@@ -99,11 +103,12 @@ func (w *entryTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch
 	w.putKey(k)
 }
 
-// confirmStoppedElsewhere takes an operator's confirmation that a key no longer runs elsewhere as a new proof: the other
-// party may have signed until now. The remote signer is safe at once, because the key's history becomes unknown. A keystore
-// has no such protection, so from [SafeguardLevel] nobody gets one before the usual wait has ended.
+// confirmStoppedElsewhere records an operator's confirmation that a key no longer runs elsewhere. It counts as a new proof,
+// because the other party may have signed until now. The remote signer can use the key at once, because the key's history
+// becomes unknown. A keystore has no such protection, so from [SafeguardLevel] on no pod gets one before the usual wait has
+// ended.
 func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
-	k.ProvenSecond = w.second()
+	k.ProvenSecond = w.clusterSecond()
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 	w.markHistoryUnknown(k.GetPubkey())
 	if !w.atLevel(SafeguardLevel) {
@@ -120,7 +125,8 @@ func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning)
 	case k.GetHolder() != nil:
 		k.FreeAtMs = until
 		w.prolongWait(copyAllocation(w.allocation(k.GetHolder())), until)
-	case k.GetProof() != nil: // A key in quarantine without a proof gets its wait with the proof.
+	case k.GetProof() != nil:
+		// A key in quarantine that has no proof yet needs no case here: its wait starts with the proof.
 		k.FreeAtMs = until
 	}
 	w.putKey(k)
@@ -140,7 +146,7 @@ func (w *entryTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, chec
 	}
 }
 
-// prolongWait keeps the keystores of an allocation from its holder, and from the next one, until a cluster time.
+// prolongWait withholds the keystores of an allocation until the given cluster time, both from its holder and from the next holder.
 func (w *entryTxn) prolongWait(a *fsmpb.Allocation, untilMS uint64) {
 	if !a.GetRemote() {
 		a.WithheldUntilMs = max(a.GetWithheldUntilMs(), untilMS)

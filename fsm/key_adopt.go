@@ -16,10 +16,9 @@ const (
 	maxIndex = 1<<32 - 1
 )
 
-// adoptKeys adds keys of the seed that have a deposit from before the cluster knew the seed,
-// as far as the search has come. Another validator may sign with them, so they are quarantined
-// like imported keys. Indexes below the last one found are never used: whoever made the
-// deposits may have keystores for them.
+// adoptKeys records one part of the seed search, and adds the keys for which that part found a deposit. Another validator
+// client may be signing with these keys, so they are quarantined like imported keys. Indexes below the last one found are
+// never used, because the party that made the deposits may have keystores for them.
 func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	if w.secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
@@ -56,7 +55,7 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	return Result{}
 }
 
-// adoptMoreKeys adopts keys like adoptKeys, outside of the search. Repeating it changes nothing.
+// adoptMoreKeys adopts keys that the seed search did not find. Repeating it changes nothing.
 func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	found := c.GetFound()
 	if w.secret(SecretSeed) == nil {
@@ -66,7 +65,8 @@ func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 		return Result{Refusal: refusal}
 	}
 	for _, f := range found {
-		if w.atLevel(PoolLevel) && f.GetIndex() >= FirstOfferedIndex { // the next index must stay below those
+		if w.atLevel(PoolLevel) && f.GetIndex() >= FirstOfferedIndex {
+			// The seed's next index must stay below the range of offered keys.
 			w.adoptOffered(f)
 		} else if w.adopt(f) {
 			w.meta.NextIndex = max(w.meta.GetNextIndex(), f.GetIndex()+1)
@@ -98,7 +98,8 @@ func (w *entryTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	if s.GetNextIndex() < c.GetFirstIndex() || s.GetNextIndex() > maxIndex {
 		return refuseSearchRangeInvalid(c.GetFirstIndex(), s.GetNextIndex())
 	}
-	from := uint64(0) // another contract or earlier events: search all
+	// A search of another contract, or one that covers earlier events, starts again at index 0.
+	from := uint64(0)
 	if SameSearch(s, old) {
 		if old.GetDone() {
 			return refuseSearchFinished()
@@ -111,8 +112,8 @@ func (w *entryTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	return nil
 }
 
-// SameSearch reports whether one search continues the other: both read the events of the same
-// contract, and the first knows no earlier events than the second.
+// SameSearch reports whether the search one can continue the search other. Both must read the events of the same contract,
+// and one must not start at an earlier block than other.
 func SameSearch(one, other *fsmpb.SeedSearch) bool {
 	return one.GetChainId() == other.GetChainId() && bytes.Equal(one.GetGenesisHash(), other.GetGenesisHash()) &&
 		bytes.Equal(one.GetContract(), other.GetContract()) && one.GetStartBlock() >= other.GetStartBlock()
@@ -120,11 +121,11 @@ func SameSearch(one, other *fsmpb.SeedSearch) bool {
 
 func (w *entryTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Refusal {
 	index := f.GetIndex()
-	least := c.GetFirstIndex()
+	lowestIndex := c.GetFirstIndex()
 	if i > 0 {
-		least = c.GetFound()[i-1].GetIndex() + 1
+		lowestIndex = c.GetFound()[i-1].GetIndex() + 1
 	}
-	if len(f.GetPubkey()) != PubkeyLength || index < least || index >= c.GetSearch().GetNextIndex() ||
+	if len(f.GetPubkey()) != PubkeyLength || index < lowestIndex || index >= c.GetSearch().GetNextIndex() ||
 		len(f.GetStake().GetTxHash()) != blockHashLength {
 		return refuseFoundKeyInvalid(i, len(f.GetPubkey()), index, len(f.GetStake().GetTxHash()))
 	}
@@ -139,8 +140,8 @@ func (w *entryTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Ref
 	return nil
 }
 
-// checkIndexes refuses another key for an index that has one. Only a repeated search finds
-// unknown keys at used indexes, so in this rare case it reads all keys.
+// checkIndexes refuses a found key if its seed index already belongs to a different key. That check reads all keys, but it
+// is rarely needed: only a repeated search finds unknown keys at used indexes.
 func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	unknown := make(map[uint64][]byte)
 	for _, f := range found {
@@ -159,9 +160,9 @@ func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	return nil
 }
 
-// adopt adds one key and reports whether it is new or had only a planned deposit. A deposit
-// that was signed stays with the account, since it may be the one that was found. Only while a
-// restore is unconfirmed can another transaction than the known ones be ours.
+// adopt puts a found key into quarantine, and reports whether it did. It adopts a key that is unknown, or for which no
+// deposit was signed. A key with a signed deposit is left alone, because the found deposit may be that one. The exception is
+// a deposit that was paid after a restored backup was made (see wasPaidAfterBackup).
 func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	k := w.key(f.GetPubkey())
 	signed := false
@@ -187,7 +188,8 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	k.Adopted = f.GetStake()
 	k.Restored = false
-	if !signed && hasPools(w.txn) { // the chain does not say whose key it is
+	if !signed && hasPools(w.txn) {
+		// The chain does not show to which pool the key belongs.
 		k.Origin = unplaced << termsBits
 	}
 	w.putKey(k)
@@ -196,13 +198,13 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	return true
 }
 
-// wasPaidAfterBackup reports whether the found deposit was made after the restored backup, by
-// a transaction that replaced the known ones.
+// wasPaidAfterBackup reports whether a restore is unconfirmed and the found deposit is none of the known transactions. The
+// cluster may then have paid it after the backup was made, with a replacement transaction.
 func (w *entryTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
 	return isRestoreOpen(w.meta) && (isPending(d) || isPlanned(d)) && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
 }
 
-// giveUpNonces records the nonces of a deposit that is about to be deleted.
+// giveUpNonces records the nonces of a deposit as given up, because the deposit is about to be deleted.
 func (w *entryTxn) giveUpNonces(d *fsmpb.Deposit) {
 	give := func(chainID uint64, address []byte, nonce uint64) {
 		a := proto.CloneOf(w.account(chainID, address))
@@ -219,7 +221,8 @@ func (w *entryTxn) giveUpNonces(d *fsmpb.Deposit) {
 	}
 }
 
-// leaveRequest removes a key that is not free from the request that reserves it.
+// leaveRequest removes a key from the request that reserves it, if there is one. It does not lower the request's count of
+// ready keys; [entryTxn.takeFromRequest] does. The caller stores the key.
 func (w *entryTxn) leaveRequest(k *fsmpb.Key) {
 	if r := w.requestOf(k); r != nil {
 		r = copyRequest(r)

@@ -7,21 +7,21 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// MaxKeysPerPod is the maximum for one pod; servers have a lower limit of their own.
+// MaxKeysPerPod is the maximum number of keys that one pod can request. Servers enforce a lower limit of their own.
 const MaxKeysPerPod = 100_000
 
 // Allocated is the value of an Allocate command.
 type Allocated struct {
-	// Allocation of the pod's name, nil if it has no keys. It may belong to an earlier UID.
+	// Allocation is the allocation of the pod's name, or nil if there is none. It may belong to an earlier UID.
 	Allocation *fsmpb.Allocation
-	// Request of this UID, nil if the pod has all keys that it asked for.
+	// Request is the pending request of this UID, or nil if the pod has all keys that it asked for.
 	Request *fsmpb.Request
-	// Withheld is why the pod does not get the secrets of its keys, although it holds them. No disclosure was recorded.
+	// Withheld is set if the pod holds its keys but must not get their secrets now. No disclosure is recorded in that case.
 	Withheld *Refusal
 }
 
-// allocate gives the pod at least the number of keys that it asks for, or requests them. Its
-// value is [Allocated]. A repeat joins the pending request and plans nothing more.
+// allocate gives the pod at least as many keys as it asks for, or stores a request for the missing ones. A repeated command
+// joins the pending request and plans no further deposits. Its value is [Allocated].
 func (w *entryTxn) allocate(c *fsmpb.Allocate) Result {
 	return w.allocateKeys(keyRequest{Allocate: c})
 }
@@ -44,11 +44,11 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	w.touch(c.pool)
+	w.markPoolChanged(c.pool)
 	held := w.allocation(p)
 	if held.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		w.dueChanged = true
-		w.touch(held.GetPool())
+		w.markPoolChanged(held.GetPool())
 	}
 	switch {
 	case held == nil:
@@ -62,7 +62,8 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 		}
 	}
 	answer := Allocated{Allocation: w.allocation(p)}
-	if r := w.request(p); r.GetPod().GetUid() == p.GetUid() { // a later UID's request may be pending
+	// The pending request may belong to a later UID of the pod's name.
+	if r := w.request(p); r.GetPod().GetUid() == p.GetUid() {
 		answer.Request = r
 	}
 	if !c.GetDisclose() || answer.Request != nil {
@@ -104,29 +105,29 @@ func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
 	asked := plural(int(keys), "key") + w.textIfAudited(", UID %s", p.GetUid())
 	if old == nil && firstUnfilled(w.txn, c.pool) == nil && countFree(w.txn, c.pool, int(want)) == int(want) {
 		w.record("allocation.request", podName(p), asked)
-		w.grantFromPool(r)
+		w.grantFreeKeys(r)
 		w.assignKeys()
 		return
 	}
 	mustInsert(w.txn, tableRequests, r)
-	w.touch(c.pool)
+	w.markPoolChanged(c.pool)
 	w.trim(r)
 	w.record("allocation.request", podName(p), asked)
 	w.assignKeys()
 	w.grantIfReady(w.request(p))
 }
 
-// grantFromPool is what reserving keys of the pool and granting them would result in, for a
-// request that was never stored.
-func (w *entryTxn) grantFromPool(r *fsmpb.Request) {
+// grantFreeKeys grants free keys to a request that was never stored. It is a shortcut with the same result as reserving the
+// keys and then granting them.
+func (w *entryTxn) grantFreeKeys(r *fsmpb.Request) {
 	a := w.extendedAllocation(r)
 	for range r.GetWant() {
 		w.grantKey(copyKey(w.firstKey(indexFree, r.GetPool())), a, r.GetPod())
 	}
-	w.granted(r, a)
+	w.storeGrant(r, a)
 }
 
-// extendedAllocation is the allocation of the request's pod, or a new one, under a new fence.
+// extendedAllocation returns a copy of the pod's allocation, or a new allocation if the pod has none. The result has a new fence.
 func (w *entryTxn) extendedAllocation(r *fsmpb.Request) *fsmpb.Allocation {
 	a := &fsmpb.Allocation{Pod: r.GetPod(), State: fsmpb.AllocationState_ALLOCATION_STATE_HELD, Remote: r.GetRemote(), Pool: r.GetPool()}
 	if old := w.allocation(r.GetPod()); old != nil {
@@ -148,14 +149,15 @@ func (w *entryTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
 	a.Keys = append(a.Keys, k.GetPubkey())
 }
 
-func (w *entryTxn) granted(r *fsmpb.Request, a *fsmpb.Allocation) {
+func (w *entryTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 	w.rememberRemote(a)
 	w.record("allocation.grant", podName(r.GetPod()), plural(int(r.GetWant()), "key")+w.holderText(a))
 }
 
-// requestFromPredecessor makes a new UID wait for the keys of the pod's earlier UID. Further
-// keys are planned once the earlier UID is proven to be gone.
+// requestFromPredecessor stores a blocked request for a new UID whose pod name still has an allocation of an earlier UID.
+// The request reserves the keys of that allocation. Deposits for further keys are planned only after that allocation has
+// ended.
 func (w *entryTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 	p := c.GetPod()
 	n := c.GetKeys()
@@ -210,7 +212,7 @@ func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 		return a
 	}
 	w.dueChanged = true
-	w.touch(a.GetPool())
+	w.markPoolChanged(a.GetPool())
 	a = copyAllocation(a)
 	a.State = fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	a.Proof = nil
@@ -231,7 +233,7 @@ func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	return a
 }
 
-// grantIfReady makes the pod's allocation of a request whose keys are all free.
+// grantIfReady gives a pod the keys that its request reserves, provided that the request is not blocked and all keys are free.
 func (w *entryTxn) grantIfReady(r *fsmpb.Request) {
 	if r == nil || r.GetBlocked() || r.GetReady() < r.GetWant() {
 		return
@@ -241,10 +243,10 @@ func (w *entryTxn) grantIfReady(r *fsmpb.Request) {
 		w.grantKey(copyKey(w.key(pubkey)), a, r.GetPod())
 	}
 	mustDelete(w.txn, tableRequests, r)
-	w.granted(r, a)
+	w.storeGrant(r, a)
 }
 
-// holderText identifies the holder and the state of an allocation in a record.
+// holderText returns the part of an audit record's detail that names the UID and the fence of an allocation.
 func (w *entryTxn) holderText(a *fsmpb.Allocation) string {
 	if !w.audited() {
 		return ""
@@ -256,8 +258,8 @@ func (w *entryTxn) holderText(a *fsmpb.Allocation) string {
 	return text
 }
 
-// checkFreeKeys refuses a request for existing keys only, if its pool has too few. Keys that the
-// pod holds or has reserved count.
+// checkFreeKeys refuses a request that allows no new deposits, if its pool has too few free and due keys. Keys that the pod
+// already holds or has reserved count toward the request.
 func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if !c.GetPoolOnly() {
 		return nil
@@ -275,20 +277,23 @@ func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if free >= lacks {
 		return nil
 	}
-	_, own := dueKeysOf(w.txn, held) // missingKeys has counted them
+	// The keys of the pod's own allocation must not count twice: missingKeys has already subtracted them.
+	_, own := dueKeysOf(w.txn, held)
 	if free+unclaimedDueKeys(w.txn, w.meta, c.pool)-own >= lacks {
 		return nil
 	}
 	return refusePoolShort(podName(c.GetPod()), plural(lacks, "key"), free)
 }
 
-// missingKeys is how many keys the pod needs besides those that it, or an earlier UID of its
-// name, holds, and those that its request reserves.
+// missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that the pod or an earlier UID of
+// its name holds, and the keys that its request reserves.
 func (w *entryTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmpb.Request) int {
 	switch {
-	case r.GetPod().GetUid() == p.GetUid() && int(r.GetKeys()) >= n: // it joins the pending request
+	case r.GetPod().GetUid() == p.GetUid() && int(r.GetKeys()) >= n:
+		// The command joins the pending request.
 		return 0
-	case held == nil: // and takes over an earlier UID's request
+	case held == nil:
+		// The pod takes over the reserved keys of a pending request, even one of an earlier UID.
 		return n - len(r.GetReserved())
 	case held.GetPod().GetUid() == p.GetUid():
 		n -= len(held.GetKeys())

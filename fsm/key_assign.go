@@ -10,43 +10,115 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// assignKeys gives unreserved keys to requests, the oldest first: keys of the pool, then keys
-// with a pending deposit, then generated ones for what the [dueKeys] will not cover. Remaining
-// keys of the first two kinds, and due ones, replace reserved ones whose deposit was never
-// signed, which saves that deposit. Every replacement drops one planned deposit and plans none,
-// so this ends. Spare keys come last. Each pool does this for itself; only generated keys are common to all.
+// This file decides which request gets which key, and when a deposit is planned.
+//
+// # States of a key
+//
+//	generated   The key is derived from the seed. It has no deposit, and any pool can take it.
+//	depositing  The cluster has planned or signed a deposit for the key, and the deposit is not final.
+//	offered     The key's deposit data has left the cluster, so that another party can pay for it.
+//	free        The key has a deposit, and can be assigned.
+//	held        One pod, the holder, has the key in its allocation.
+//	shared      The key has no holder. All pods of its pool may sign with it through the remote signer.
+//	resting     The key is in quarantine, because its last holder or a party outside the cluster may still sign.
+//	retired     The key is out of use.
+//
+// # Transitions
+//
+//	from                   to               cause                                         function
+//	(new)                  generated        The leader derives the key.                   generateKeys
+//	(new)                  offered          An admin asks for deposit data.               addOffered
+//	(new)                  resting          The key is imported or adopted.               importKeys, adopt
+//	generated              depositing       A request or a pool needs another key.        planDeposit
+//	depositing             generated        The deposit is dropped before it is signed.   unreserve
+//	depositing             free             The deposit is final.                         observeDeposits
+//	generated, depositing  resting          The seed search finds an existing deposit.    adopt
+//	offered                free, resting    The other party's deposit is final.           acceptDeposit
+//	free                   held             All keys of a request are free.               grantKey
+//	held                   resting          The pod is released, ends or loses its lease. quarantine
+//	resting                held             The same UID asks for its keys again.         resumeHolding
+//	held, resting          free             There is a proof, and its wait is over.       endQuarantine, endQuarantinesWithoutPod
+//	held                   free             A pod of the remote signer loses the key.     takeBack
+//	free                   shared           The key's pool is shared.                     updateSharedKeys
+//	shared                 free             Sharing ends, or the key is moved.            updateSharedKeys, move
+//	free, shared           resting          The key ran outside the cluster.              quarantineAfterOtherSigner
+//	any                    retired          key_retire.go lists the reasons.              retire
+//	retired                resting          The key is imported again, or paid for late.  returnKey, acceptDeposit
+//
+// A restore has further transitions, which [entryTxn.rewind] lists. Until it is confirmed, every key that would become free
+// enters quarantine instead.
+//
+// # Requests
+//
+// A pod name has at most one request. The request reserves keys one by one, and is granted as a whole once all of them are
+// free. It is blocked while an earlier UID of the pod's name has an allocation, and then reserves only keys of that
+// allocation. Within each pool, the oldest unblocked request is served first, from these sources in this order:
+//
+//  1. free keys;
+//  2. keys whose deposit is under way and that no request reserves;
+//  3. generated keys, for which a deposit is then planned;
+//  4. free keys that are paused, but only for a request that uses the remote signer.
+//
+// A key is due if it is in quarantine and its proof or its lease sets an end to that, or if it is free but paused. Requests
+// wait for due keys, and deposits are planned only for the rest (see [dueKeys]). If the holder of due keys returns, deposits
+// are planned after all.
+//
+// A deposit that was never signed is dropped as soon as a paid or due key can take its place. A signed deposit is never
+// dropped for that reason, because its transaction may already have been sent.
+//
+// # Invariants
+//
+// These hold after every command. [View.Check] verifies them.
+//
+//   - A key is in at most one allocation. That allocation belongs to the key's holder, and has the same state as the key.
+//   - A free key has the fence that it had at its last proof. So a key gets a new holder only after a proof that the previous
+//     holder can no longer sign. For a pod of the remote signer, the log entry that takes the key away is that proof.
+//   - A key that is free, held, shared or in quarantine has a final deposit, or was imported or adopted.
+//   - A key is reserved by at most one request. A retired key is in no request and no allocation.
+//   - A request is blocked exactly while another UID of its pod name has an allocation.
+//   - A request that is not blocked and whose keys are all free has been granted.
+//   - No request lacks a key while one is available, except that requests wait for due keys instead of new deposits.
+//   - No request has an unsigned deposit while a free key, an unclaimed due key or an unreserved signed deposit could replace it.
+
+// assignKeys gives unreserved keys to requests, and plans or drops deposits, until the invariants above hold. It handles the
+// default pool and its spare keys first, and then each named pool that has changed.
+//
+// Pools have only the generated keys in common. Dropping a deposit makes its key generated again, and another pool may need
+// that key, so the loop then runs again.
 func (w *entryTxn) assignKeys() {
-	for again := true; again; again = w.spared {
+	for again := true; again; again = w.storedGeneratedKey {
 		w.fillRequests(0)
 		w.planSpareKeys()
-		if w.spared {
-			w.spared = false
-			for _, pool := range hungryPools(w.txn) {
-				w.touch(pool)
+		if w.storedGeneratedKey {
+			w.storedGeneratedKey = false
+			for _, pool := range poolsNeedingKeys(w.txn) {
+				w.markPoolChanged(pool)
 			}
 		}
-		for _, pool := range w.touchedPools() {
+		for _, pool := range w.poolsToVisit() {
 			w.dropExcess(pool)
 			w.fillRequests(pool)
-			w.share(pool)
+			w.updateSharedKeys(pool)
 			w.planShared(pool)
-			w.fillRequests(pool) // with the keys of a pool that is no longer shared
+			// The first call could not yet use the keys that became free because the pool is no longer shared.
+			w.fillRequests(pool)
 		}
-		w.touched = nil
+		w.changedPools = nil
 	}
 }
 
-// touch notes that a named pool has changed.
-func (w *entryTxn) touch(pool uint32) {
-	if n := len(w.touched); pool != 0 && (n == 0 || w.touched[n-1] != pool) {
-		w.touched = append(w.touched, pool)
+// markPoolChanged notes that the next [entryTxn.assignKeys] must visit a named pool. The default pool is always visited.
+func (w *entryTxn) markPoolChanged(pool uint32) {
+	if n := len(w.changedPools); pool != 0 && (n == 0 || w.changedPools[n-1] != pool) {
+		w.changedPools = append(w.changedPools, pool)
 	}
 }
 
-// touchedPools returns the changed pools in order. A change of the unplaced keys concerns all.
-func (w *entryTxn) touchedPools() (pools []uint32) {
-	if !slices.Contains(w.touched, unplaced) {
-		return slices.Compact(slices.Sorted(slices.Values(w.touched)))
+// poolsToVisit returns the IDs of the changed pools in ascending order. If the unplaced keys have changed it returns all
+// named pools, because unplaced keys stop the deposits of every named pool.
+func (w *entryTxn) poolsToVisit() (pools []uint32) {
+	if !slices.Contains(w.changedPools, unplaced) {
+		return slices.Compact(slices.Sorted(slices.Values(w.changedPools)))
 	}
 	for p := range lowerBound[*fsmpb.Pool](w.txn, tablePools, nil) {
 		pools = append(pools, p.GetId())
@@ -54,25 +126,25 @@ func (w *entryTxn) touchedPools() (pools []uint32) {
 	return pools
 }
 
-// hungryPools returns the pools that lack keys for requests, or to be shared.
-func hungryPools(txn *memdb.Txn) (pools []uint32) {
+// poolsNeedingKeys returns the pools that have an unfilled request, and the shared pools that are below their number of keys.
+func poolsNeedingKeys(txn *memdb.Txn) (pools []uint32) {
 	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled) {
 		pools = append(pools, r.GetPool())
 	}
-	for p := range rows[*fsmpb.Pool](txn, tablePools, indexHungry) {
+	for p := range rows[*fsmpb.Pool](txn, tablePools, indexShortOfKeys) {
 		pools = append(pools, p.GetId())
 	}
 	slices.Sort(pools)
 	return slices.Compact(pools)
 }
 
-// dropExcess drops the newest planned deposits for which a pool has no room.
+// dropExcess drops planned deposits, newest first, until the pool is within its limit.
 func (w *entryTxn) dropExcess(pool uint32) {
-	if room(w.txn, pool) >= 0 {
+	if remainingDeposits(w.txn, pool) >= 0 {
 		return
 	}
 	for _, d := range slices.Backward(gather(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...))) {
-		if room(w.txn, pool) < 0 {
+		if remainingDeposits(w.txn, pool) < 0 {
 			w.dropPlanned(d)
 		}
 	}
@@ -94,8 +166,9 @@ func (w *entryTxn) fillRequests(pool uint32) {
 	w.reservePausedKeys(pool)
 }
 
-// reservePausedKeys gives paused keys to the requests for the remote signer that still lack keys. The signer refuses these
-// keys, but the pod signs with its others, which would all miss their duties if it waited.
+// reservePausedKeys gives paused keys to the requests for the remote signer that still lack keys. The signer refuses to sign
+// with a paused key, but the pod can sign with its other keys. If the pod waited instead, all of them would miss their
+// duties.
 func (w *entryTxn) reservePausedKeys(pool uint32) {
 	nextPaused := func(pool uint32) *fsmpb.Key { return w.firstKey(indexPaused, pool) }
 	if nextPaused(pool) == nil {
@@ -108,7 +181,8 @@ func (w *entryTxn) reservePausedKeys(pool uint32) {
 	}
 }
 
-// replacePlannedDeposits drops the deposits that were never signed, as far as paid or due keys can take their place.
+// replacePlannedDeposits drops the unsigned deposits of requests, for as long as paid keys or due keys can take their place.
+// Each swap drops one deposit and plans none, so the loop ends.
 func (w *entryTxn) replacePlannedDeposits(pool uint32) {
 	for d := w.firstUnpaidDeposit(pool); d != nil; d = w.firstUnpaidDeposit(pool) {
 		k := w.firstPaidKey(pool)
@@ -120,6 +194,8 @@ func (w *entryTxn) replacePlannedDeposits(pool uint32) {
 	}
 }
 
+// reserveForAll reserves keys for the unfilled requests of a pool, oldest first. It leaves as many places open as there are
+// due keys.
 func (w *entryTxn) reserveForAll(pool uint32) {
 	from := func(next func(pool uint32) *fsmpb.Key) {
 		for {
@@ -145,13 +221,13 @@ func (w *entryTxn) reserveForAll(pool uint32) {
 	})
 }
 
-// firstPaidKey returns an unreserved key that needs no further deposit: a free one, else
-// one with a pending deposit. A lost deposit would have to be repeated.
+// firstPaidKey returns an unreserved key that needs no further payment, or nil if there is none. It prefers a free key to
+// one with a signed deposit. A key whose deposit was lost does not qualify, because it would have to be paid for again.
 func (w *entryTxn) firstPaidKey(pool uint32) *fsmpb.Key {
 	if k := w.firstKey(indexFree, pool); k != nil {
 		return k
 	}
-	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexLoose, poolKey(pool)...) {
+	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexDepositing, poolKey(pool)...) {
 		if !isPlanned(w.deposit(k.GetPubkey())) {
 			return k
 		}
@@ -159,8 +235,7 @@ func (w *entryTxn) firstPaidKey(pool uint32) *fsmpb.Key {
 	return nil
 }
 
-// reserveKeys reserves keys for the request until it has all or none are left, and reports
-// whether it has all.
+// reserveKeys reserves keys from next until the request is filled or next returns nil. It reports whether the request is filled.
 func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key) bool {
 	for len(r.GetReserved()) < int(r.GetWant()) {
 		k := next(r.GetPool())
@@ -174,7 +249,8 @@ func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.K
 			r.Ready++
 		case fsmpb.KeyState_KEY_STATE_GENERATED:
 			w.planDeposit(k, r.GetPool())
-		default: // its deposit is pending
+		default:
+			// The key already has a deposit, which is not final yet.
 		}
 		w.putKey(k)
 		r.Reserved = append(r.Reserved, k.GetPubkey())
@@ -185,14 +261,16 @@ func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.K
 	return full
 }
 
+// firstAvailable returns the best unreserved key for a request, or nil if there is none. It prefers a free key, then a
+// depositing key, and takes a generated key only if the pool may plan another deposit.
 func (w *entryTxn) firstAvailable(pool uint32) *fsmpb.Key {
-	if k := cmp.Or(w.firstKey(indexFree, pool), w.firstKey(indexLoose, pool)); k != nil || room(w.txn, pool) <= 0 {
+	if k := cmp.Or(w.firstKey(indexFree, pool), w.firstKey(indexDepositing, pool)); k != nil || remainingDeposits(w.txn, pool) <= 0 {
 		return k
 	}
-	return lowest[*fsmpb.Key](w.txn, tableKeys, indexSpare)
+	return lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 }
 
-// swap replaces a reserved key whose deposit is only planned by one that is paid for.
+// swap replaces the reserved key of the unsigned deposit d with a paid key, and drops d.
 func (w *entryTxn) swap(d *fsmpb.Deposit, paid *fsmpb.Key) {
 	unpaid := copyKey(w.key(d.GetPubkey()))
 	r := copyRequest(w.requestOf(unpaid))
@@ -209,8 +287,8 @@ func (w *entryTxn) swap(d *fsmpb.Deposit, paid *fsmpb.Key) {
 	w.grantIfReady(r)
 }
 
-// unreserve ends a key's reservation. A deposit that was never signed is dropped; others
-// continue, and the key becomes free for all.
+// unreserve ends the reservation of a key. If the key's deposit was never signed, it is dropped, and the key is generated
+// again. Any other key keeps its state and becomes available to other requests.
 func (w *entryTxn) unreserve(k *fsmpb.Key) {
 	k.ReservedBy = ""
 	if d := w.deposit(k.GetPubkey()); d != nil && isUnpaid(d) {
@@ -221,7 +299,7 @@ func (w *entryTxn) unreserve(k *fsmpb.Key) {
 	w.putKey(k)
 }
 
-// trim ends the reservation of keys beyond those that the request wants.
+// trim ends the reservations of a request that exceed the number of keys that it wants.
 func (w *entryTxn) trim(r *fsmpb.Request) {
 	if size(r.GetReserved()) <= r.GetWant() {
 		return
@@ -246,15 +324,15 @@ func (w *entryTxn) withdraw(r *fsmpb.Request) {
 
 func (w *entryTxn) deleteRequest(r *fsmpb.Request) {
 	mustDelete(w.txn, tableRequests, r)
-	w.touch(r.GetPool())
+	w.markPoolChanged(r.GetPool())
 	for _, pubkey := range r.GetReserved() {
 		w.unreserve(copyKey(w.key(pubkey)))
 	}
 	w.record("allocation.withdraw", podName(r.GetPod()), plural(int(r.GetWant()), "key")+w.textIfAudited(", UID %s", r.GetPod().GetUid()))
 }
 
-// free makes keys available to the requests that reserve them, else to the pool. Before a
-// restore is confirmed they stay in quarantine: the lost history may have assigned them.
+// free makes keys free, and grants the requests that waited for them. While a restore is unconfirmed it quarantines the keys
+// instead, because they may have been assigned after the backup was made.
 func (w *entryTxn) free(keys []*fsmpb.Key) {
 	if isRestoreOpen(w.meta) {
 		for _, k := range keys {
@@ -287,14 +365,17 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 	w.assignKeys()
 }
 
-// dueKeys counts the keys in quarantine that will be free for any request by time alone. From feature level 5,
-// requests wait for them, and no deposit is planned in their place. From level 6 the same holds for free keys that are
-// paused, because a pause can end, and a stake cannot be taken back.
+// dueKeys counts the keys of a pool that are expected to become available without a payment. Requests wait for these keys,
+// and no deposit is planned in their place.
+//
+// From [PoolLevel] on, these are the keys in quarantine that have a proof or a lease, unless the pod's next UID reserves
+// them. From [SafeguardLevel] on, free keys that are paused count too, because a pause can end but a deposit cannot be taken
+// back.
 func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	if meta.GetFeatureLevel() < PoolLevel {
 		return 0
 	}
-	due, err := txn.Len(tableKeys, indexImportFreeAt)
+	due, err := txn.Len(tableKeys, indexKeyFreeAt)
 	must(err)
 	if due > 0 && hasPools(txn) {
 		due = countWith(txn, tableKeys, indexDue, poolKey(pool), due)
@@ -319,12 +400,13 @@ func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
 	return v.Pause(KeyTarget(k.GetPubkey()))
 }
 
-// isDue reports whether the allocation is in quarantine with a proof, or with a lease, whose end is one.
+// isDue reports whether the allocation is in quarantine and has a proof or a lease. The expiry of a lease is a proof.
 func isDue(a *fsmpb.Allocation) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && (a.GetProof() != nil || isLeased(a))
 }
 
-// dueKeysOf returns when the allocation ends by time alone, and how many of its keys the pod's next UID leaves to others.
+// dueKeysOf returns the cluster time at which the quarantine of a due allocation ends, and how many of its keys are not
+// reserved by the pod's next UID. Both are 0 if the allocation is not due.
 func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
 	if !isDue(a) {
 		return 0, 0
@@ -346,7 +428,7 @@ func lackingKeys(txn *memdb.Txn, pool uint32) int {
 	return n
 }
 
-// unclaimedDueKeys counts the due keys beyond those that requests wait for.
+// unclaimedDueKeys counts the due keys that remain after all unfilled requests have been served.
 func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	due := dueKeys(txn, meta, pool)
 	if due == 0 {
@@ -355,16 +437,17 @@ func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	return max(0, due-lackingKeys(txn, pool))
 }
 
-// followDueKeys plans or drops deposits after a command that changed the number of due keys, or a named pool.
-func (w *entryTxn) followDueKeys() {
-	if w.dueChanged && w.atLevel(PoolLevel) && !isRestoreOpen(w.meta) || len(w.touched) > 0 || w.spared && hasPools(w.txn) {
+// reassignAfterCommand runs after every command. It calls assignKeys if the command has changed the due keys or a named
+// pool, or has stored a generated key that a named pool may need.
+func (w *entryTxn) reassignAfterCommand() {
+	if w.dueChanged && w.atLevel(PoolLevel) && !isRestoreOpen(w.meta) || len(w.changedPools) > 0 || w.storedGeneratedKey && hasPools(w.txn) {
 		w.assignKeys()
 	}
 	w.dueChanged = false
-	w.spared = false
+	w.storedGeneratedKey = false
 }
 
-// dropCoveredDeposits drops as many deposits that were never signed as there are unclaimed due keys.
+// dropCoveredDeposits drops one unsigned deposit of a request for each unclaimed due key.
 func (w *entryTxn) dropCoveredDeposits(pool uint32) {
 	for range unclaimedDueKeys(w.txn, w.meta, pool) {
 		d := w.firstUnpaidDeposit(pool)
@@ -375,15 +458,15 @@ func (w *entryTxn) dropCoveredDeposits(pool uint32) {
 	}
 }
 
-// dropPlanned drops a deposit that was never signed. A request that had its key needs another.
+// dropPlanned drops a deposit that was never signed. If a request reserved its key, that request is unfilled again.
 func (w *entryTxn) dropPlanned(d *fsmpb.Deposit) {
 	k := copyKey(w.key(d.GetPubkey()))
 	w.leaveRequest(k)
 	w.unreserve(k)
 }
 
-// DueFor returns the cluster time, in milliseconds, at which the keys in quarantine that the request waits for are free.
-// Older requests get theirs first.
+// DueFor returns the cluster time, in milliseconds, at which the due keys that the request waits for will be free. It takes
+// into account that older requests are served first.
 func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	needed := 0
 	for other := range rows[*fsmpb.Request](v.txn, tableRequests, indexUnfilled, poolKey(r.GetPool())...) {
@@ -396,7 +479,7 @@ func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 		keys int
 	}
 	var due []batch
-	for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexImportFreeAt) {
+	for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexKeyFreeAt) {
 		if PoolID(k) != r.GetPool() {
 			continue
 		}

@@ -7,9 +7,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// The daily limit of exits bounds what a stolen or mistaken credential can destroy. A validator counts for its pool during
-// 24 hours of cluster time after the cluster first signs or requests its exit. Further exits of that validator are free in
-// this period, so that every retry is safe.
+// The daily limit of exits bounds the damage that a stolen or misused credential can do. A validator counts toward the limit
+// of its pool for 24 hours of cluster time after the cluster first signs or requests its exit. Further exits of the same
+// validator do not count during that time, so a retry is always safe.
 
 // MaxExits is the maximum number of exits in one command.
 const MaxExits = 1000
@@ -35,8 +35,9 @@ func exitsToday(txn *memdb.Txn, pool uint32) int {
 	return countWith(txn, tableCountedExits, indexOfPool, poolKey(pool), math.MaxInt)
 }
 
-// ExitCommands returns the commands that must be applied before exits are signed. Below [SafeguardLevel] exits can be
-// recorded but not counted. With a limit the cluster then refuses the command, because it could not enforce the limit.
+// ExitCommands returns the commands that must be applied before exits are signed. Below [SafeguardLevel], exits can be
+// recorded but not counted. If a limit is set, the result is still an AllowExits, which such a cluster refuses because it
+// cannot enforce the limit.
 func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	if v.Meta().GetFeatureLevel() >= SafeguardLevel || c.GetMaxPerDay() > 0 {
 		return []*fsmpb.Command{{Body: &fsmpb.Command_AllowExits{AllowExits: c}}}
@@ -49,7 +50,7 @@ func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	return commands
 }
 
-// allowExits counts and records exits that the caller is about to get or submit. Its value is nil.
+// allowExits counts and records the exits that the caller is about to receive or submit.
 func (w *entryTxn) allowExits(c *fsmpb.AllowExits) Result {
 	if n := len(c.GetExits()); n == 0 || n > MaxExits {
 		return Result{Refusal: refuseExitsInvalid(n, MaxExits)}
@@ -79,7 +80,8 @@ func EndsValidator(op *fsmpb.StakeOperation) bool {
 	return merges || op.GetKind() == fsmpb.StakeOperation_KIND_EXIT
 }
 
-// countExits counts the validators that do not count yet. If that would exceed the limit of a pool, it writes nothing.
+// countExits adds the validators to the daily count of their pools, unless they are already counted. If that would exceed
+// the limit of any pool, it refuses and writes nothing.
 func (w *entryTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 	var uncounted []*fsmpb.Key
 	seen := make(map[string]bool)
@@ -96,7 +98,8 @@ func (w *entryTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 		uncounted = append(uncounted, k)
 		added[PoolID(k)]++
 	}
-	for _, k := range uncounted { // The keys give the pools an order that is the same on every node.
+	// The loop ranges over the keys and not over the map, so that every node checks the pools in the same order.
+	for _, k := range uncounted {
 		pool := PoolID(k)
 		if maxPerDay == 0 || added[pool] == 0 {
 			continue
@@ -124,7 +127,8 @@ func (w *entryTxn) expireCountedExits() {
 	}
 }
 
-// keepCountedExits lets the exits of the discarded state count for the rest of their day, so that a restore resets no limit.
+// keepCountedExits copies the counted exits of the discarded state for the rest of their 24 hours, so that a restore does
+// not reset the limit.
 func (w *entryTxn) keepCountedExits(old *entryTxn) {
 	for exit := range lowerBound[*fsmpb.CountedExit](old.txn, tableCountedExits, nil) {
 		pool, exists := w.samePool(old, exit.GetPool())

@@ -2,8 +2,8 @@ package fsm
 
 import "github.com/keysteward/keysteward/fsm/fsmpb"
 
-// exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the
-// only one in use. Every disclosure is recorded, also a repeated one. Its value is nil.
+// exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the only one in use. Every
+// disclosure is recorded, even a repeated one.
 func (w *entryTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	if id := c.GetExportId(); id == "" || len(id) > maxName {
 		return Result{Refusal: refuseExportIDInvalid(maxName)}
@@ -23,7 +23,7 @@ func (w *entryTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	return Result{}
 }
 
-// retireExported retires a key, and notes the only export that can be repeated.
+// retireExported retires a key and stores the export's ID. Only the export with that ID can be repeated without confirmation.
 func (w *entryTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
 	if k.GetRetiredReason() != RetiredExported {
 		w.retire(g, k, RetiredExported, id)
@@ -32,10 +32,11 @@ func (w *entryTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
 	k = copyKey(k)
 	k.RetiredDetail = id
 	w.putKey(k)
-	w.markHistoryUnknown(k.GetPubkey()) // the earlier copy may have signed
+	// The copy from the earlier export may have signed.
+	w.markHistoryUnknown(k.GetPubkey())
 }
 
-// checkExport refuses a key of which another copy may sign.
+// checkExport refuses to export a key that has no deposit, whose pool bans keystores, or that is in use or in quarantine.
 func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 	k := w.key(pubkey)
 	if refusal := refuseKeystoresOf(poolByID(w.txn, PoolID(k))); refusal != nil {
@@ -61,7 +62,9 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 		if !c.GetForce() {
 			return refuseKeyWithSigner(hexName(pubkey), podName(k.GetHolder()))
 		}
-	case fsmpb.KeyState_KEY_STATE_RESTING: // allowed if only its deposit is missing
+	case fsmpb.KeyState_KEY_STATE_RESTING:
+		// A key can be exported if its quarantine has a proof and the wait is over. It then waits only for a check, such as the
+		// search for its deposit.
 		if k.GetProof() == nil || k.GetProof().GetRanElsewhere() || k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 			return w.refuseInUse(k)
 		}
@@ -70,8 +73,9 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 	return nil
 }
 
-// checkRepeatedExport refuses keys that were retired for another reason: they skipped the
-// quarantine, so their last holder may still sign.
+// checkRepeatedExport decides about a key that is already retired. If it was retired for another reason than an export, it
+// skipped the quarantine, so its last holder may still sign. If it was exported, the caller must repeat that export's ID or
+// confirm that the earlier copy is destroyed.
 func checkRepeatedExport(c *fsmpb.ExportKeys, k *fsmpb.Key) *Refusal {
 	switch {
 	case k.GetRetiredReason() != RetiredExported:
@@ -82,7 +86,7 @@ func checkRepeatedExport(c *fsmpb.ExportKeys, k *fsmpb.Key) *Refusal {
 	return nil
 }
 
-// keepExports retires those keys of a restored state that the discarded one exported.
+// keepExports retires the keys of a restored state that the discarded state had exported.
 func (w *entryTxn) keepExports(old *entryTxn) {
 	g := newRetirement()
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
@@ -96,8 +100,8 @@ func (w *entryTxn) keepExports(old *entryTxn) {
 	w.dropRetired(g)
 }
 
-// CanReturn reports whether the key is retired, and returns if it is imported: its validator may
-// be active, and needs no deposit of this cluster.
+// CanReturn reports whether a key is retired and an import would bring it back. That applies to keys whose validator may
+// still be active and needs no deposit from this cluster.
 func CanReturn(k *fsmpb.Key) bool {
 	reason := k.GetRetiredReason()
 	return reason == RetiredExported || reason == RetiredForeign || reason == RetiredOperator && IsFromOutside(k)
@@ -106,7 +110,8 @@ func CanReturn(k *fsmpb.Key) bool {
 // returnKey quarantines a retired key like a newly imported one, and reports whether it did.
 func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 	d := w.deposit(old.GetPubkey())
-	if !w.atLevel(ExportLevel) || !CanReturn(old) || d != nil && isOpen(d) { // an open one could be signed again
+	if !w.atLevel(ExportLevel) || !CanReturn(old) || d != nil && isOpen(d) {
+		// A deposit that is not final could be signed again if the key returned.
 		return false
 	}
 	k := copyKey(old)
@@ -120,7 +125,7 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 		w.noteMove(k)
 	}
 	setPool(k, pool)
-	w.count(pool, 1)
+	w.addToPoolCount(pool, 1)
 	if d == nil && k.GetAdopted() == nil {
 		k.DepositCheck = w.firstDepositCheck()
 		k.Imported = true

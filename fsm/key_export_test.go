@@ -94,7 +94,7 @@ func TestImportsAreDecidedAsBeforeAtLevel3(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
-	r.ok(&fsmpb.RaiseFeatureLevel{Level: 3})
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: SignerLevel})
 	r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
 	r.readsChain()
 	r.importNew(pubkey(1))

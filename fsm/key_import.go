@@ -8,20 +8,20 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// maxSealedKey is the maximum length, in bytes, of an encrypted secret key: 32 bytes and what
-// a cipher adds.
+// maxSealedKey is the maximum length, in bytes, of an encrypted secret key. It leaves room for the 32 bytes of the key and
+// the overhead of the cipher.
 const maxSealedKey = 256
 
-// indexImportFreeAt has the keys for which [quarantineEnds] is true, by the cluster time of that.
-const indexImportFreeAt = "import_free_at"
+// indexKeyFreeAt has the keys for which [quarantineEnds] is true, by the cluster time at which the quarantine ends.
+const indexKeyFreeAt = "import_free_at"
 
-// Imported is the value of an ImportKeys command: for each key, whether it is new or has
-// returned. Other keys do not change.
+// Imported is the value of an ImportKeys command. It says for each key whether the key is new or has returned from
+// retirement. The command leaves all other keys unchanged.
 type Imported []bool
 
-// importKeys adds keys that were created outside the cluster. Another validator may sign with
-// them, so they are quarantined until an operator confirms that it is stopped. Known keys do
-// not change, so repeating is safe.
+// importKeys adds keys that were created outside the cluster. Another validator client may be signing with them, so they are
+// quarantined until an operator confirms that it is stopped. A known key changes only if it [CanReturn], so repeating the
+// command is safe.
 func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
@@ -46,47 +46,47 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 			Pubkey: k.GetPubkey(), State: fsmpb.KeyState_KEY_STATE_RESTING, Ordinal: w.nextOrdinal(),
 			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(), DepositCheck: w.firstDepositCheck(), Origin: pool.GetId() << termsBits,
 		})
-		w.count(pool.GetId(), 1)
+		w.addToPoolCount(pool.GetId(), 1)
 		w.record("key.import", hexName(k.GetPubkey()), "")
 	}
 	return Result{Value: fresh}
 }
 
-// IsImportedOrAdopted reports whether the key came with its deposit. The cluster never makes
-// one for it.
+// IsImportedOrAdopted reports whether the key's deposit is not the cluster's own. The cluster never plans a deposit for such a key.
 func IsImportedOrAdopted(k *fsmpb.Key) bool { return k.GetImported() || k.GetAdopted() != nil }
 
-// IsFromOutside reports whether the key was imported, adopted, has returned after its retirement, or is in quarantine because
-// it ran elsewhere. Only an operator knows whether another validator uses it.
+// IsFromOutside reports whether the key was imported or adopted, has returned from retirement, or is in quarantine because
+// it ran elsewhere. Only an operator can know whether another validator client uses such a key.
 func IsFromOutside(k *fsmpb.Key) bool {
 	return IsImportedOrAdopted(k) || k.GetReturned() || k.GetProof().GetRanElsewhere()
 }
 
-// IsQuarantinedWithoutPod reports whether the key is quarantined without an allocation: since
-// its import or adoption, or since a restore.
+// IsQuarantinedWithoutPod reports whether the key is in quarantine without an allocation. That happens after an import, an
+// adoption or a restore, and after the key ran elsewhere.
 func IsQuarantinedWithoutPod(k *fsmpb.Key) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() == nil
 }
 
-// QuarantinedWithoutPod iterates over these keys ([IsQuarantinedWithoutPod]), oldest first.
+// QuarantinedWithoutPod iterates over the keys for which [IsQuarantinedWithoutPod] is true, oldest first.
 func (v *View) QuarantinedWithoutPod() iter.Seq[*fsmpb.Key] {
-	return rows[*fsmpb.Key](v.txn, tableKeys, indexAlone)
+	return rows[*fsmpb.Key](v.txn, tableKeys, indexWithoutPod)
 }
 
-// IsQuarantinedSinceImport reports whether the key is quarantined since its import or
-// adoption.
+// IsQuarantinedSinceImport reports whether the key is in quarantine because it [IsFromOutside], and not because of a pod or
+// a restore.
 func IsQuarantinedSinceImport(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && IsFromOutside(k) && !k.GetRestored()
 }
 
-// quarantineEnds reports whether the quarantine ends at the key's free_at_ms.
+// quarantineEnds reports whether a key without an allocation has a proof, and waits neither for its deposit nor for a pool.
+// Its quarantine then ends at [freeAt].
 func quarantineEnds(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !WaitsForDeposit(k) && !IsUnplaced(k)
 }
 
-// confirmStopped ends the quarantine since an import or adoption, once wait_ms of cluster time
-// have passed. The first proof counts, except as [replacesProof] says. Keys in an allocation are
-// released with [fsmpb.Release].
+// confirmStopped records an operator's confirmation that an imported or adopted key is not in use elsewhere. The quarantine
+// ends after wait_ms of cluster time. A second confirmation is ignored unless [replacesProof] accepts it. Keys in an
+// allocation need a [fsmpb.Release] instead.
 func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR {
 		return Result{Refusal: refuseKeyProofInvalid(c.GetProof().GetKind())}
@@ -108,7 +108,7 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	k.Proof = c.GetProof()
 	k.FreeAtMs = w.meta.GetClusterTimeMs() + min(c.GetWaitMs(), maxWaitMS)
 	if w.atLevel(PoolLevel) {
-		k.ProvenSecond = w.second()
+		k.ProvenSecond = w.clusterSecond()
 		k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 		if c.GetCheckChain() {
 			k.Proof = withCheck(k.GetProof(), fsmpb.Proof_CHECK_AWAITED, 0)
@@ -127,7 +127,7 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 // endQuarantinesWithoutPod frees the keys outside of allocations whose quarantine has ended.
 func (w *entryTxn) endQuarantinesWithoutPod() {
 	var freed []*fsmpb.Key
-	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexImportFreeAt) {
+	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexKeyFreeAt) {
 		if freeAt(k) > w.meta.GetClusterTimeMs() {
 			break
 		}
@@ -163,14 +163,14 @@ func (v *View) KeysWithDepositCheck(check fsmpb.DepositCheck) iter.Seq[*fsmpb.Ke
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexDepositCheck, byte(check)) //nolint:gosec // there are few states
 }
 
-// WaitsForDeposit reports whether an imported key stays in quarantine until its deposit is found.
-// Its owner may deposit later and run it where it was created.
+// WaitsForDeposit reports whether an imported key stays in quarantine until its deposit is found. Without that wait, the
+// key's owner could deposit later and run the validator where the key was created.
 func WaitsForDeposit(k *fsmpb.Key) bool {
 	return lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED
 }
 
-// firstDepositCheck is the state of a key that is imported now. Only members with deposit settings
-// read the chain.
+// firstDepositCheck returns the initial deposit check of an imported key. The check is pending only if a member has deposit
+// settings, because other members do not read the chain.
 func (w *entryTxn) firstDepositCheck() fsmpb.DepositCheck {
 	for m := range lowerBound[*fsmpb.Member](w.txn, tableMembers, nil) {
 		if m.GetDepositSettings() != "" && w.atLevel(ExportLevel) {
@@ -180,8 +180,8 @@ func (w *entryTxn) firstDepositCheck() fsmpb.DepositCheck {
 	return fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
 }
 
-// observeImports records the search for deposits of imported keys. A deposit that was found stays
-// found. Its value is nil.
+// observeImports records the result of the search for the deposits of imported keys. Once a deposit was found, a later
+// report that it is missing is ignored.
 func (w *entryTxn) observeImports(c *fsmpb.ObserveImports) Result {
 	for _, pubkey := range c.GetDeposited() {
 		if k := w.key(pubkey); lacksDeposit(k) {
@@ -197,7 +197,7 @@ func (w *entryTxn) observeImports(c *fsmpb.ObserveImports) Result {
 	return Result{}
 }
 
-// waiveDeposit ends the wait for an imported key's deposit. Repeating it is safe. Its value is nil.
+// waiveDeposit ends the wait for an imported key's deposit. Repeating it is safe.
 func (w *entryTxn) waiveDeposit(c *fsmpb.WaiveDeposit) Result {
 	k := w.key(c.GetPubkey())
 	if !WaitsForDeposit(k) {

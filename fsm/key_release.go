@@ -8,10 +8,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// release takes a pod's keys back. Without proof that the holder can no longer sign they are
-// quarantined until a later release brings one; with proof they are free after wait_ms of
-// cluster time. Repeating it is refused with StaleFence or NotFound and changes nothing. If it
-// names a UID, no other UID of the pod's name is affected, whatever the fence.
+// release takes a pod's keys back, or withdraws its request if the fence is 0. Without a proof that the holder can no longer
+// sign, the keys stay in quarantine until a proof arrives. With a proof they are free after wait_ms of cluster time.
+//
+// A repeated release is refused with StaleFence or NotFound, and changes nothing. A release that names a UID never affects
+// another UID of the pod's name, whatever its fence.
 func (w *entryTxn) release(c *fsmpb.Release) Result {
 	if c.GetProof() != nil && !isProof(c.GetProof()) {
 		return Result{Refusal: refuseProofInvalid(c.GetProof().GetKind())}
@@ -23,8 +24,8 @@ func (w *entryTxn) release(c *fsmpb.Release) Result {
 		if a.GetPod().GetUid() != uid && r.GetPod().GetUid() != uid {
 			return Result{Refusal: refuseUIDNothingToRelease(truncate(uid), podName(p))}
 		}
-		a = ifOf(uid, a)
-		r = ifOf(uid, r)
+		a = filterByUID(uid, a)
+		r = filterByUID(uid, r)
 	}
 	switch {
 	case a == nil && r == nil:
@@ -41,8 +42,8 @@ func (w *entryTxn) release(c *fsmpb.Release) Result {
 	return Result{}
 }
 
-// ifOf returns the allocation or request if it is that of the UID, else nil.
-func ifOf[T interface {
+// filterByUID returns the allocation or request if it belongs to the UID, and nil otherwise.
+func filterByUID[T interface {
 	*fsmpb.Allocation | *fsmpb.Request
 	GetPod() *fsmpb.Pod
 }](uid string, x T) T {
@@ -52,22 +53,25 @@ func ifOf[T interface {
 	return x
 }
 
-// isProof reports whether this version knows the kind of proof.
+// isProof reports whether a Release may carry this kind of proof. Only the state machine itself creates proofs of the remote
+// signer.
 func isProof(p *fsmpb.Proof) bool {
 	_, known := fsmpb.Proof_Kind_name[int32(p.GetKind())]
 	return known && p.GetKind() != fsmpb.Proof_KIND_UNSPECIFIED && p.GetKind() != fsmpb.Proof_KIND_REMOTE_SIGNER
 }
 
-// releaseReason says why an allocation ends, and what is known of its holder.
+// releaseReason says why an allocation ends, and what is known about its holder.
 type releaseReason struct {
 	code, detail string
-	proof        *fsmpb.Proof // of termination, nil if there is none
-	waitMS       uint64       // quarantine after the proof
+	// proof is the proof of termination, or nil if there is none.
+	proof *fsmpb.Proof
+	// waitMS is how long the quarantine lasts after the proof.
+	waitMS uint64
 }
 
-// quarantine ends the holding of an allocation, and also its quarantine if there is proof. An
-// earlier reason stays if none is given. The pod's pending request is withdrawn: it must not get
-// further keys.
+// quarantine puts an allocation into quarantine, and frees its keys at once if there is a proof and no wait remains. A pod
+// of the remote signer needs neither a proof from the caller nor a new wait. If why has no code, an allocation that is
+// already in quarantine keeps its code. The pod's pending request is withdrawn, because the pod must not get further keys.
 func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	if r := w.request(old.GetPod()); r.GetPod().GetUid() == old.GetPod().GetUid() {
 		w.withdraw(r)
@@ -80,7 +84,7 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	a := copyAllocation(old)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	if held {
-		// they described the holder
+		// The code and detail described the running holder, not the quarantine.
 		a.Code = ""
 		a.Detail = ""
 	}
@@ -92,20 +96,20 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 		a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
 		a.Fence = w.nextFence()
 		a.SinceWallMs = w.cmd.GetWallMs()
-		w.record("allocation.rest", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a)+because(why.code))
+		w.record("allocation.rest", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a)+reasonSuffix(why.code))
 	}
 	if why.proof != nil && a.GetProof() == nil {
 		w.recordProof(a, why)
 	}
 	if a.GetProof() != nil && (a.GetFreeAtMs() <= w.meta.GetClusterTimeMs() || w.successorTakesAll(a)) {
-		w.endQuarantine(a) // whether its keys are held or in quarantine
+		w.endQuarantine(a)
 		return
 	}
 	if held {
 		w.quarantineKeys(a)
 	}
 	w.dueChanged = true
-	w.touch(a.GetPool())
+	w.markPoolChanged(a.GetPool())
 	mustInsert(w.txn, tableAllocations, a)
 }
 
@@ -117,19 +121,19 @@ func (w *entryTxn) quarantineKeys(a *fsmpb.Allocation) {
 	}
 }
 
-func because(code string) string {
+func reasonSuffix(code string) string {
 	if code == "" {
 		return ""
 	}
 	return ", " + truncate(code)
 }
 
-// recordProof records the proof. The leader's wall clock is the latest moment at which the
-// holder can have signed.
+// recordProof stores the proof in the allocation, and sets the end of the quarantine. The leader's wall clock is stored as
+// the latest moment at which the holder can have signed.
 func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 	a.Proof = &fsmpb.Proof{
 		Kind: why.proof.GetKind(), By: truncate(why.proof.GetBy()), Detail: truncate(why.proof.GetDetail()), WallMs: w.cmd.GetWallMs(),
-		Second: w.second(),
+		Second: w.clusterSecond(),
 	}
 	a.FreeAtMs = w.meta.GetClusterTimeMs() + min(why.waitMS, maxWaitMS)
 	for _, pubkey := range a.GetKeys() {
@@ -138,9 +142,9 @@ func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 	w.record("allocation.proof", podName(a.GetPod()), a.GetProof().GetKind().String()+" by "+a.GetProof().GetBy()+w.holderText(a))
 }
 
-// successorTakesAll reports whether the pod's next UID takes all keys of a proven allocation at
-// once, and does not sign what they signed: it imports their slashing protection, or uses the
-// remote signer, where their history is unknown. No other pod can get one of them without that.
+// successorTakesAll reports whether the pod's next UID may skip the wait after a proof. It must take all keys of the
+// allocation at once, so that none of them reaches another pod early. It must also be protected from what the keys have
+// signed: it imports their slashing protection, or it uses the remote signer, which treats their history as unknown.
 func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	r := w.request(a.GetPod())
 	n := size(a.GetKeys())
@@ -150,8 +154,8 @@ func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	return r.GetRemote() || r.GetSlashingProtection() && !w.anyPaused(a.GetKeys())
 }
 
-// second is the present second of cluster time, counted from 1. It is 0 below feature level 5.
-func (w *entryTxn) second() uint32 {
+// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 below [PoolLevel].
+func (w *entryTxn) clusterSecond() uint32 {
 	if !w.atLevel(PoolLevel) {
 		return 0
 	}
@@ -161,11 +165,11 @@ func (w *entryTxn) second() uint32 {
 // maxWaitMS keeps sums of cluster time within 64 bits.
 const maxWaitMS = 1 << 50
 
-// endQuarantine frees the keys of an allocation whose holder is proven to be gone, and
-// unblocks a request of the pod's next UID.
+// endQuarantine frees the keys of an allocation whose holder is proven to have stopped, and unblocks the request of the
+// pod's next UID.
 func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 	mustDelete(w.txn, tableAllocations, a)
-	w.touch(a.GetPool())
+	w.markPoolChanged(a.GetPool())
 	w.unblock(a.GetPod())
 	keys := make([]*fsmpb.Key, len(a.GetKeys()))
 	for i, pubkey := range a.GetKeys() {
@@ -177,7 +181,8 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 			k.ProvenSecond = a.GetProof().GetSecond()
 		}
 		k.FreeAtMs = 0
-		if w.atLevel(PoolLevel) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // the successor takes it early
+		if w.atLevel(PoolLevel) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
+			// The successor takes the key before the wait is over. Other pods must still wait for the rest of it.
 			k.FreeAtMs = a.GetFreeAtMs()
 		}
 		keys[i] = k
@@ -191,7 +196,7 @@ func (w *entryTxn) unblock(p *fsmpb.Pod) {
 	if r := w.request(p); r.GetBlocked() {
 		r = copyRequest(r)
 		r.Blocked = false
-		w.touch(r.GetPool())
+		w.markPoolChanged(r.GetPool())
 		mustInsert(w.txn, tableRequests, r)
 	}
 }
@@ -202,11 +207,12 @@ const CodeLeaseExpired = "lease-expired"
 // maxLeaseMS keeps sums of cluster time within 64 bits.
 const maxLeaseMS = 1 << 50
 
-// renewLease extends the lease of a pod's allocation to its duration from now, and begins one
-// if there was none. It is refused with StaleFence or NotFound for keys in quarantine, another
-// UID or another fence: the pod must stop signing. Keys that are quarantined only because the
-// lease expired return to the pod, which is still their holder. The value is the cluster time
-// at which the lease expires.
+// renewLease extends the lease of a pod's allocation to the given duration from now, or starts a lease. It never shortens
+// one. Its value is the cluster time at which the lease expires.
+//
+// The command is refused with StaleFence or NotFound if the keys are in quarantine or if the UID or fence differs. The pod
+// must then stop signing. As an exception, keys that are in quarantine only because the lease expired return to the pod,
+// which is still their holder.
 func (w *entryTxn) renewLease(c *fsmpb.RenewLease) Result {
 	if refusal := checkPod(c.GetPod()); refusal != nil {
 		return Result{Refusal: refusal}
@@ -236,8 +242,8 @@ func (w *entryTxn) renewLease(c *fsmpb.RenewLease) Result {
 	return Result{Value: a.GetLeaseUntilMs()}
 }
 
-// endLeases takes an expired lease as proof of termination: the holder stops signing long
-// before.
+// endLeases treats each expired lease as a proof of termination. That is safe because a holder stops signing long before its
+// lease expires.
 func (w *entryTxn) endLeases() {
 	for {
 		a := lowest[*fsmpb.Allocation](w.txn, tableAllocations, indexLease)
@@ -259,12 +265,11 @@ func (w *entryTxn) endLeases() {
 
 const maxObservePods = 1000
 
-// ObservedPods is the value of an ObservePods command: how many observations changed
-// something. The others were known, or about an earlier allocation.
+// ObservedPods is the value of an ObservePods command. It counts the observations that changed the state. The others were
+// already known, or referred to an earlier allocation.
 type ObservedPods int
 
-// observePods records what a Kubernetes cluster showed of pods that hold keys, or held those
-// in quarantine.
+// observePods records what Kubernetes reported about pods that have an allocation.
 func (w *entryTxn) observePods(c *fsmpb.ObservePods) Result {
 	if n := len(c.GetPods()); n == 0 || n > maxObservePods {
 		return Result{Refusal: refuseObservationCountInvalid(n, maxObservePods)}
@@ -278,7 +283,8 @@ func (w *entryTxn) observePods(c *fsmpb.ObservePods) Result {
 		}
 	}
 	changed := 0
-	if isRestoreOpen(w.meta) { // the lost history may have had other pods
+	if isRestoreOpen(w.meta) {
+		// Other pods may have received the keys after the backup was made, so an observation proves nothing.
 		return Result{Value: ObservedPods(0)}
 	}
 	for _, o := range c.GetPods() {
@@ -311,14 +317,15 @@ func checkObservation(o *fsmpb.PodObservation) *Refusal {
 	return nil
 }
 
-// observePod reports whether the observation changed something.
+// observePod applies one observation, and reports whether it changed the state.
 func (w *entryTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 	old := w.allocation(o.GetPod())
 	if old.GetPod().GetUid() != o.GetPod().GetUid() || old.GetFence() != o.GetFence() || old.GetProof() != nil {
 		return false
 	}
 	a := copyAllocation(old)
-	if o.GetNode() != "" && old.GetNode() == "" { // a pod never moves
+	if o.GetNode() != "" && old.GetNode() == "" {
+		// A pod never changes its Kubernetes node, so the first one seen is kept.
 		a.Node = truncate(o.GetNode())
 		a.NodeUid = truncate(o.GetNodeUid())
 		a.KubernetesUid = kubernetes
@@ -338,17 +345,16 @@ func (w *entryTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 	return true
 }
 
-// proofApplies reports whether the proof is about this pod. A taint proves something only for
-// the machine on which the pod was recorded: another Kubernetes may have a node of the same
-// name, and the name may have passed to another machine, whose node has another UID.
+// proofApplies reports whether the proof concerns this pod. An out-of-service taint counts only for the Kubernetes node on
+// which the pod was recorded. The node's name is not enough: another Kubernetes cluster may have a node of that name, and a
+// new machine may have taken the name under another UID.
 func proofApplies(o *fsmpb.PodObservation, a *fsmpb.Allocation, kubernetes string) bool {
 	return o.GetProof().GetKind() != fsmpb.Proof_KIND_OUT_OF_SERVICE ||
 		a.GetNode() != "" && a.GetNode() == o.GetNode() && a.GetKubernetesUid() == kubernetes &&
 			a.GetNodeUid() != "" && a.GetNodeUid() == o.GetNodeUid()
 }
 
-// updateHolder records what does not change the state of an allocation, and reports whether it
-// is news.
+// updateHolder stores an observation that does not change the state of the allocation. It reports whether anything was new.
 func (w *entryTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) bool {
 	action := "allocation.node"
 	detail := a.GetNode() + " of " + a.GetKubernetesUid() + w.holderText(a)
@@ -360,10 +366,10 @@ func (w *entryTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservatio
 	switch {
 	case held && a.GetCode() != old.GetCode():
 		action = "allocation.holder"
-		detail = plural(len(a.GetKeys()), "key") + w.holderText(a) + because(a.GetCode())
+		detail = plural(len(a.GetKeys()), "key") + w.holderText(a) + reasonSuffix(a.GetCode())
 	case o.GetKind() == fsmpb.PodObservation_KIND_GONE:
 		action = "allocation.rest"
-		detail = plural(len(a.GetKeys()), "key") + w.holderText(a) + because(o.GetCode())
+		detail = plural(len(a.GetKeys()), "key") + w.holderText(a) + reasonSuffix(o.GetCode())
 	}
 	if proto.Equal(a, old) {
 		return false

@@ -8,25 +8,25 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Reasons for retiring keys.
+// These are the reasons for which a key is retired.
 const (
 	RetiredExited    = "exited"
 	RetiredSlashed   = "slashed"
 	RetiredWithdrawn = "withdrawn"
-	// RetiredForeign: a third party made the deposit, perhaps with its own withdrawal address.
+	// RetiredForeign means that a third party made the deposit, perhaps with its own withdrawal address.
 	RetiredForeign = "foreign"
-	// RetiredRestored: the restored deposit is lost, and the lost history may have signed
-	// another: repeating it could pay twice.
+	// RetiredRestored means that the key's deposit came from a backup and is lost. Another deposit may have been signed after
+	// the backup, so repeating it could pay twice.
 	RetiredRestored = "restored"
-	// RetiredOperator: an operator's decision.
+	// RetiredOperator means that an operator decided to retire the key.
 	RetiredOperator = "operator"
-	// RetiredExported: the key signs outside the cluster.
+	// RetiredExported means that the key was exported and signs outside the cluster.
 	RetiredExported = "exported"
 )
 
-// retireKeys takes keys out of use permanently. Its value is nil. Retired keys do not change,
-// so a repeat is safe. A held key leaves its allocation; a reserved one leaves its request,
-// which gets another. A signed deposit continues, a planned one is dropped.
+// retireKeys takes keys out of use. A held key leaves its allocation. A reserved key leaves its request, which then gets
+// another key. A signed deposit continues, and an unsigned one is dropped. Keys that are already retired do not change, so
+// repeating the command is safe.
 func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 	if refusal := w.checkRetirement(c); refusal != nil {
 		return Result{Refusal: refusal}
@@ -43,8 +43,8 @@ func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 	return Result{}
 }
 
-// checkRetirement refuses an operator's command that affects a key in use, unless it is
-// forced.
+// checkRetirement refuses unknown reasons and unknown keys. It also refuses an operator's retirement of a key in use, unless
+// the command is forced.
 func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 	frontRun := c.GetReason() == RetiredForeign && w.atLevel(PoolLevel)
 	if !frontRun && !slices.Contains([]string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}, c.GetReason()) {
@@ -65,7 +65,7 @@ func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 	return nil
 }
 
-// refuseInUse refuses to retire a key that may still sign, or that is being paid for.
+// refuseInUse returns a refusal if the key may still sign or has a signed deposit that is not final, and nil otherwise.
 func (w *entryTxn) refuseInUse(k *fsmpb.Key) *Refusal {
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_HELD:
@@ -84,18 +84,19 @@ func (w *entryTxn) refuseInUse(k *fsmpb.Key) *Refusal {
 	return nil
 }
 
-// retirement lists what the retired keys belonged to, in the order of the command, so that
-// every node does the same.
+// retirement collects retired keys, and the requests and allocations that still list them. The lists keep the order of the
+// command, so that every node updates them in the same order.
 type retirement struct {
-	gone     map[string]bool // public keys
+	// removed is the set of the retired public keys.
+	removed  map[string]bool
 	requests []*fsmpb.Pod
 	holders  []*fsmpb.Pod
 }
 
-func newRetirement() *retirement { return &retirement{gone: make(map[string]bool)} }
+func newRetirement() *retirement { return &retirement{removed: make(map[string]bool)} }
 
 func (g *retirement) add(was *fsmpb.Key) {
-	g.gone[string(was.GetPubkey())] = true
+	g.removed[string(was.GetPubkey())] = true
 	if p := reserverOf(was); p != nil {
 		g.requests = addPod(g.requests, p)
 	}
@@ -112,8 +113,8 @@ func addPod(list []*fsmpb.Pod, p *fsmpb.Pod) []*fsmpb.Pod {
 	return append(list, p)
 }
 
-// retire retires one key. No other function does. dropRetired must follow, which removes the
-// key from its request and allocation.
+// retire is the only function that retires a key. If the key may be in a request or an allocation, the caller must call
+// [entryTxn.dropRetired] afterwards.
 func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) {
 	if was.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
 		return
@@ -126,7 +127,7 @@ func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) 
 	k.State = fsmpb.KeyState_KEY_STATE_RETIRED
 	k.Holder = nil
 	k.ReservedBy = ""
-	// of a quarantine that ends now
+	// Retirement ends any quarantine.
 	k.Proof = nil
 	k.FreeAtMs = 0
 	k.Restored = false
@@ -137,8 +138,8 @@ func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) 
 	w.recordRetirement(was, k)
 }
 
-// recordRetirement records who had the key: the state no longer does, and its validator may
-// still run.
+// recordRetirement writes the audit record of a retirement. The record names the last holder, because the state forgets it
+// and its validator client may still be running.
 func (w *entryTxn) recordRetirement(was, k *fsmpb.Key) {
 	detail := k.GetRetiredReason() + ": " + k.GetRetiredDetail()
 	if h := was.GetHolder(); h != nil {
@@ -150,17 +151,17 @@ func (w *entryTxn) recordRetirement(was, k *fsmpb.Key) {
 // dropRetired removes retired keys from the requests and allocations that list them.
 func (w *entryTxn) dropRetired(g *retirement) {
 	for _, p := range g.requests {
-		w.dropReserved(p, g.gone)
+		w.dropReserved(p, g.removed)
 	}
 	for _, p := range g.holders {
-		w.dropHeld(p, g.gone)
+		w.dropHeld(p, g.removed)
 	}
 }
 
-// dropReserved removes retired keys from a request, which needs as many others.
-func (w *entryTxn) dropReserved(p *fsmpb.Pod, gone map[string]bool) {
+// dropReserved removes retired keys from a request, which then has to reserve others.
+func (w *entryTxn) dropReserved(p *fsmpb.Pod, removed map[string]bool) {
 	r := copyRequest(w.request(p))
-	r.Reserved = slices.DeleteFunc(r.Reserved, func(pubkey []byte) bool { return gone[string(pubkey)] })
+	r.Reserved = slices.DeleteFunc(r.Reserved, func(pubkey []byte) bool { return removed[string(pubkey)] })
 	r.Ready = 0
 	for _, pubkey := range r.GetReserved() {
 		if w.key(pubkey).GetState() == fsmpb.KeyState_KEY_STATE_FREE {
@@ -170,13 +171,13 @@ func (w *entryTxn) dropReserved(p *fsmpb.Pod, gone map[string]bool) {
 	mustInsert(w.txn, tableRequests, r)
 }
 
-// dropHeld removes retired keys from an allocation. The others keep their order and holder,
-// under a new fence; an allocation without keys is deleted. A pending request of the pod
-// grows, so that it gets all keys that it asked for.
-func (w *entryTxn) dropHeld(p *fsmpb.Pod, gone map[string]bool) {
+// dropHeld removes keys from an allocation and gives the allocation a new fence. The remaining keys keep their order, and an
+// empty allocation is deleted. If the pod has a pending request, that request grows by the removed keys, so that the pod
+// still gets as many as it asked for.
+func (w *entryTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
 	a := copyAllocation(w.allocation(p))
 	had := size(a.GetKeys())
-	a.Keys = slices.DeleteFunc(a.Keys, func(pubkey []byte) bool { return gone[string(pubkey)] })
+	a.Keys = slices.DeleteFunc(a.Keys, func(pubkey []byte) bool { return removed[string(pubkey)] })
 	if r := w.request(p); r != nil && !r.GetBlocked() {
 		r = copyRequest(r)
 		r.Want += had - size(a.GetKeys())
@@ -192,12 +193,12 @@ func (w *entryTxn) dropHeld(p *fsmpb.Pod, gone map[string]bool) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-// FrontRun begins the detail of a retirement, and the reason of an account's stop, after a valid
-// deposit with other withdrawal credentials was included before the cluster's own.
+// FrontRun is the prefix of a retirement's detail, and of the reason for stopping an account, after a front-run. In a
+// front-run, a valid deposit with other withdrawal credentials is included before the intended one.
 const FrontRun = "front-run: "
 
-// RetireFrontRun returns the command that retires such a key. Older feature levels have no reason
-// for it, so there it counts as an operator's.
+// RetireFrontRun returns the command that retires a key whose deposit was front-run. Below [PoolLevel] the command cannot
+// carry the reason [RetiredForeign], so it is a forced retirement by an operator.
 func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	c := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: RetiredForeign, Detail: FrontRun + detail}
 	if v.Meta().GetFeatureLevel() < PoolLevel {
@@ -207,8 +208,8 @@ func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	return &fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: c}}
 }
 
-// stopAfterFrontRun stops the account that paid. The other party had the key's secret before any
-// pod, so it probably has the seed, and would take the deposit of each key that replaces this one.
+// stopAfterFrontRun stops the account that paid for the key. The other party knew the key's secret before any pod did, so it
+// probably has the seed. It could then front-run the deposit of every further key.
 func (w *entryTxn) stopAfterFrontRun(pubkey []byte, reason string) {
 	d := w.deposit(pubkey)
 	if a := w.account(d.GetChainId(), d.GetAccount()); a != nil && w.key(pubkey).GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
@@ -219,8 +220,8 @@ func (w *entryTxn) stopAfterFrontRun(pubkey []byte, reason string) {
 // maxStatus is the maximum length of a validator's status, in bytes.
 const maxStatus = 64
 
-// observeValidators records the beacon chain's data about validators. Unknown public keys are
-// skipped. No other command depends on it.
+// observeValidators stores the beacon chain's data about validators, and pauses pools that ask for it after a slashing.
+// Unknown public keys are skipped.
 func (w *entryTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 	for _, v := range c.GetValidators() {
 		if len(v.GetStatus()) > maxStatus {
@@ -252,7 +253,7 @@ func isSlashedAndInUse(k *fsmpb.Key) bool {
 	return strings.HasSuffix(k.GetValidatorStatus(), "_slashed") && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED
 }
 
-// SlashedKeys iterates over the keys whose validator is slashed, until that is final and they are retired.
+// SlashedKeys iterates over the keys whose validator is slashed and that are not retired yet.
 func (v *View) SlashedKeys() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexSlashed)
 }

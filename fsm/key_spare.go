@@ -14,20 +14,19 @@ import (
 // MaxSpareKeys is the maximum number of spare keys.
 const MaxSpareKeys = 10_000
 
-// Spares counts the keys that no request reserves, by their progress.
+// Spares counts the keys of the default pool that no request reserves, by the progress of their deposits.
 type Spares struct {
-	// Wanted is the configured number.
+	// Wanted is the configured number of spare keys.
 	Wanted int
-	// Free keys can be assigned.
+	// Free counts the keys that can be assigned.
 	Free int
-	// OnTheirWay keys have a pending deposit: signed, and not final.
+	// OnTheirWay counts the keys whose deposit is signed but not final.
 	OnTheirWay int
-	// Planned keys have a deposit that was never signed.
+	// Planned counts the keys whose deposit was never signed.
 	Planned int
 }
 
-// setSpareKeys sets the number of spare keys. If it is lower than before, planned deposits are
-// dropped.
+// setSpareKeys sets the wanted number of spare keys, and plans or drops deposits to match it.
 func (w *entryTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 	if c.GetKeys() > MaxSpareKeys {
 		return Result{Refusal: refuseSpareKeysInvalid(c.GetKeys(), MaxSpareKeys)}
@@ -47,9 +46,8 @@ func (w *entryTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 	return Result{}
 }
 
-// planSpareKeys plans deposits until there are enough spare keys, or no generated keys are
-// left, and drops planned deposits beyond that number. Signed deposits are never dropped. It
-// follows every change of spare keys, after [entryTxn.fillRequests].
+// planSpareKeys plans deposits until there are enough spare keys or no generated key is left. If there are too many spare
+// keys, it drops unsigned deposits. It must run after [entryTxn.fillRequests], so that requests are served first.
 func (w *entryTxn) planSpareKeys() {
 	wanted := int(w.depositStatus().GetSpareKeys())
 	have, planned := unreservedDeposits(w.txn, 0)
@@ -62,7 +60,7 @@ func (w *entryTxn) planSpareKeys() {
 		planned = planned[:last]
 	}
 	for n := have + len(planned); n < wanted; n++ {
-		k := lowest[*fsmpb.Key](w.txn, tableKeys, indexSpare)
+		k := lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 		if k == nil {
 			return
 		}
@@ -70,11 +68,11 @@ func (w *entryTxn) planSpareKeys() {
 	}
 }
 
-// unreservedDeposits returns the number of signed deposits whose key no request reserves, and
-// those that were never signed, in their order. A lost deposit is neither: it is repeated only
-// once a request needs its key.
+// unreservedDeposits looks at the unfinished deposits of a pool whose key no request reserves. It returns the number of
+// signed ones, and the list of those that were never signed, oldest first. A lost deposit is in neither group (see
+// [entryTxn.isWanted]).
 func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsmpb.Deposit) {
-	for k := range rows[*fsmpb.Key](txn, tableKeys, indexLoose, poolKey(pool)...) {
+	for k := range rows[*fsmpb.Key](txn, tableKeys, indexDepositing, poolKey(pool)...) {
 		d := first[*fsmpb.Deposit](txn, tableDeposits, k.GetPubkey())
 		switch {
 		case isUnpaid(d):
@@ -87,9 +85,9 @@ func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsm
 	return signed, planned
 }
 
-// countFree counts the free keys of a pool that no request reserves, up to a maximum.
-func countFree(txn *memdb.Txn, pool uint32, most int) int {
-	return countWith(txn, tableKeys, indexFree, poolKey(pool), most)
+// countFree counts the free keys of a pool that are neither reserved nor paused. It stops counting at the limit.
+func countFree(txn *memdb.Txn, pool uint32, limit int) int {
+	return countWith(txn, tableKeys, indexFree, poolKey(pool), limit)
 }
 
 // Spares counts the keys that no request reserves.
@@ -101,8 +99,7 @@ func (v *View) Spares() Spares {
 	}
 }
 
-// SpareShortfall is how many keys have to be generated as spare keys, besides those that
-// requests need.
+// SpareShortfall returns how many keys must be generated as spare keys, in addition to [View.Shortfall].
 func (v *View) SpareShortfall() int {
 	wanted := int(v.DepositStatus().GetSpareKeys())
 	if wanted == 0 {
@@ -120,7 +117,7 @@ func (c *checker) checkSpares() {
 		c.failf("%d deposits are planned for nobody, beside %d free keys and %d on their way, while %d spare keys are wanted",
 			s.Planned, s.Free, s.OnTheirWay, s.Wanted)
 	}
-	k := lowest[*fsmpb.Key](c.view.txn, tableKeys, indexSpare)
+	k := lowest[*fsmpb.Key](c.view.txn, tableKeys, indexGenerated)
 	if k != nil && c.view.SpareShortfall() > 0 {
 		c.failf("%d spare keys are missing while key %x is to be had", c.view.SpareShortfall(), k.GetPubkey())
 	}

@@ -9,9 +9,9 @@ import (
 // A keystore cannot be taken back, so every reason to withhold one is checked before it leaves the cluster.
 
 const (
-	// NoKeystores means that the key's pool lets no secret leave the cluster.
+	// NoKeystores means that the key's pool does not allow secrets to leave the cluster.
 	NoKeystores Code = "no-keystores"
-	// RanElsewhere means that a key ran elsewhere, and the wait after the confirmation of its stop has not ended.
+	// RanElsewhere means that a key ran outside the cluster, and the wait after the operator's confirmation has not ended.
 	RanElsewhere Code = "ran-elsewhere"
 )
 
@@ -39,7 +39,7 @@ func withholdsKeystores(v *View, a *fsmpb.Allocation, nowMS uint64) *Refusal {
 	return nil
 }
 
-// RefusePausedKeystores returns the refusal of keystores that a pause covers.
+// RefusePausedKeystores returns the refusal for keystores that are withheld because of the pause.
 func RefusePausedKeystores(p *fsmpb.Pause) *Refusal {
 	if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
 		return refuseKeystoresElsewhere(p.GetTarget().GetName())
@@ -47,7 +47,7 @@ func RefusePausedKeystores(p *fsmpb.Pause) *Refusal {
 	return refuseKeystoresPaused(TargetName(p.GetTarget()))
 }
 
-// refuseKeystoresOf refuses to disclose secrets of a pool that forbids it.
+// refuseKeystoresOf returns a refusal if the pool bans keystores, and nil otherwise.
 func refuseKeystoresOf(pool *fsmpb.Pool) *Refusal {
 	if pool.GetSettings().GetNoKeystores() {
 		return refusePoolNoKeystores(pool.GetName())
@@ -55,7 +55,7 @@ func refuseKeystoresOf(pool *fsmpb.Pool) *Refusal {
 	return nil
 }
 
-// withdrawKeystoreRequests withdraws the pending requests for keystores of a pool.
+// withdrawKeystoreRequests withdraws all pending requests that ask for keystores from the pool.
 func (w *entryTxn) withdrawKeystoreRequests(pool uint32) {
 	for _, r := range gather(lowerBound[*fsmpb.Request](w.txn, tableRequests, nil)) {
 		if r.GetPool() == pool && !r.GetRemote() {
@@ -68,7 +68,7 @@ func (w *entryTxn) anyPaused(pubkeys [][]byte) bool {
 	return slices.ContainsFunc(pubkeys, func(pubkey []byte) bool { return w.key(pubkey).GetPaused() })
 }
 
-// checkKeystoreRequests checks that no request for keystores is in a pool that forbids them, or counts on a paused key.
+// checkKeystoreRequests checks that no request for keystores is in a pool that bans them, or reserves a paused free key.
 func (c *checker) checkKeystoreRequests() {
 	for r := range c.view.Requests() {
 		if r.GetRemote() {

@@ -352,4 +352,4 @@ func sameResult(t rapid.TB, want, got Result) {
 }
 
 // records lists all rows in the order of a snapshot.
-func (v *View) records() iter.Seq[*fsmpb.Record] { return v.recordsBut(nil) }
+func (v *View) records() iter.Seq[*fsmpb.Record] { return v.recordsWith(nil) }

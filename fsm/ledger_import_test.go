@@ -28,7 +28,7 @@ func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before 
 	require.Len(t, fresh, len(c.GetKeys()))
 	for i, k := range c.GetKeys() {
 		known := before.keys[string(k.GetPubkey())] != nil || l.imports[string(k.GetPubkey())] != nil
-		if before.meta.GetFeatureLevel() >= 4 && l.returns(string(k.GetPubkey())) {
+		if before.meta.GetFeatureLevel() >= ExportLevel && l.returns(string(k.GetPubkey())) {
 			require.True(t, fresh[i], "key %x did not return", k.GetPubkey())
 			delete(l.retired, string(k.GetPubkey()))
 			back := &imported{sealed: string(k.GetSealed())}
@@ -58,7 +58,7 @@ func (l *ledger) confirmStopped(t rapid.TB, c *fsmpb.ConfirmStopped, before *sta
 	require.Equal(t, before.keys[string(c.GetPubkey())].GetFence(), c.GetFence(), "confirmed for a key that has moved on")
 	require.Empty(t, before.holders(t)[string(c.GetPubkey())], "confirmed while a pod has the key")
 	if !k.confirmed || k.active || k.unchecked && !c.GetCheckChain() {
-		k.unchecked = c.GetCheckChain() && before.meta.GetFeatureLevel() >= 5
+		k.unchecked = c.GetCheckChain() && before.meta.GetFeatureLevel() >= PoolLevel
 		k.active = false
 		k.confirmed = true
 		k.deadline = l.clock + min(c.GetWaitMs(), 1<<50)

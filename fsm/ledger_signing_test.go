@@ -33,7 +33,8 @@ func (l *ledger) decideSignatures(t rapid.TB, c *fsmpb.DecideSignatures, res Res
 				a := before.allocations[podName(s.GetPod())]
 				holds := a.GetPod().GetUid() == s.GetPod().GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
 					slices.ContainsFunc(a.GetKeys(), func(b []byte) bool { return string(b) == string(key) })
-				require.Equal(t, !holds || !a.GetRemote(), refusal != nil && (refusal.Code == NotHolder || refusal.Code == NotFound), "%v: %v", s, refusal)
+				notHolder := refusal != nil && (refusal.Code == NotHolder || refusal.Code == NotFound)
+				require.Equal(t, !holds || !a.GetRemote(), notHolder, "%v: %v", s, refusal)
 				if refusal == nil {
 					requireUnpaused(t, before, s.GetPod(), key)
 				}

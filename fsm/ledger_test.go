@@ -91,7 +91,7 @@ func (w *stateCopy) planned() int {
 
 // due counts the unreserved keys that will be free by time alone, without those of one pod, less what requests lack.
 func (w *stateCopy) due(without string) (n int) {
-	if w.meta.GetFeatureLevel() < 5 {
+	if w.meta.GetFeatureLevel() < PoolLevel {
 		return 0
 	}
 	for _, k := range w.keys {
@@ -257,7 +257,7 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 	}
 	l.follow(t, c, before, after)
 	for pubkey, k := range before.keys {
-		if name := podName(k.GetHolder()); l.ended[name] && after.meta.GetFeatureLevel() >= 5 {
+		if name := podName(k.GetHolder()); l.ended[name] && after.meta.GetFeatureLevel() >= PoolLevel {
 			l.waits[pubkey] = proven[name]
 		}
 		if l.retired[pubkey] != "" {
@@ -299,7 +299,7 @@ func (l *ledger) allocate(t rapid.TB, c *fsmpb.Allocate, res Result, before, aft
 	joined := asked.GetPod().GetUid() == uid && asked.GetKeys() >= n
 	grown := after.planned() - before.planned()
 	switch {
-	case had.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && before.meta.GetFeatureLevel() >= 5:
+	case had.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && before.meta.GetFeatureLevel() >= PoolLevel:
 		// Others may have waited for the keys that the pod takes back.
 	case enough || joined:
 		require.Equal(t, before.meta.GetNextDeposit(), after.meta.GetNextDeposit(), "a repeat planned deposits")

@@ -14,8 +14,8 @@ import (
 // CommandVersion is the newest version of the command format that this program applies.
 const CommandVersion = 2
 
-// maxCommand is the maximum length of a command, in bytes. Every row that it creates then fits
-// a record of a snapshot ([maxRecord]).
+// maxCommand is the maximum length of a command, in bytes. It ensures that every row that a command creates fits into one
+// snapshot record ([maxRecord]).
 const maxCommand = 4 << 20
 
 // ErrDamaged means that a log entry or snapshot was changed after it was written.
@@ -25,26 +25,26 @@ var ErrDamaged = errors.New("damaged data")
 // be upgraded.
 var ErrUnknownCommand = errors.New("command of a newer version")
 
-// StateMachine is one replica of the state. Apply and Restore must not run concurrently with
-// each other; everything else may.
+// StateMachine is one replica of the state. Apply and Restore must not run concurrently with each other. All other methods
+// are safe for concurrent use.
 type StateMachine struct {
 	store atomic.Pointer[store]
 }
 
-// store is a database, and a signal that a restore replaced it.
+// store holds the database. Its channel is closed when a snapshot or a restored backup replaces the database.
 type store struct {
 	db       *memdb.MemDB
 	replaced chan struct{}
 }
 
-// Result is the answer to a command: a refusal, or a value of the type that the command
-// documents (nil for most).
+// Result is the answer to a command. It has a refusal if the state does not allow the command. Value is nil unless the
+// command's handler documents a type for it.
 type Result struct {
 	Refusal *Refusal
 	Value   any
 }
 
-// Err returns the refusal as an error, nil if there is none.
+// Err returns the refusal as an error, or nil if there is none.
 func (r Result) Err() error {
 	if r.Refusal == nil {
 		return nil
@@ -79,8 +79,8 @@ func emptyMeta() *fsmpb.Meta {
 	}
 }
 
-// Apply applies a log entry (an encoded [fsmpb.Batch]) at its Raft index and term, and answers
-// each command. After an error, nothing has changed and the state machine must not be used.
+// Apply applies a log entry (an encoded [fsmpb.Batch]) at its Raft index and term, and returns one result for each command.
+// After an error the state is unchanged, and the state machine must not be used any more.
 func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error) {
 	var batch fsmpb.Batch
 	if err := proto.Unmarshal(entry, &batch); err != nil {
@@ -96,14 +96,14 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 	}
 	w := beginEntry(m.store.Load().db, index, term)
 	defer w.abort()
-	w.large = len(entry) > maxCommand
+	w.mayBeTooLong = len(entry) > maxCommand
 	results := make([]Result, len(batch.GetCommands()))
 	for i, c := range batch.GetCommands() {
 		if err := w.checkDivergence(c); err != nil {
 			return nil, err
 		}
 		results[i] = w.apply(c)
-		w.followDueKeys()
+		w.reassignAfterCommand()
 		if w.unreadable != nil {
 			return nil, fmt.Errorf("log entry %d: %w", index, w.unreadable)
 		}
@@ -113,22 +113,22 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 	}
 	w.updateRunningHash(entry, results)
 	w.commit()
-	if w.next != nil {
-		m.replaceStore(w.next)
+	if w.replacement != nil {
+		m.replaceStore(w.replacement)
 	}
 	return results, nil
 }
 
-// replaceStore replaces the state, and wakes everybody who watches the old one.
+// replaceStore replaces the database, and wakes all watchers of the old one.
 func (m *StateMachine) replaceStore(s *store) {
 	if old := m.store.Swap(s); old != nil {
 		close(old.replaced)
 	}
 }
 
-// commandSize is the command's length in bytes, 0 if it is surely short enough.
+// commandSize returns the command's length in bytes. It skips the computation and returns 0 if the whole entry is within the limit.
 func (w *entryTxn) commandSize(c *fsmpb.Command) int {
-	if !w.large {
+	if !w.mayBeTooLong {
 		return 0
 	}
 	return proto.Size(c)
@@ -153,8 +153,8 @@ func (w *entryTxn) apply(c *fsmpb.Command) Result {
 	return row.handle(w, body)
 }
 
-// admit refuses commands of another leadership session, those that need a restore to be confirmed,
-// and those of a higher feature level.
+// admit refuses a command that belongs to another leadership session, that may not run during an unconfirmed restore, or
+// that needs a higher feature level.
 func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
 	switch {
 	case c.GetSession() != w.term || w.meta.GetSession() != w.term:
@@ -162,7 +162,8 @@ func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
 	case !row.duringRestore && isRestoreOpen(w.meta):
 		return refuseRestoreUnconfirmed(w.meta.GetRestore().GetNumber())
 	}
-	// Released versions checked the levels 1 and 3 on the way to later commands, and the refusal is hashed.
+	// The refusal of a later command names the first of these two levels that the cluster lacks, except for ObserveCluster.
+	// Released versions answered that way, and refusals are hashed, so this must not change.
 	for _, level := range [...]uint32{RestoreLevel, SignerLevel} {
 		if level < row.level && !w.atLevel(level) && c.GetObserveCluster() == nil {
 			return w.requireLevel(level)

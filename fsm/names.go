@@ -9,11 +9,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// podName is NAMESPACE/NAME.
+// podName returns "namespace/name".
 func podName(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }
 
-// reserverOf returns the pod, without its UID, whose request reserves the key, nil if none
-// does.
+// reserverOf returns the pod whose request reserves the key, or nil if the key is unreserved. The pod has no UID.
 func reserverOf(k *fsmpb.Key) *fsmpb.Pod {
 	namespace, name, ok := strings.Cut(k.GetReservedBy(), "/")
 	if !ok {
@@ -22,7 +21,7 @@ func reserverOf(k *fsmpb.Key) *fsmpb.Pod {
 	return &fsmpb.Pod{Namespace: namespace, Name: name}
 }
 
-// requestOf returns the request that reserves the key, nil if none does.
+// requestOf returns the request that reserves the key, or nil if the key is unreserved.
 func (w *entryTxn) requestOf(k *fsmpb.Key) *fsmpb.Request {
 	p := reserverOf(k)
 	if p == nil {
@@ -31,12 +30,12 @@ func (w *entryTxn) requestOf(k *fsmpb.Key) *fsmpb.Request {
 	return w.request(p)
 }
 
-// maxName is the maximum length of a namespace, a pod's name or a UID, in bytes (Kubernetes:
-// 63, 253, 36).
+// maxName is the maximum length, in bytes, of a namespace, a pod name or a UID. In Kubernetes they have at most 63, 253 and
+// 36 bytes.
 const maxName = 253
 
-// checkPod refuses empty parts, and those that would be ambiguous in "namespace/name" or in an
-// index key.
+// checkPod refuses a pod whose namespace, name or UID is empty or too long, or contains a byte that separates the parts of
+// "namespace/name" or of an index key.
 func checkPod(p *fsmpb.Pod) *Refusal {
 	for _, s := range []string{p.GetNamespace(), p.GetName(), p.GetUid()} {
 		if s == "" || len(s) > maxName || strings.ContainsAny(s, "/\x00") {
@@ -46,10 +45,11 @@ func checkPod(p *fsmpb.Pod) *Refusal {
 	return nil
 }
 
-// truncate limits text from outside to what is kept forever.
+// truncate cuts external text to 1,024 bytes of valid UTF-8, so that it can be stored permanently.
 func truncate(s string) string {
 	s = s[:min(len(s), 1024)]
-	if utf8.ValidString(s) { // faster than the conversion
+	// Checking is faster than converting.
+	if utf8.ValidString(s) {
 		return s
 	}
 	return strings.ToValidUTF8(s, "")
@@ -64,5 +64,5 @@ func plural(n int, word string) string {
 	return strconv.Itoa(n) + " " + word + "s"
 }
 
-// size is a length that the state machine's bounds keep within 32 bits.
+// size returns the length of a list of keys as a uint32.
 func size[T any](s []T) uint32 { return uint32(len(s)) } //nolint:gosec // bounded by MaxKeysPerPod

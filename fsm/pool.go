@@ -15,44 +15,48 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// Names that no pool can have.
+// These names are reserved, so no named pool can have them.
 const (
 	// DefaultPool has the keys for which no pool was named. Its settings are the servers' flags.
 	DefaultPool = "default"
-	// NoPool has adopted keys until an admin names their pool.
+	// NoPool stands for the pool of adopted keys until an admin names their real pool.
 	NoPool = "(none)"
 )
 
 const (
-	// MaxPools includes deleted ones.
+	// MaxPools is the maximum number of pools, including deleted ones.
 	MaxPools = 10_000
-	// MaxCopies is the most pods that serve one key of a shared pool.
+	// MaxCopies is the maximum number of pods that serve one key of a shared pool.
 	MaxCopies = 3
 
-	// A key's origin has the ID of its pool above that of its terms.
+	// A key's origin has the ID of its pool in the upper 16 bits, and the ID of its deposit terms in the lower 16 bits.
 	termsBits = 16
 	maxTerms  = 1<<termsBits - 1
-	unplaced  = 1<<termsBits - 1 // ID of NoPool
+	// unplaced is the pool ID of [NoPool].
+	unplaced = 1<<termsBits - 1
 )
 
 const (
 	tablePools = "pools"
 	tableTerms = "deposit_terms"
 
-	indexName   = "name"   // pools by name, and terms by content
-	indexHungry = "hungry" // shared pools with fewer keys than they are to have
-	indexOfPool = "pool"   // allocations of named pools, and pods of shared ones
-	// indexPlace has the keys that are unplaced or shared, by pool.
-	indexPlace = "place"
+	// indexName has the pools and their pods by name, and the deposit terms by content.
+	indexName = "name"
+	// indexShortOfKeys has the shared pools that have fewer keys than their settings ask for.
+	indexShortOfKeys = "hungry"
+	// indexOfPool has the allocations of named pools, the pods of shared pools and the counted exits, by pool.
+	indexOfPool = "pool"
+	// indexSharedOrUnplaced has the keys that are unplaced or shared, by pool.
+	indexSharedOrUnplaced = "place"
 )
 
 func poolTable() *memdb.TableSchema {
 	id := func(p *fsmpb.Pool) []byte { return poolKey(p.GetId()) }
 	return table(tablePools, id, partial(indexName, nil, func(p *fsmpb.Pool) []byte { return []byte(p.GetName() + "\x00") }),
-		partial(indexHungry, func(p *fsmpb.Pool) bool { return p.GetCounted() < uint64(p.GetSettings().GetSharedKeys()) }, id))
+		partial(indexShortOfKeys, func(p *fsmpb.Pool) bool { return p.GetCounted() < uint64(p.GetSettings().GetSharedKeys()) }, id))
 }
 
-// poolKey is the prefix of a pool in indexes.
+// poolKey returns the prefix that the rows of a pool have in an index.
 func poolKey(id uint32) []byte { return []byte{byte(id >> 8), byte(id)} } //nolint:gosec // IDs have 16 bits
 
 func inPoolOrder(pool uint32, n uint64) []byte {
@@ -61,13 +65,13 @@ func inPoolOrder(pool uint32, n uint64) []byte {
 
 func poolOrdinalKey(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), uint64(k.GetOrdinal())) }
 
-// PoolID returns the ID of a key's pool, 0 for [DefaultPool].
+// PoolID returns the ID of a key's pool. The ID of [DefaultPool] is 0.
 func PoolID(k *fsmpb.Key) uint32 { return k.GetOrigin() >> termsBits }
 
 func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrigin()&maxTerms }
 
-// IsUnplaced reports whether an admin has yet to name the pool of an adopted key. It stays in quarantine until then. A retired
-// one needs a pool too, which would otherwise pay again for a validator that has exited.
+// IsUnplaced reports whether an admin has yet to name the pool of an adopted key. The key stays in quarantine until then.
+// Even a retired key needs a pool, because the pool would otherwise pay again for a validator that has exited.
 func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplaced }
 
 func hasPools(txn *memdb.Txn) bool { return lowest[*fsmpb.Pool](txn, tablePools, indexID) != nil }
@@ -76,12 +80,12 @@ func poolByID(txn *memdb.Txn, id uint32) *fsmpb.Pool {
 	return first[*fsmpb.Pool](txn, tablePools, poolKey(id))
 }
 
-// poolByName also returns a deleted pool.
+// poolByName returns the pool with the name even if it is deleted, or nil if it never existed.
 func poolByName(txn *memdb.Txn, name string) *fsmpb.Pool {
 	return firstWith[*fsmpb.Pool](txn, tablePools, indexName, []byte(name+"\x00"))
 }
 
-// Pool returns a named pool, nil if there is none.
+// Pool returns a named pool, or nil if there is none.
 func (v *View) Pool(name string) *fsmpb.Pool {
 	if p := poolByName(v.txn, name); p != nil && !p.GetDeleted() {
 		return p
@@ -100,7 +104,7 @@ func (v *View) Pools() iter.Seq[*fsmpb.Pool] {
 	}
 }
 
-// PoolByID returns the pool that a key, a request or an allocation names, nil for [DefaultPool] and [NoPool].
+// PoolByID returns the pool with the ID. It returns nil for the IDs of [DefaultPool] and [NoPool].
 func (v *View) PoolByID(id uint32) *fsmpb.Pool {
 	if id == 0 {
 		return nil
@@ -121,10 +125,10 @@ func (v *View) PoolOf(k *fsmpb.Key) string { return v.PoolName(PoolID(k)) }
 
 // UnplacedKeys iterates over the keys for which [IsUnplaced] is true.
 func (v *View) UnplacedKeys() iter.Seq[*fsmpb.Key] {
-	return rows[*fsmpb.Key](v.txn, tableKeys, indexPlace, poolKey(unplaced)...)
+	return rows[*fsmpb.Key](v.txn, tableKeys, indexSharedOrUnplaced, poolKey(unplaced)...)
 }
 
-// requirePool returns the pool that a command names, nil for the default one.
+// requirePool returns the pool that a command names, or refuses an unknown name. It returns nil for the default pool.
 func (w *entryTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
 	if name == "" || name == DefaultPool || !w.atLevel(PoolLevel) {
 		return nil, nil
@@ -135,7 +139,7 @@ func (w *entryTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
 	return nil, refusePoolUnknown(truncate(name))
 }
 
-// putPool creates or changes a pool. Its value is nil.
+// putPool creates or changes a pool.
 func (w *entryTxn) putPool(c *fsmpb.PutPool) Result {
 	old := poolByName(w.txn, c.GetName())
 	s := c.GetSettings()
@@ -184,7 +188,7 @@ func (w *entryTxn) storePool(name string, s *fsmpb.PoolSettings) *Refusal {
 		p.KeystoresAllowedWallMs = w.cmd.GetWallMs()
 	}
 	mustInsert(w.txn, tablePools, p)
-	w.touch(p.GetId())
+	w.markPoolChanged(p.GetId())
 	return nil
 }
 
@@ -195,7 +199,7 @@ func isValidPool(name string, s *fsmpb.PoolSettings) bool {
 		(s.GetSharedKeys() == 0 || s.GetCopies() > 0 && !s.GetExternal())
 }
 
-// deletePool marks a pool as deleted. Its value is nil.
+// deletePool marks a pool as deleted.
 func (w *entryTxn) deletePool(c *fsmpb.DeletePool) Result {
 	p, refusal := w.requirePool(c.GetName())
 	if p == nil {
@@ -228,8 +232,8 @@ func (w *entryTxn) markDeleted(p *fsmpb.Pool) {
 	mustInsert(w.txn, tablePools, p)
 }
 
-// count changes the number of keys that a pool ever had. A deleted pool returns with a key.
-func (w *entryTxn) count(pool uint32, by int) {
+// addToPoolCount changes the number of keys that a pool has ever had. If the pool was deleted, it exists again afterwards.
+func (w *entryTxn) addToPoolCount(pool uint32, by int) {
 	if p := poolByID(w.txn, pool); p != nil {
 		p = copyPool(p)
 		p.Counted = uint64(int64(p.GetCounted()) + int64(by)) //nolint:gosec // only what was added is subtracted
@@ -238,15 +242,16 @@ func (w *entryTxn) count(pool uint32, by int) {
 	}
 }
 
-// room returns for how many more keys of a pool a deposit may be planned. If it is negative, so many planned ones must be dropped.
-// Unplaced keys may be of any named pool, so the counts of all are in doubt.
-func room(txn *memdb.Txn, pool uint32) int {
+// remainingDeposits returns how many more deposits may be planned for a pool. A negative result means that planned deposits
+// must be dropped. While any key is unplaced, no named pool may plan a deposit, because that key could belong to any of
+// them.
+func remainingDeposits(txn *memdb.Txn, pool uint32) int {
 	if pool == 0 {
 		return math.MaxInt
 	}
 	p := poolByID(txn, pool)
 	switch s := p.GetSettings(); {
-	case s.GetExternal(), firstWith[*fsmpb.Key](txn, tableKeys, indexPlace, poolKey(unplaced)) != nil:
+	case s.GetExternal(), firstWith[*fsmpb.Key](txn, tableKeys, indexSharedOrUnplaced, poolKey(unplaced)) != nil:
 		return -math.MaxInt
 	case s.GetMaxKeys() > 0:
 		return int(s.GetMaxKeys()) - int(p.GetCounted()) //nolint:gosec // keys are counted one by one
@@ -255,14 +260,15 @@ func room(txn *memdb.Txn, pool uint32) int {
 }
 
 // MayPayFor reports whether a deposit can be planned for one more key of the pool.
-func (v *View) MayPayFor(pool uint32) bool { return room(v.txn, pool) > 0 }
+func (v *View) MayPayFor(pool uint32) bool { return remainingDeposits(v.txn, pool) > 0 }
 
 // AllowsNamespace reports whether pods of a namespace may use a named pool.
 func AllowsNamespace(p *fsmpb.Pool, namespace string) bool {
 	return slices.Contains(p.GetSettings().GetNamespaces(), namespace) || slices.Contains(p.GetSettings().GetNamespaces(), "*")
 }
 
-// checkPoolOfRequest refuses a pod that may not use the pool, that has keys of another one, or that wants more of a shared one.
+// checkPoolOfRequest refuses a request if the pod may not use the pool or has keys of another pool. It also refuses further
+// keys from a shared pool, and keystores from a pool that bans them.
 func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 	p := c.GetPod()
 	switch refusal := w.checkOnePool(p, c.pool); {
@@ -270,7 +276,7 @@ func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 		return refusal
 	case !AllowsNamespace(pool, p.GetNamespace()):
 		return refusePoolNamespace(pool.GetName(), p.GetNamespace())
-	case pool.GetSettings().GetCopies() > 0 && c.GetKeys() > size(ifOf(p.GetUid(), w.allocation(p)).GetKeys()):
+	case pool.GetSettings().GetCopies() > 0 && c.GetKeys() > size(filterByUID(p.GetUid(), w.allocation(p)).GetKeys()):
 		return refusePoolShared(pool.GetName())
 	case !c.remote:
 		return refuseKeystoresOf(pool)
@@ -278,13 +284,13 @@ func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 	return nil
 }
 
-// checkOnePool refuses a pod that holds or requests keys of another pool, or has joined one.
+// checkOnePool refuses a pod that holds or requests keys of another pool, or has joined another pool.
 func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 	v := w.view()
 	has := pool
-	if a := ifOf(p.GetUid(), w.allocation(p)); a != nil {
+	if a := filterByUID(p.GetUid(), w.allocation(p)); a != nil {
 		has = a.GetPool()
-	} else if r := ifOf(p.GetUid(), w.request(p)); r != nil {
+	} else if r := filterByUID(p.GetUid(), w.request(p)); r != nil {
 		has = r.GetPool()
 	} else if m := v.PoolPod(p); m != nil {
 		has = m.GetPool()
@@ -295,8 +301,8 @@ func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 	return nil
 }
 
-// checkPools checks that every key, request and allocation is in one pool, that the cluster pays only by a key's record, and that it
-// never pays for an offered key.
+// checkPools checks that every key is only with pods of its own pool, that each deposit follows the terms of its key, and
+// that the cluster never pays for an offered key.
 func (c *checker) checkPools() {
 	txn := c.view.txn
 	have := map[uint32]uint64{}
@@ -317,8 +323,8 @@ func (c *checker) checkPools() {
 			c.failf("key %x was offered, and has a deposit of the cluster", k.GetPubkey())
 		case t != nil && len(d.GetAttempts()) > 0 && !hasTerms(t, d.GetCredentials(), d.GetAmountGwei()):
 			c.failf("key %x was paid for with %d gwei to %x, against its record", k.GetPubkey(), d.GetAmountGwei(), d.GetCredentials())
-		case isUnpaid(d) && (d.GetPool() != id || room(txn, id) < 0):
-			c.failf("a deposit for %x is planned for pool %d, which has room for %d", k.GetPubkey(), d.GetPool(), room(txn, id))
+		case isUnpaid(d) && (d.GetPool() != id || remainingDeposits(txn, id) < 0):
+			c.failf("a deposit for %x is planned for pool %d, which has room for %d", k.GetPubkey(), d.GetPool(), remainingDeposits(txn, id))
 		case c.isWithOtherPool(k),
 			k.GetReservedBy() != "" && (&entryTxn{txn: txn}).requestOf(k).GetPool() != id:
 			c.failf("key %x of pool %d is with a pod of another pool", k.GetPubkey(), id)

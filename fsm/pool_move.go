@@ -9,7 +9,7 @@ import (
 
 const tableLastMoves = "last_moves"
 
-// moveKeys moves keys to another pool, all or none. Its value is nil.
+// moveKeys moves keys to another pool. If one key is refused, none is moved.
 func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 	keys, pool, refusal := w.checkMoves(c)
 	if refusal != nil {
@@ -19,7 +19,7 @@ func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 	return Result{}
 }
 
-// checkMoves returns the keys that are not in the new pool yet, and that pool, which is nil for [DefaultPool].
+// checkMoves returns the keys that are not in the new pool yet, and the new pool. The pool is nil for [DefaultPool].
 func (w *entryTxn) checkMoves(c *fsmpb.MoveKeys) ([]*fsmpb.Key, *fsmpb.Pool, *Refusal) {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
@@ -41,13 +41,13 @@ func (w *entryTxn) checkMoves(c *fsmpb.MoveKeys) ([]*fsmpb.Key, *fsmpb.Pool, *Re
 	return keys, pool, nil
 }
 
-// MoveEffects is what a move does besides changing the pool of keys.
+// MoveEffects describes the side effects of moving keys to another pool.
 type MoveEffects struct {
 	// Losses has the number of keys that each pod loses, by "namespace/name".
 	Losses map[string]int
-	// Shared has the number of keys that the pods of each shared pool lose.
+	// Shared has the number of keys that each shared pool loses, by the pool's name.
 	Shared map[string]int
-	// Unpaused has the number of keys that leave the pause of each pool.
+	// Unpaused has the number of keys that leave each paused pool, by the pool's name.
 	Unpaused map[string]int
 }
 
@@ -75,8 +75,9 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 	return effects, refusal
 }
 
-// move changes the pool of keys. A pod with the remote signer loses them, unless it can follow them. Only a restore moves
-// a key that a pod may have as a keystore. Such a key stays in that allocation until there is proof of termination.
+// move changes the pool of keys. A pod of the remote signer loses these keys, unless it changes its pool with them (see
+// followsKeys). Only a restore moves a key that a pod may have as a keystore. Such a key stays in the pod's allocation until
+// there is a proof of termination.
 func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
 	var freed []*fsmpb.Key
 	for _, old := range keys {
@@ -85,7 +86,7 @@ func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
 		setPool(k, pool.GetId())
 		w.putKey(k)
 		w.noteMove(k)
-		w.count(pool.GetId(), 1)
+		w.addToPoolCount(pool.GetId(), 1)
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
 			k = copyKey(k)
 			k.FreeAtMs = 0
@@ -110,7 +111,8 @@ func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
 	w.endQuarantinesWithoutPod()
 }
 
-// followsKeys reports whether a pod changes its pool together with its keys. All of them must move, to a pool that it may use.
+// followsKeys reports whether a pod changes its pool together with its keys. It does if all its keys move, the new pool
+// allows its namespace, and it has not joined a shared pool.
 func (w *entryTxn) followsKeys(a *fsmpb.Allocation, moving map[string]bool, pool *fsmpb.Pool) bool {
 	someStay := slices.ContainsFunc(a.GetKeys(), func(pubkey []byte) bool { return !moving[string(pubkey)] })
 	allowed := pool == nil || AllowsNamespace(pool, a.GetPod().GetNamespace())
@@ -148,7 +150,8 @@ func (w *entryTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
 	return first[*fsmpb.LastMove](w.txn, tableLastMoves, k.GetPubkey())
 }
 
-// checkNewPool refuses a move that would lift a ban on keystores, or give a pool deposit data that pays another owner.
+// checkNewPool refuses a move that would lift a ban on keystores, or put an offered key into a pool whose
+// withdrawal credentials differ from those in the key's deposit data.
 func (w *entryTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
 	if !w.atLevel(SafeguardLevel) {
 		return nil
@@ -168,12 +171,12 @@ func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 	switch h := k.GetHolder(); {
 	case k == nil:
 		return refuseKeyUnknown(hexName(pubkey))
-	case isSpare(k), k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING:
+	case isGenerated(k), k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING:
 		return refuseKeyNotDeposited(hexName(pubkey))
 	case k.GetReservedBy() != "":
 		return refuseKeyRequested(hexName(pubkey), k.GetReservedBy())
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:
-		return w.refuseSpared(k)
+		return w.refuseUnfinishedWait(k)
 	case h == nil:
 		return nil
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_HELD || !w.allocation(h).GetRemote():
@@ -181,11 +184,12 @@ func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 	case w.request(h) != nil:
 		return refuseKeyRequested(hexName(pubkey), podName(h))
 	}
-	return w.refuseSpared(k)
+	return w.refuseUnfinishedWait(k)
 }
 
-// refuseSpared refuses a key whose holder got it before the end of a quarantine, which others still have to wait for.
-func (w *entryTxn) refuseSpared(k *fsmpb.Key) *Refusal {
+// refuseUnfinishedWait refuses to pass on a key whose current users were allowed to skip a wait that has not ended yet.
+// Other pods must still wait for its end.
+func (w *entryTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 	if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 		return refuseKeyInQuarantine(hexName(k.GetPubkey()))
 	}
@@ -193,9 +197,9 @@ func (w *entryTxn) refuseSpared(k *fsmpb.Key) *Refusal {
 }
 
 // takeBack removes keys from an allocation with the remote signer, and returns them for [entryTxn.free].
-func (w *entryTxn) takeBack(a *fsmpb.Allocation, gone map[string]bool) (keys []*fsmpb.Key) {
+func (w *entryTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys []*fsmpb.Key) {
 	for _, pubkey := range a.GetKeys() {
-		if gone[string(pubkey)] {
+		if removed[string(pubkey)] {
 			k := copyKey(w.key(pubkey))
 			k.Holder = nil
 			k.ProofFence = k.GetFence()
@@ -204,39 +208,41 @@ func (w *entryTxn) takeBack(a *fsmpb.Allocation, gone map[string]bool) (keys []*
 			keys = append(keys, k)
 		}
 	}
-	w.dropHeld(a.GetPod(), gone)
+	w.dropHeld(a.GetPod(), removed)
 	w.record("allocation.free", podName(a.GetPod()), plural(len(keys), "key")+w.holderText(a))
 	return keys
 }
 
-// shrink takes the last keys of a pod back, if it has more than it asks for, and lowers its pending request.
+// shrink reduces a pod to the number of keys that it now asks for. It takes back the last keys of the allocation, or lowers
+// the pending request.
 func (w *entryTxn) shrink(c keyRequest) *Refusal {
-	a := ifOf(c.GetPod().GetUid(), w.allocation(c.GetPod()))
+	a := filterByUID(c.GetPod().GetUid(), w.allocation(c.GetPod()))
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || size(a.GetKeys()) <= c.GetKeys() {
 		w.lowerRequest(c, size(a.GetKeys()))
 		return nil
 	}
-	gone := make(map[string]bool)
+	removed := make(map[string]bool)
 	for _, pubkey := range a.GetKeys()[c.GetKeys():] {
 		k := w.key(pubkey)
 		if k.GetReservedBy() != "" {
 			return refuseKeyRequested(hexName(pubkey), k.GetReservedBy())
 		}
-		if refusal := w.refuseSpared(k); refusal != nil {
+		if refusal := w.refuseUnfinishedWait(k); refusal != nil {
 			return refusal
 		}
-		gone[string(pubkey)] = true
+		removed[string(pubkey)] = true
 	}
-	if r := ifOf(c.GetPod().GetUid(), w.request(c.GetPod())); r != nil {
+	if r := filterByUID(c.GetPod().GetUid(), w.request(c.GetPod())); r != nil {
 		w.withdraw(r)
 	}
-	w.free(w.takeBack(a, gone))
+	w.free(w.takeBack(a, removed))
 	return nil
 }
 
-// lowerRequest keeps the cluster from paying for keys that the pod no longer asks for.
+// lowerRequest lowers or withdraws the pod's pending request, so that the cluster does not pay for keys that the pod no
+// longer wants.
 func (w *entryTxn) lowerRequest(c keyRequest, has uint32) {
-	switch r := ifOf(c.GetPod().GetUid(), w.request(c.GetPod())); {
+	switch r := filterByUID(c.GetPod().GetUid(), w.request(c.GetPod())); {
 	case r.GetKeys() <= c.GetKeys():
 	case has == c.GetKeys():
 		w.withdraw(r)
@@ -245,7 +251,7 @@ func (w *entryTxn) lowerRequest(c keyRequest, has uint32) {
 		r.Want = c.GetKeys() - has
 		r.Keys = c.GetKeys()
 		mustInsert(w.txn, tableRequests, r)
-		w.touch(r.GetPool())
+		w.markPoolChanged(r.GetPool())
 		w.trim(r)
 		w.record("allocation.request", podName(c.GetPod()), plural(int(c.GetKeys()), "key")+", UID "+c.GetPod().GetUid())
 		w.grantIfReady(w.request(c.GetPod()))

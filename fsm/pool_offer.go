@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// FirstOfferedIndex begins the seed's indexes for keys that others pay for. The cluster never pays for one of these.
+	// FirstOfferedIndex is the first seed index of the keys that other parties pay for. The cluster never pays for a key at
+	// this index or above.
 	FirstOfferedIndex = 4_100_000_000
-	// MaxOffer is the most keys of a batch.
+	// MaxOffer is the maximum number of keys in one batch of offered keys.
 	MaxOffer = 10_000
 )
 
-// OffersUnknown is the code of a refusal to offer keys: deposit data may exist that the state does not know.
+// OffersUnknown means that no keys are offered, because deposit data may exist that the state does not know.
 const OffersUnknown Code = "offers-unknown"
 
 const (
@@ -30,24 +31,27 @@ const (
 
 func offerKey(pool uint32, id string) []byte { return append(poolKey(pool), id+"\x00"...) }
 
-// IsOfferedIndex reports whether a key was derived for another party to pay.
+// IsOfferedIndex reports whether a key has a seed index from the range that other parties pay for.
 func IsOfferedIndex(k *fsmpb.Key) bool { return k.GetIndex() >= FirstOfferedIndex }
 
-// awaitsDeposit includes keys that an operator has retired: their deposit data is still valid.
+// awaitsDeposit reports whether the cluster is waiting for the first deposit of an offered key. That includes a key that an
+// operator has retired, because its deposit data is still valid.
 func awaitsDeposit(k *fsmpb.Key) bool {
 	return IsOfferedIndex(k) && k.GetOrigin()&maxTerms != 0 && k.GetAdopted() == nil &&
 		(k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED || k.GetRetiredReason() == RetiredOperator)
 }
 
-// wasTaken reports whether the first deposit of an offered key had other credentials.
-func wasTaken(k *fsmpb.Key) bool { return IsOfferedIndex(k) && k.GetRetiredReason() == RetiredForeign }
+// wasFrontRun reports whether the first deposit of an offered key had other withdrawal credentials than the offered ones.
+func wasFrontRun(k *fsmpb.Key) bool {
+	return IsOfferedIndex(k) && k.GetRetiredReason() == RetiredForeign
+}
 
 // AwaitedKeys iterates over the keys whose deposit data has left the cluster, and for which no deposit was found.
 func (v *View) AwaitedKeys() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexOffered)
 }
 
-// OfferedKeys iterates over the offered keys of a pool by index, from this one on.
+// OfferedKeys iterates over the offered keys of a pool in the order of their seed indexes, starting at from.
 func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		must(v.txn.Ascend(tableKeys, indexOffered, inPoolOrder(pool, from), func(row any) bool {
@@ -57,13 +61,13 @@ func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 	}
 }
 
-// OfferDiffers reports whether the key is offered with other withdrawal credentials than those of the pool, which is nil for
-// [DefaultPool]. Its deposit data would then pay another owner than the pool names.
+// OfferDiffers reports whether the key was offered with withdrawal credentials that differ from the pool's. Its deposit data
+// would then pay a different owner than the pool's. The pool is nil for [DefaultPool].
 func (v *View) OfferDiffers(k *fsmpb.Key, pool *fsmpb.Pool) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && !bytes.Equal(v.TermsOf(k).GetCredentials(), CredentialsOf(pool.GetSettings()))
 }
 
-// UnpaidOffers returns how many indexes the batches of a pool have reserved that no deposit was found for. It reads all keys.
+// UnpaidOffers returns the number of keys in the batches of a pool for which no deposit was found. It reads all keys.
 func (v *View) UnpaidOffers(pool uint32) int {
 	n := 0
 	for o := range rows[*fsmpb.Offer](v.txn, tableOffers, indexID, poolKey(pool)...) {
@@ -82,14 +86,14 @@ func (v *View) HasOffer(pool uint32, id string) bool {
 	return first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)) != nil
 }
 
-// OfferStart returns the first index of a batch, which need not exist yet.
+// OfferStart returns the first seed index of a batch. For a batch that does not exist yet, it returns the next unused index.
 func (v *View) OfferStart(pool uint32, id string) uint64 {
 	return cmp.Or(first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)).GetFirstIndex(), nextOffer(v.Meta()))
 }
 
 func nextOffer(m *fsmpb.Meta) uint64 { return FirstOfferedIndex + m.GetOffers().GetUsed() }
 
-// changeOffers returns the copy that the new state has.
+// changeOffers replaces the record of offers with a copy, and returns the copy for the caller to change.
 func (w *entryTxn) changeOffers() *fsmpb.Offers {
 	o := &fsmpb.Offers{}
 	proto.Merge(o, w.meta.GetOffers())
@@ -97,14 +101,14 @@ func (w *entryTxn) changeOffers() *fsmpb.Offers {
 	return o
 }
 
-// useOffered moves the counter beyond an index.
+// useOffered marks all offered indexes up to and including this one as used.
 func (w *entryTxn) useOffered(index uint64) {
 	if index >= nextOffer(w.meta) {
 		w.changeOffers().Used = index + 1 - FirstOfferedIndex
 	}
 }
 
-// offerKeys adds a part of a batch. Its value is nil.
+// offerKeys adds a part of a batch of offered keys. The first part reserves the indexes of the whole batch.
 func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
@@ -172,7 +176,7 @@ func (w *entryTxn) addOffered(pubkey []byte, index uint64, pool, terms uint32) {
 	w.putKey(&fsmpb.Key{
 		Pubkey: pubkey, State: fsmpb.KeyState_KEY_STATE_OFFERED, Ordinal: w.nextOrdinal(), Index: index, Origin: pool<<termsBits | terms,
 	})
-	w.count(pool, 1)
+	w.addToPoolCount(pool, 1)
 	w.useOffered(index)
 }
 
@@ -186,13 +190,14 @@ func checkOfferedKeys(list []*fsmpb.FoundKey) *Refusal {
 	return nil
 }
 
-// registerOffers adds the keys of earlier deposit data, and names the pool of those that the search has found. Its value is nil.
+// registerOffers adds the keys of deposit data that was handed out earlier and that the state has lost. Keys that the search
+// has already adopted as unplaced are put into the pool.
 func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal == nil && pool == nil {
 		refusal = refusePoolNotExternal(DefaultPool)
 	}
-	refusal = cmp.Or(refusal, checkOfferedKeys(c.GetKeys()), w.checkRoomForTerms(len(c.GetKeys())))
+	refusal = cmp.Or(refusal, checkOfferedKeys(c.GetKeys()), w.checkTermsLimit(len(c.GetKeys())))
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -201,7 +206,8 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		if k != nil && !IsUnplaced(k) {
 			continue
 		}
-		terms, _ := w.termsID(f.GetStake().GetCredentials(), f.GetStake().GetAmountGwei(), true) // there is room
+		// This cannot be refused, because checkTermsLimit has allowed new terms for every key.
+		terms, _ := w.termsID(f.GetStake().GetCredentials(), f.GetStake().GetAmountGwei(), true)
 		w.record("key.register", hexName(f.GetPubkey()), pool.GetName())
 		if k == nil {
 			w.addOffered(f.GetPubkey(), f.GetIndex(), pool.GetId(), terms)
@@ -211,7 +217,7 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		k.Origin = pool.GetId()<<termsBits | terms
 		w.putKey(k)
 		w.noteMove(k)
-		w.count(pool.GetId(), 1)
+		w.addToPoolCount(pool.GetId(), 1)
 		if k.GetRetiredReason() == "" && !bytes.Equal(k.GetAdopted().GetCredentials(), f.GetStake().GetCredentials()) {
 			w.retireOffered(k, k.GetAdopted())
 		}
@@ -226,7 +232,8 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	return Result{}
 }
 
-// observeOffers judges the first valid deposits of offered keys, and adopts keys that the state has lost. Its value is nil.
+// observeOffers records the first valid deposit of each offered key. It retires a key whose deposit has other withdrawal
+// credentials, and adopts a key that the state does not know.
 func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	if refusal := checkOfferedKeys(c.GetFound()); refusal != nil {
 		return Result{Refusal: refusal}
@@ -252,7 +259,8 @@ func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	return Result{}
 }
 
-// adoptOffered adopts an unknown key at an offered index. It was of a named pool, and further keys may have been offered with it.
+// adoptOffered adopts an unknown key at an offered index. The key must have belonged to a named pool, so it is unplaced.
+// Other keys may have been offered with it, so offers stop until an operator has named all deposit data.
 func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
 	if !w.adopt(f) {
 		return
@@ -264,15 +272,18 @@ func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
 	w.changeOffers().Unknown = true
 }
 
-// acceptDeposit returns the key if it is to be freed. A deposit from before the last search of the seed may have been seen by a lost
-// history, which then gave the key to a pod; an unconfirmed restore has a quarantine of its own for that.
+// acceptDeposit records the deposit of an offered key, and returns the key if the caller must pass it to [entryTxn.free].
+//
+// Unless the deposit is newer than a finished seed search, a lost history may have seen it and given the key to a pod. The
+// key is then quarantined like an adopted key. During an unconfirmed restore that is unnecessary, because free quarantines
+// the key itself.
 func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
 	k.Adopted = stake
 	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
 	retired := k.GetRetiredReason() != ""
 	search := w.meta.GetSeedSearch()
 	if !retired && (isRestoreOpen(w.meta) || search.GetDone() && stake.GetBlockNumber() > search.GetBlockNumber()) {
-		k.ProvenSecond = w.second()
+		k.ProvenSecond = w.clusterSecond()
 		k.ProvenWallMs = w.cmd.GetWallMs()
 		k.State = fsmpb.KeyState_KEY_STATE_FREE
 		w.putKey(k)
@@ -284,22 +295,22 @@ func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key 
 	k.RetiredDetail = ""
 	k.Fence = w.nextFence()
 	w.putKey(k)
-	w.count(PoolID(k), 0)
+	w.addToPoolCount(PoolID(k), 0)
 	return nil
 }
 
 // retireOffered retires a key whose validator belongs to another party.
 func (w *entryTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
 	k = copyKey(k)
-	// also if an operator had retired it
+	// retire skips retired keys, so the state is reset in case an operator has already retired this one.
 	k.State = fsmpb.KeyState_KEY_STATE_OFFERED
 	k.Adopted = nil
 	w.retire(newRetirement(), k, RetiredForeign, fmt.Sprintf("%sthe first deposit for offered key 0x%x has the withdrawal credentials 0x%x, "+
 		"in transaction 0x%x", FrontRun, k.GetPubkey(), stake.GetCredentials(), stake.GetTxHash()))
 }
 
-// approveDeposit allows the signature of a deposit with the key's recorded credentials. For an imported key without a deposit, the
-// first request records them. Its value is nil.
+// approveDeposit allows the leader to sign deposit data for a key, with the withdrawal credentials that are recorded for the
+// key. For an imported key without a deposit, the first approval records the credentials.
 func (w *entryTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	k := w.key(c.GetPubkey())
 	t := termsOf(w.txn, k.GetOrigin())

@@ -10,10 +10,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// MaxPoolPods is the most pods of one shared pool.
+// MaxPoolPods is the maximum number of pods in one shared pool.
 const MaxPoolPods = 1000
 
-// LostRace is the code of a refusal to sign: another pod of the pool has signed another message for this duty.
+// LostRace means that a signature was refused because another pod of the pool has signed a different message for the same duty.
 const LostRace Code = "lost-race"
 
 const tablePoolPods = "pool_pods"
@@ -28,12 +28,12 @@ func poolPodTable() *memdb.TableSchema {
 
 func poolPodKey(p *fsmpb.Pod) []byte { return append(uidKey(p), 0) }
 
-// PoolPod returns what the pod is in a shared pool, nil if it has joined none.
+// PoolPod returns the pod's record in its shared pool, or nil if the pod has joined none.
 func (v *View) PoolPod(p *fsmpb.Pod) *fsmpb.PoolPod {
 	return first[*fsmpb.PoolPod](v.txn, tablePoolPods, poolPodKey(p))
 }
 
-// PoolsOfPod returns the pools of the allocation, the request and the shares of a pod name.
+// PoolsOfPod returns the names of the pools from which a pod name holds or requests keys, or that it has joined.
 func (v *View) PoolsOfPod(namespace, name string) (pools []string) {
 	if a := v.Allocation(namespace, name); a != nil {
 		pools = append(pools, v.PoolName(a.GetPool()))
@@ -57,10 +57,10 @@ func (v *View) AllPoolPods() iter.Seq[*fsmpb.PoolPod] {
 	return rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexName)
 }
 
-// SharedKeys iterates over the keys that the pods of a shared pool divide.
+// SharedKeys iterates over the public keys that the pods of a shared pool divide among themselves.
 func (v *View) SharedKeys(pool uint32) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexPlace, poolKey(pool)...) {
+		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexSharedOrUnplaced, poolKey(pool)...) {
 			if !yield(k.GetPubkey()) {
 				return
 			}
@@ -75,11 +75,11 @@ func (v *View) SharedKeys(pool uint32) iter.Seq[[]byte] {
 	}
 }
 
-// WatchShares returns changes that can change a share.
+// WatchShares watches the tables that determine which keys each pod of a shared pool serves.
 func (v *View) WatchShares() Changes { return v.watch(tablePools, tablePoolPods, tableKeys) }
 
-// setPoolPod records a change of a pod of a shared pool. A pod that has joined stays after the pool is no longer shared, and signs
-// until it leaves. Its value is nil.
+// setPoolPod records that a pod joins or leaves a shared pool, or changes its state. If the pool stops being shared, a pod
+// that has joined stays in it and can sign until it leaves.
 func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	asked := c.GetPod()
 	pool, refusal := w.requirePool(c.GetPool())
@@ -99,7 +99,7 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		}
 		return Result{}
 	case old == nil:
-		// Only a ready pod joins: a late report of silence must not bring back one that has left.
+		// Only a ready pod can join, so that a late report of silence does not bring back a pod that has left.
 		if refusal := w.checkJoin(p, pool); refusal != nil || asked.GetState() != fsmpb.PoolPod_STATE_READY {
 			return Result{Refusal: refusal}
 		}
@@ -121,7 +121,7 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	return Result{}
 }
 
-// RefusePoolPod returns why a pod cannot be in a pool, nil if it is or can be.
+// RefusePoolPod returns the reason why a pod cannot join a pool. It returns nil if the pod can join or has already joined.
 func (v *View) RefusePoolPod(name string, p *fsmpb.Pod) *Refusal {
 	pool := v.Pool(name)
 	m := v.PoolPod(p)
@@ -148,24 +148,25 @@ func (w *entryTxn) checkJoin(p *fsmpb.Pod, pool *fsmpb.Pool) *Refusal {
 	return cmp.Or(w.checkCustody(keyRequest{Allocate: &fsmpb.Allocate{Pod: p}, remote: true}), w.checkOnePool(p, pool.GetId()))
 }
 
-// PoolPodState is ready, leaving or silent.
+// PoolPodState returns the state of a pod as "ready", "leaving" or "silent".
 func PoolPodState(m *fsmpb.PoolPod) string {
 	return strings.ToLower(strings.TrimPrefix(m.GetState().String(), "STATE_"))
 }
 
-// share gives the free keys of a shared pool to its pods, and takes them back if the pool is no longer shared.
-func (w *entryTxn) share(pool uint32) {
+// updateSharedKeys makes the free keys of a shared pool shared. If the pool is not shared, it makes its shared keys free.
+func (w *entryTxn) updateSharedKeys(pool uint32) {
 	from := indexFree
 	state := fsmpb.KeyState_KEY_STATE_SHARED
 	if poolByID(w.txn, pool).GetSettings().GetCopies() == 0 {
-		from = indexPlace
+		from = indexSharedOrUnplaced
 		state = fsmpb.KeyState_KEY_STATE_FREE
 	}
 	for _, k := range gather(rows[*fsmpb.Key](w.txn, tableKeys, from, poolKey(pool)...)) {
 		w.beginCustody(k, true)
 		k = copyKey(k)
 		k.State = state
-		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() { // It ran elsewhere a short time ago.
+		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
+			// The key ran elsewhere, and the wait after that has not ended.
 			w.quarantineAfterOtherSigner(k, k.GetFreeAtMs(), false)
 		} else {
 			k.FreeAtMs = 0
@@ -174,15 +175,15 @@ func (w *entryTxn) share(pool uint32) {
 	}
 }
 
-// planShared pays for keys until a shared pool has its number, and drops planned deposits beyond that.
+// planShared plans deposits until a shared pool has its configured number of keys, and drops unsigned deposits beyond that number.
 func (w *entryTxn) planShared(pool uint32) {
 	lacks := func() int { return lackingShared(poolByID(w.txn, pool)) }
 	_, planned := unreservedDeposits(w.txn, pool)
 	for ; len(planned) > 0 && lacks() < 0; planned = planned[:len(planned)-1] {
 		w.dropPlanned(planned[len(planned)-1])
 	}
-	for lacks() > 0 && room(w.txn, pool) > 0 {
-		k := lowest[*fsmpb.Key](w.txn, tableKeys, indexSpare)
+	for lacks() > 0 && remainingDeposits(w.txn, pool) > 0 {
+		k := lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 		if k == nil {
 			return
 		}
@@ -194,8 +195,8 @@ func lackingShared(p *fsmpb.Pool) int {
 	return int(p.GetSettings().GetSharedKeys()) - int(p.GetCounted()) //nolint:gosec // keys are counted one by one
 }
 
-// signsInPool reports whether a pod may sign with a key because it is a pod of the key's pool. Which pods are to serve the key
-// does not matter: the history decides between them.
+// signsInPool reports whether a pod may sign with a key because it has joined the key's pool. It does not matter whether the
+// key is in the pod's share, because the key's history prevents conflicts between pods.
 func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	if PoolID(k) == 0 || first[*fsmpb.PoolPod](txn, tablePoolPods, poolPodKey(p)).GetPool() != PoolID(k) {
 		return false
@@ -203,7 +204,8 @@ func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	switch h := k.GetHolder(); k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_SHARED:
 		return true
-	case fsmpb.KeyState_KEY_STATE_FREE: // since the pool is no longer shared
+	case fsmpb.KeyState_KEY_STATE_FREE:
+		// The pool is no longer shared, but its pods keep signing with the keys that were with the remote signer.
 		return first[*fsmpb.SigningHistory](txn, tableSigningHistory, k.GetPubkey()) != nil
 	case fsmpb.KeyState_KEY_STATE_HELD:
 		return first[*fsmpb.Allocation](txn, tableAllocations, podKey(h.GetNamespace(), h.GetName())).GetRemote()
@@ -212,7 +214,8 @@ func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	}
 }
 
-// explainRace gives its own reason to the refusal of a second message for one duty, if several pods serve the key.
+// explainRace changes the refusal to [LostRace] if the message is a second one for the last signed duty, and the key's pool
+// has pods that share its keys.
 func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
 	if refusal == nil || refusal.Code != Slashable {
 		return refusal

@@ -16,7 +16,7 @@ func termsKey(t *fsmpb.DepositTerms) []byte {
 	return fmt.Appendf(nil, "%x %d %t ", t.GetCredentials(), t.GetAmountGwei(), t.GetExternal())
 }
 
-// TermsOf returns what the key's deposit must have, nil if the leader's settings decide.
+// TermsOf returns the terms that the key's deposit must have, or nil if the leader's settings apply.
 func (v *View) TermsOf(k *fsmpb.Key) *fsmpb.DepositTerms { return termsOf(v.txn, k.GetOrigin()) }
 
 func termsOf(txn *memdb.Txn, origin uint32) *fsmpb.DepositTerms {
@@ -32,13 +32,14 @@ func CredentialsOf(s *fsmpb.PoolSettings) []byte {
 	return append(prefix[:], s.GetWithdrawalAddress()...)
 }
 
-// termsID stores terms unless they are known. If it does not refuse, it may have written.
+// termsID returns the ID of the deposit terms, and stores them first if they are new. Because it may write, it must be the
+// last check of a command.
 func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool) (uint32, *Refusal) {
 	t := &fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: external}
 	if known := firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
 		return known.GetId(), nil
 	}
-	if refusal := w.checkRoomForTerms(1); refusal != nil {
+	if refusal := w.checkTermsLimit(1); refusal != nil {
 		return 0, refusal
 	}
 	n, err := w.txn.Len(tableTerms, indexID)
@@ -48,10 +49,10 @@ func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool)
 	return t.GetId(), nil
 }
 
-// maxTermsOfPool keeps the owner of one pool from using up the terms of all.
+// maxTermsOfPool limits the deposit terms that one pool can add, so that its owner cannot use up the IDs of all pools.
 const maxTermsOfPool = 1000
 
-// termsOfPool is termsID for the deposit data that a pool's own admin can ask for.
+// termsOfPool is like termsID for terms that the admin of a pool can choose. It counts new terms toward the pool's limit.
 func (w *entryTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
 	pool := poolByID(w.txn, id)
 	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})
@@ -68,7 +69,7 @@ func (w *entryTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64)
 	return terms, refusal
 }
 
-func (w *entryTxn) checkRoomForTerms(more int) *Refusal {
+func (w *entryTxn) checkTermsLimit(more int) *Refusal {
 	n, err := w.txn.Len(tableTerms, indexID)
 	must(err)
 	if n+more > maxTerms {

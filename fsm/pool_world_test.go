@@ -120,7 +120,7 @@ func (o *owners) checkKey(before *View, k *fsmpb.Key, after proto.Message) {
 	case isUnpaid(d) && d.GetSeq() != before.Deposit(k.GetPubkey()).GetSeq():
 		o.planned[id] = CredentialsOf(o.settings[pool])
 		o.owner[id] = pool
-	case isSpare(k), IsUnplaced(k) && was.GetAdopted() == nil:
+	case isGenerated(k), IsUnplaced(k) && was.GetAdopted() == nil:
 		o.owner[id] = pool
 	}
 	require.Equal(o.t, o.owner[id], pool, "key %x changed its pool by %v", id, after)
@@ -147,7 +147,7 @@ func (o *owners) keys(fits func(*fsmpb.Key) bool) []*fsmpb.Key {
 // key draws a key that has a pool, rarely a generated one.
 func (o *owners) key() []byte {
 	list := [][]byte{}
-	for _, k := range o.keys(func(k *fsmpb.Key) bool { return !IsUnplaced(k) && (!isSpare(k) || k.GetIndex()%4 == 0) }) {
+	for _, k := range o.keys(func(k *fsmpb.Key) bool { return !IsUnplaced(k) && (!isGenerated(k) || k.GetIndex()%4 == 0) }) {
 		list = append(list, k.GetPubkey())
 	}
 	return rapid.SampledFrom(append(list, pubkey(1<<20))).Draw(o.t, "key")

@@ -6,93 +6,92 @@ import (
 	"strings"
 )
 
-// Code says why a command is refused. Codes are stable: the API's problem types follow from
-// them.
+// Code says why a command was refused. Codes never change, because they are hashed and the API derives its problem types from them.
 type Code string
 
-// Reasons for which the state machine refuses a command.
+// These are the general codes of refusals. Others are declared beside the commands that use them.
 const (
-	// StaleSession: the command was decided in a leadership session that has ended.
+	// StaleSession means that the command was proposed in a leadership session that has ended.
 	StaleSession Code = "stale-session"
-	// StaleFence: the allocation has changed since the caller read it.
+	// StaleFence means that the allocation or key has changed since the caller read it.
 	StaleFence Code = "stale-fence"
-	// NotFound: the object of the command does not exist.
+	// NotFound means that the object of the command does not exist.
 	NotFound Code = "not-found"
-	// KeyInUse: the key is held, quarantined, or has a pending deposit.
+	// KeyInUse means that the key is held, shared, reserved or in quarantine, or has a pending deposit.
 	KeyInUse Code = "key-in-use"
-	// Invalid: a field of the command is invalid.
+	// Invalid means that a field of the command is invalid.
 	Invalid Code = "invalid"
-	// SeedExists: the cluster has another seed.
+	// SeedExists means that the cluster already has a different seed.
 	SeedExists Code = "seed-exists"
-	// SeedMissing: the cluster has no seed yet.
+	// SeedMissing means that the cluster has no seed yet.
 	SeedMissing Code = "seed-missing"
-	// KeyringExists: the cluster already has a keyring.
+	// KeyringExists means that the cluster already has a keyring.
 	KeyringExists Code = "keyring-exists"
-	// StaleKeyring: the keyring has changed since the command was made.
+	// StaleKeyring means that the keyring has changed since the command was created.
 	StaleKeyring Code = "stale-keyring"
-	// StaleSeal: a ciphertext is under a data key that the keyring does not have.
+	// StaleSeal means that a ciphertext was encrypted with a data key that the cluster does not accept.
 	StaleSeal Code = "stale-seal"
-	// StaleIndex: the seed's indexes or the keys are already used.
+	// StaleIndex means that the seed indexes or the keys are already in use.
 	StaleIndex Code = "stale-index"
-	// StaleNonce: the nonce is not the account's next one.
+	// StaleNonce means that the nonce is not the account's next one.
 	StaleNonce Code = "stale-nonce"
-	// NotPlanned: the deposit is not waiting to be signed.
+	// NotPlanned means that the deposit is not waiting to be signed.
 	NotPlanned Code = "not-planned"
-	// ForeignChain: the chain ID is recorded with another genesis.
+	// ForeignChain means that the chain ID is recorded with a different genesis hash.
 	ForeignChain Code = "foreign-chain"
-	// AccountStopped: another party uses the funding account, and no operator has resumed
-	// deposits.
+	// AccountStopped means that the funding account was stopped, usually because another party uses it, and no operator has
+	// resumed deposits.
 	AccountStopped Code = "account-stopped"
-	// PoolShort: the request is for the pool only, which has too few free keys.
+	// PoolShort means that the request allows no new deposits, and there are too few free keys.
 	PoolShort Code = "pool-short"
-	// TokenExists: the token exists for another caller, or another token has its ID.
+	// TokenExists means that a token with the same ID exists and differs from the requested one.
 	TokenExists Code = "token-exists"
-	// TooManyTokens: the limit is reached; revoke some first.
+	// TooManyTokens means that the cluster has the maximum number of tokens.
 	TooManyTokens Code = "too-many-tokens"
-	// Exists: an object of this name already exists.
+	// Exists means that an object of this name already exists.
 	Exists Code = "exists"
-	// InUse: something else uses the object.
+	// InUse means that something else uses the object.
 	InUse Code = "in-use"
-	// TooMany: the limit is reached.
+	// TooMany means that a limit has been reached.
 	TooMany Code = "too-many"
-	// WrongState: not possible in the present state.
+	// WrongState means that the current state of the object does not allow the command.
 	WrongState Code = "wrong-state"
-	// Incomplete: the logical cloud cannot be instantiated yet.
+	// Incomplete means that the logical cloud lacks something that it needs to be instantiated.
 	Incomplete Code = "incomplete"
-	// StaleGeneration: the command is about an earlier generation, round or request of a
-	// logical cloud's certificate.
+	// StaleGeneration means that the command refers to an earlier generation, round or request of a logical cloud's certificate.
 	StaleGeneration Code = "stale-generation"
-	// RestoreUnconfirmed: an operator has to confirm a restore first, or the next nonce of a
-	// funding account is unknown since one.
+	// RestoreUnconfirmed means that an operator must first confirm a restore, or that the next nonce of a funding account has
+	// been unknown since a restore.
 	RestoreUnconfirmed Code = "restore-unconfirmed"
-	// RestoreIncomplete: the restore cannot be confirmed yet, see [Missing].
+	// RestoreIncomplete means that the restore cannot be confirmed yet (see [Missing]).
 	RestoreIncomplete Code = "restore-incomplete"
-	// DamagedBackup: the upload is not a backup, or not the announced one.
+	// DamagedBackup means that the upload is not a backup, or is not the backup that the command describes.
 	DamagedBackup Code = "damaged-backup"
-	// NotHolder: the pod does not hold the key, or has its keystore.
+	// NotHolder means that the pod does not hold the key through the remote signer.
 	NotHolder Code = "not-holder"
-	// CustodyFixed: the pod has keystores and asked for keys with the remote signer, or the reverse.
+	// CustodyFixed means that a pod with keystores asked for the remote signer, or that a pod of the remote signer asked for
+	// keystores.
 	CustodyFixed Code = "custody-fixed"
-	// Slashable: the signature could get the validator slashed.
+	// Slashable means that the signature could get the validator slashed.
 	Slashable Code = "slashable"
-	// HistoryUnknown: another party may have signed with the key until the end of this epoch.
+	// HistoryUnknown means that another party may have signed with the key until the end of the current epoch.
 	HistoryUnknown Code = "history-unknown"
-	// LowWatermark: another party may have signed a conflicting message before the key came to the remote signer.
+	// LowWatermark means that another party may have signed a conflicting message before the key came to the remote signer.
 	LowWatermark Code = "low-watermark"
-	// ClockDiffers: the slot of an attestation is more than an epoch from the leader's.
+	// ClockDiffers means that the slot of a message is too far from the current slot by the leader's clock.
 	ClockDiffers Code = "clock-differs"
-	// NotPending: the deposit is not signed and waiting for inclusion.
+	// NotPending means that the deposit has no signed transaction that waits for inclusion.
 	NotPending Code = "not-pending"
 )
 
-// Refusal is the answer to a command that the state does not allow. It is deterministic, and
-// the state did not change.
+// Refusal is the answer to a command that the state does not allow. Every node gives the same refusal. The command has
+// changed nothing except the audit log.
 type Refusal struct {
 	Code Code
-	// Detail is the exact reason with its arguments: fence-outdated fence=3 pod=ns/a current=4.
-	// Package refusaltext has words for it.
+	// Detail is the exact reason with its arguments, such as "fence-outdated fence=3 pod=ns/a current=4". Package refusaltext
+	// turns it into a message for users.
 	Detail string
-	// text is the detail in records below feature level 2.
+	// text is what audit records store instead of Detail below [RefusalCodeLevel].
 	text string
 }
 
@@ -105,18 +104,19 @@ func (r *Refusal) Is(target error) bool {
 	return ok && t.Code == r.Code && t.Detail == ""
 }
 
-// Refused is the target with which errors.Is matches every refusal with the code.
+// Refused returns a target for errors.Is that matches every refusal with the code.
 func Refused(code Code) error { return &Refusal{Code: code} }
 
-// reason is why a command is refused.
+// reason describes one cause of refusals. refusal_reasons.go explains its fields.
 type reason struct {
 	code            Code
 	name            string
 	arguments, text string
-	count           int // of the values that its function takes
+	// count is the number of values that the reason's function takes.
+	count int
 }
 
-// reasons are all of them, by name, for tests.
+// reasons has all reasons by name. Only tests read it.
 var reasons = map[string]reason{}
 
 func newReason(code Code, name, arguments, text string, count int) reason {
@@ -124,7 +124,7 @@ func newReason(code Code, name, arguments, text string, count int) reason {
 	return reasons[name]
 }
 
-// refuse takes a value for each argument of the reason.
+// refuse builds a refusal from one value for each argument of the reason.
 func (why reason) refuse(values ...any) *Refusal {
 	var detail strings.Builder
 	detail.WriteString(why.name)
@@ -140,7 +140,7 @@ func (why reason) refuse(values ...any) *Refusal {
 	return refusal
 }
 
-// reason0 to reason6 define a reason as a function, so that the compiler counts its arguments.
+// reason0 to reason6 each define a reason as a function, so that the compiler checks the number of its arguments.
 
 func reason0(code Code, name, arguments, text string) func() *Refusal {
 	why := newReason(code, name, arguments, text, 0)
@@ -177,8 +177,9 @@ func reason6(code Code, name, arguments, text string) func(a, b, c, d, e, f any)
 	return func(a, b, c, d, e, f any) *Refusal { return why.refuse(a, b, c, d, e, f) }
 }
 
-// valueText is hashed with the audit record: the same in every version of this program and
-// of Go, which is why it has no names of enumerated values, and quotes all but ASCII.
+// valueText formats an argument of a refusal. The text is hashed with the audit record, so it must be the same in every
+// version of this program and of Go. Enumerated values are therefore written as numbers, and everything outside ASCII is
+// escaped.
 func valueText(value any) string {
 	switch v := value.(type) {
 	case []byte:

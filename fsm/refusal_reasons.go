@@ -1,8 +1,10 @@
 package fsm
 
-// The reasons for which commands are refused. Each has a code, its name in [Refusal.Detail], the names of its
-// arguments (_ is not recorded), and the text that records have below feature level 2; later reasons have none. All of
-// that is hashed: never change it. Package refusaltext has the words that users read.
+// These are the reasons for which commands are refused. Each has a code, a name for [Refusal.Detail], and the names of its
+// arguments. An argument named _ is not recorded. The last string is the text that audit records store below
+// [RefusalCodeLevel]; reasons that were added later have none.
+//
+// All of these strings are hashed, so they must never change. Package refusaltext has the messages that users read.
 var (
 	refuseAccountIncomplete = reason0(Invalid, "account-incomplete", "",
 		"an account needs a chain ID, a genesis hash, an address and a nonce below 2^63")
@@ -280,7 +282,7 @@ var (
 	refuseValidatorStatusInvalid = reason1(Invalid, "validator-status-invalid", "bytes", "a validator's status of %d bytes")
 )
 
-// Reasons about pauses.
+// These reasons concern pauses.
 var (
 	refuseKeyRunsElsewhere   = reason1(WrongState, "key-runs-elsewhere", "key", "")
 	refusePauseInvalid       = reason2(Invalid, "pause-invalid", "targets max", "")

@@ -11,25 +11,24 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// Codes of what is missing before a restore can be confirmed.
+// These codes say what is missing before a restore can be confirmed.
 const (
-	// MissingSeedSearch: the chain was not searched for deposits of the seed's keys.
+	// MissingSeedSearch means that the search for deposits of the seed's keys has not finished.
 	MissingSeedSearch = "seed-search"
-	// MissingAccount: the next nonce of a funding account is unknown.
+	// MissingAccount means that the next nonce of a funding account is unknown.
 	MissingAccount = "account"
 )
 
 // Missing is something that is needed before a restore can be confirmed.
 type Missing struct {
 	Code string
-	// NextIndex is the index of the seed at which the search continues, for [MissingSeedSearch].
+	// NextIndex is the seed index at which the search continues. It is set for [MissingSeedSearch].
 	NextIndex uint64
-	// Account has the unknown nonce, for [MissingAccount].
+	// Account is the account whose next nonce is unknown. It is set for [MissingAccount].
 	Account *fsmpb.Account
 }
 
-// recordText is part of refusals below feature level 2, whose records are hashed: it must not
-// change.
+// recordText returns the text that audit records store below [RefusalCodeLevel]. It is hashed, so it must not change.
 func (m Missing) recordText() string {
 	switch {
 	case m.Code == MissingAccount:
@@ -43,8 +42,8 @@ func (m Missing) recordText() string {
 
 func isRestoreOpen(m *fsmpb.Meta) bool { return m.GetRestore().GetOpen() }
 
-// RestoreOpen reports whether a restore is unconfirmed: no key changes its holder, no deposit
-// is signed and nothing is applied to logical clouds.
+// RestoreOpen reports whether a restore is unconfirmed. During that time no key is assigned, no new deposit is signed, and
+// nothing is applied to logical clouds.
 func (v *View) RestoreOpen() bool { return isRestoreOpen(v.Meta()) }
 
 // RestoreMissing lists what is needed before the restore can be confirmed.
@@ -69,9 +68,9 @@ func missing(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) []Missing {
 	return list
 }
 
-// confirmRestore ends the restrictions after a restore. Keys that were quarantined only
-// because of it are free after the wait; allocations stay in quarantine like others. Repeating
-// it is safe. Its value is nil.
+// confirmRestore ends the restrictions after a restore. Keys that were quarantined only because of the restore become free
+// after the wait. Pods of the remote signer get their keys back. Allocations of keystores stay in quarantine until their pod
+// returns or is proven to have stopped. Repeating the command is safe.
 func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r := w.meta.GetRestore()
 	switch {
@@ -95,7 +94,7 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r.ConfirmedBy = truncate(w.cmd.GetCaller().GetName())
 	r.Open = false
 	r.ConfirmedWallMs = w.cmd.GetWallMs()
-	r.ConfirmedSecond = w.second()
+	r.ConfirmedSecond = w.clusterSecond()
 	w.meta.Restore = r
 	w.record("restore.confirm", w.meta.GetClusterId(),
 		fmt.Sprintf("restore %d: %s by %s", r.GetNumber(), c.GetProof().GetDetail(), c.GetProof().GetBy()))
@@ -104,9 +103,9 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	return Result{}
 }
 
-// endRestored frees the keys that were quarantined only because of the restore, after the
-// wait. Keys with a pending deposit stay marked until it is final or lost. If it is lost they
-// are retired, because the lost history may have signed for them with a later nonce.
+// endRestored starts the wait for the keys that were quarantined only because of the restore. Keys with a pending deposit
+// stay marked until the deposit is final or lost. A key with a lost deposit is retired, because the lost history may have
+// signed another deposit for it with a later nonce.
 func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
 	proof := &fsmpb.Proof{
 		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
@@ -125,9 +124,9 @@ func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
 	w.endQuarantinesWithoutPod()
 }
 
-// settleAccount records the next nonce of an account after a restore. Nonces in between were
-// used by the lost history. An earlier search for deposits starts again, since their
-// transactions may have been included meanwhile. Its value is nil.
+// settleAccount records the next nonce of an account after a restore. The nonces that it skips were used by the lost
+// history. While the restore is unconfirmed, the seed search starts again, because those transactions may have been included
+// after the search began.
 func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	switch next := c.GetNextNonce(); {
@@ -157,7 +156,7 @@ func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	return Result{}
 }
 
-// giveUp adds nonces, in order, to those that belong to no deposit of this state.
+// giveUp records that the nonces from and to, and all between them, belong to no deposit of this state. It keeps the ranges sorted.
 func giveUp(a *fsmpb.Account, from, to uint64) {
 	at, _ := slices.BinarySearchFunc(a.GetGivenUp(), from, func(r *fsmpb.NonceRange, n uint64) int {
 		if r.GetFirst() < n {

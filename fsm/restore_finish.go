@@ -11,13 +11,48 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Restored is the value of a FinishRestore command: the number of the restore.
+// The files restore_*.go replace the state with a backup, which has the format of a snapshot. Commands in the log do this,
+// and not Raft's own restore: a leader that died during that would leave a node whose log and state disagree.
+//
+// The chain, the pods and Kubernetes do not go back in time with the state. Three terms are used below. The restored state
+// comes from the backup. The discarded state is the one that it replaces, and may be empty. The lost history is everything
+// that happened after the backup was made. The discarded state may show all, some or none of it.
+//
+// # States and transitions
+//
+//	from         to           command         effect
+//	any          uploading    StageRestore    The parts of the backup are stored. The state works as before.
+//	uploading    (as before)  AbandonRestore  The parts are dropped. A new leadership session drops them too.
+//	uploading    unconfirmed  FinishRestore   The backup is decoded, made safe by rewind, and replaces the state.
+//	unconfirmed  unconfirmed  SettleAccount   The next nonce of an account is known again. The seed search starts over.
+//	unconfirmed  unconfirmed  AdoptKeys       The seed search adopts the keys that the lost history paid for.
+//	unconfirmed  confirmed    ConfirmRestore  An operator vouches for the pods. The quarantines of the restore start to end.
+//
+// ConfirmRestore is refused until the accounts are settled and the seed search has finished. [View.RestoreMissing] lists
+// what is still needed, and a cluster that never made a deposit needs no search. Tokens stay suspended until each is
+// confirmed by a ConfirmToken.
+//
+// # Invariants
+//
+//   - While a restore is unconfirmed, no key is generated, free, held or shared, no request is pending, no new deposit is
+//     planned, and no logical cloud has a key. The table of commands says which commands may run.
+//   - Fences, generations and seed indexes jump ahead of both states, so that the numbers of the lost history are not reused.
+//   - A deposit that was signed before the backup may be sent again or replaced, but never gets a new nonce. In every
+//     history, its nonce either still belongs to it or is used up. If the deposit is lost, its key is retired.
+//   - Signing histories do not decrease, no pause ends, and a key that the discarded state exported is not assigned again
+//     without an operator's confirmation.
+//
+// One case is not covered. A transaction of the lost history can reappear later and take a nonce. That cannot pay for a key
+// twice, and the account then stops.
+
+// Restored is the value of a FinishRestore command. It is the number of the restore.
 type Restored uint64
 
-// finishRestore replaces the state by the uploaded backup, after [entryTxn.rewind]. It refuses
-// only what all versions of the program refuse; the upload is kept then. The leader has checked
-// before that the backup is readable and valid ([CheckBackup]): a node that cannot read it stops,
-// as with an unreadable entry. Repeating the last restore is safe. No session is open afterwards.
+// finishRestore replaces the state with the uploaded backup, after [entryTxn.rewind] has made it safe. It also ends the
+// leadership session. Repeating the last restore changes nothing, and a refusal keeps the upload.
+//
+// All versions of the program must decide alike, so this command does not judge whether the backup is valid. The leader has
+// checked that before ([CheckBackup]). A node that cannot read the backup stops, as it does for an unreadable entry.
 func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	if r := w.meta.GetRestore(); r.GetId() != "" && r.GetId() == c.GetRestoreId() {
 		return Result{Value: Restored(r.GetNumber())}
@@ -31,7 +66,7 @@ func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	}
 	next := beginEntry(s.db, w.index, w.term)
 	next.cmd = w.cmd
-	next.next = s
+	next.replacement = s
 	if refusal := next.rewind(c, w); refusal != nil {
 		next.abort()
 		return Result{Refusal: refusal}
@@ -44,7 +79,7 @@ func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 // checkFinish refuses a restore that would discard more than its operator confirmed.
 func (w *entryTxn) checkFinish(c *fsmpb.FinishRestore) *Refusal {
 	s := w.meta.GetStaging()
-	mine := w.meta.GetClusterId()
+	currentID := w.meta.GetClusterId()
 	switch {
 	case s == nil || s.GetRestoreId() != c.GetRestoreId():
 		return refuseRestoreNotUploaded(truncate(c.GetRestoreId()))
@@ -52,17 +87,17 @@ func (w *entryTxn) checkFinish(c *fsmpb.FinishRestore) *Refusal {
 		return refuseBackupClusterMissing()
 	case w.isBlank():
 		return nil
-	case c.GetClusterId() == mine && !c.GetForce():
-		return refuseRestoreDiscardsChanges(mine)
-	case c.GetClusterId() != mine && c.GetReplaces() != mine:
-		return refuseRestoreReplacesCluster(mine, c.GetClusterId())
+	case c.GetClusterId() == currentID && !c.GetForce():
+		return refuseRestoreDiscardsChanges(currentID)
+	case c.GetClusterId() != currentID && c.GetReplaces() != currentID:
+		return refuseRestoreReplacesCluster(currentID, c.GetClusterId())
 	}
 	return nil
 }
 
 // isBlank reports whether a restore would discard nothing of value.
 func (w *entryTxn) isBlank() bool {
-	return !w.any(tableKeys) && !w.any(tableDeposits) && !w.any(tableObjects)
+	return !w.hasRows(tableKeys) && !w.hasRows(tableDeposits) && !w.hasRows(tableObjects)
 }
 
 // decodeStaged reads the uploaded backup into a new store.
@@ -91,8 +126,8 @@ func decode(in io.Reader) (*store, error) {
 	return s, nil
 }
 
-// checkIdentity refuses a state that is not the one that was announced, or that needs a higher
-// feature level than the cluster has.
+// checkIdentity refuses a backup whose cluster ID or Raft index differs from the given ones, or that needs a higher feature
+// level than the cluster has.
 func (s *store) checkIdentity(clusterID string, index uint64, level uint32) *Refusal {
 	m := (&View{txn: s.db.Txn(false), from: s}).Meta()
 	switch {
@@ -104,11 +139,12 @@ func (s *store) checkIdentity(clusterID string, index uint64, level uint32) *Ref
 	return nil
 }
 
-// CheckBackup reads the state of a backup and checks its invariants ([View.Check]), because a
-// state that violates them could stop every node repeatedly. It is called before a restore is
-// proposed, and is not part of applying the command: its result depends on the version of the
-// program, which can differ between members. The level is the cluster's feature level. Errors
-// wrap a [*Refusal], or [ErrDamaged] or [ErrUnknownCommand] if the stream cannot be read.
+// CheckBackup reads a backup and checks its invariants ([View.Check]), because a state that violates them could crash every
+// node again and again. The argument level is the cluster's feature level. The error wraps a [*Refusal], [ErrDamaged] or
+// [ErrUnknownCommand].
+//
+// The leader calls CheckBackup before it proposes a restore. The check is not part of applying the command, because its
+// result depends on the version of the program, which can differ between members.
 func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) error {
 	s, err := decode(in)
 	if err != nil {
@@ -123,12 +159,12 @@ func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) err
 	return nil
 }
 
-// After a restore, counters skip the numbers that the lost history may have used. Fences and
-// generations continue from the wall clock at least, so that two clusters restored from the
-// same backup do not use the same ones.
+// After a restore, the counters skip the numbers that the lost history may have used. Fences and generations also get a
+// lower bound from the wall clock, so that two clusters restored from the same backup do not use the same numbers.
 const (
-	latestWallMS   = 1 << 44
-	fencesPerMS    = 8 // as an exponent of two; fences stay below 2^53
+	latestWallMS = 1 << 44
+	// fenceShift reserves 2^8 fences for each millisecond of the wall clock. Together with latestWallMS it keeps fences below 2^53.
+	fenceShift     = 8
 	fenceLeap      = 1 << 32
 	generationLeap = 1 << 20
 
@@ -136,21 +172,21 @@ const (
 	IndexLeap = 100_000
 )
 
-// skipUsedNumbers moves the counters beyond those of the backup and of the discarded state:
-// the same backup may be restored twice.
+// skipUsedNumbers moves the counters beyond those of the backup and those of the discarded state. Both matter, because the
+// same backup may be restored twice.
 func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	was := old.meta
 	r := w.meta.GetRestore()
 	at := uint64(min(max(0, w.cmd.GetWallMs()), latestWallMS))
-	w.meta.Fence = max(max(w.meta.GetFence(), was.GetFence())+fenceLeap, at<<fencesPerMS)
+	w.meta.Fence = max(max(w.meta.GetFence(), was.GetFence())+fenceLeap, at<<fenceShift)
 	r.FirstGeneration = w.meta.GetGeneration() + 1
 	w.meta.Generation = max(max(w.meta.GetGeneration(), was.GetGeneration())+generationLeap, at)
 	r.NextGeneration = w.meta.GetGeneration() + 1
 	next := w.meta.GetNextIndex()
 	r.FirstIndex = next
-	mine := w.secret(SecretSeed)
-	its := old.secret(SecretSeed)
-	if mine != nil && mine.GetFingerprint() == its.GetFingerprint() {
+	seed := w.secret(SecretSeed)
+	discardedSeed := old.secret(SecretSeed)
+	if seed != nil && seed.GetFingerprint() == discardedSeed.GetFingerprint() {
 		next = max(next, was.GetNextIndex())
 	}
 	if next+IndexLeap > maxIndex {
@@ -176,7 +212,7 @@ func (w *entryTxn) keepMembership(old *entryTxn) {
 	w.meta.SessionNode = ""
 }
 
-// recordRestore records the audit heads of both histories.
+// recordRestore writes the audit record of the restore. It names the last audit record of the backup and of the discarded state.
 func (w *entryTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	head := auditHead(w.txn, w.meta)
 	lost := auditHead(old.txn, old.meta)
@@ -198,19 +234,19 @@ func (w *entryTxn) beginRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	}
 }
 
-// hasDeposited reports whether deposits were made or searched for.
+// hasDeposited reports whether the state shows that the cluster has made deposits or searched for them.
 func (w *entryTxn) hasDeposited() bool {
 	return w.meta.GetSeedSearch() != nil || w.meta.GetFinalBlock() != nil ||
-		w.any(tableAccounts) || w.any(tableDeposits)
+		w.hasRows(tableAccounts) || w.hasRows(tableDeposits)
 }
 
-// any reports whether a table has a row.
-func (w *entryTxn) any(table string) bool {
+// hasRows reports whether a table has at least one row.
+func (w *entryTxn) hasRows(table string) bool {
 	row, err := w.txn.Lowest(table, indexID)
 	return err != nil || row != nil
 }
 
-// Limits for the upload of a backup.
+// These constants limit the upload of a backup.
 const (
 	// MaxStagePart is the maximum length of a part, in bytes.
 	MaxStagePart = 512 << 10
@@ -223,8 +259,8 @@ const (
 // tableStaging has the uploaded parts of a backup, by sequence.
 const tableStaging = "staging"
 
-// stageRestore stores the next part of a backup. The first part discards an earlier upload.
-// Repeating the newest part changes nothing. Its value is nil.
+// stageRestore stores the next part of a backup. The first part discards an earlier upload. Repeating the newest part
+// changes nothing.
 func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	s := w.meta.GetStaging()
 	n := len(c.GetData())
@@ -256,7 +292,7 @@ func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	return Result{}
 }
 
-// abandonRestore discards the upload of this name, or of any if it has none. Its value is nil.
+// abandonRestore discards the upload with the command's restore ID. If the command has no ID, it discards any upload.
 func (w *entryTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
 	s := w.meta.GetStaging()
 	if s == nil || c.GetRestoreId() != "" && c.GetRestoreId() != s.GetRestoreId() {
@@ -278,7 +314,7 @@ func (w *entryTxn) staged(sequence uint32) *fsmpb.Staged {
 	return first[*fsmpb.Staged](w.txn, tableStaging, orderKey(uint64(sequence)))
 }
 
-// Staged reads the uploaded backup.
+// Staged returns a reader for the uploaded backup.
 func (v *View) Staged() io.Reader {
 	var parts []io.Reader
 	for row := range lowerBound[*fsmpb.Staged](v.txn, tableStaging, nil) {
@@ -287,7 +323,7 @@ func (v *View) Staged() io.Reader {
 	return io.MultiReader(parts...)
 }
 
-// checkStaging checks that the parts are complete and counted.
+// checkStaging checks that the uploaded parts are consecutive and match their counters.
 func (c *checker) checkStaging() {
 	s := c.meta.GetStaging()
 	n := uint64(0)
@@ -304,8 +340,8 @@ func (c *checker) checkStaging() {
 	}
 }
 
-// checkRestore checks that nothing can be assigned, signed or applied before a restore is
-// confirmed, and that no key stays marked afterwards.
+// checkRestore checks that nothing can be assigned, signed or applied while a restore is unconfirmed, and that each key's
+// mark fits its state.
 func (c *checker) checkRestore() {
 	open := isRestoreOpen(c.meta)
 	for k := range c.view.Keys(nil) {
@@ -335,7 +371,7 @@ func (c *checker) checkRestore() {
 	}
 }
 
-// checkRestoredMark checks a key's mark of a restore.
+// checkRestoredMark checks that the field Restored of a key fits the key's state.
 func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 	switch s := k.GetState(); {
 	case s == fsmpb.KeyState_KEY_STATE_GENERATED, s == fsmpb.KeyState_KEY_STATE_FREE, s == fsmpb.KeyState_KEY_STATE_HELD,
@@ -355,8 +391,8 @@ func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 	}
 }
 
-// checkQuarantinedMark checks keys in quarantine without an allocation: each was imported, or
-// marked by a restore. Marked ones have a proof exactly if the restore is confirmed.
+// checkQuarantinedMark checks a key that is in quarantine without an allocation. The key must come from outside the cluster,
+// or be marked by a restore. A marked key has a proof exactly if the restore is confirmed.
 func (c *checker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
 	if !k.GetRestored() && !IsFromOutside(k) || k.GetRestored() && open == (k.GetProof() != nil) {
 		c.failf("key %x rests in no allocation, restored: %t, by the proof %v, while a restore is open: %t",

@@ -9,9 +9,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// keepPools adds to a restored state the pools and the offered keys that the discarded state of the same cluster had beyond it.
-// Such a pool has lost the keys that were imported or moved into it, so it does not keep its number of shared keys: it would pay for
-// them.
+// keepPools removes the pods of shared pools, and stops offers until an operator has named all earlier deposit data. It then
+// copies the pools that the backup lacks from the discarded state, if that has the same seed or cluster ID. With the same
+// seed it copies the offered keys too.
+//
+// A copied pool has lost the keys that were imported or moved into it. Its number of shared keys is therefore set to 0,
+// because the cluster would otherwise pay to replace them.
 func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 	for _, m := range gather(lowerBound[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
@@ -35,7 +38,8 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 		s := proto.CloneOf(p.GetSettings())
 		s.SharedKeys = 0
 		s.NoKeystores = s.GetNoKeystores() || kept.GetSettings().GetNoKeystores()
-		refusal := w.storePool(p.GetName(), s) // Beyond the limits, a pool is lost like other changes.
+		// A pool that would exceed a limit is lost, like other changes after the backup.
+		refusal := w.storePool(p.GetName(), s)
 		if refusal == nil && p.GetDeleted() {
 			deleted = append(deleted, p.GetName())
 		}
@@ -53,8 +57,8 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 	}
 }
 
-// keepOffered offers a key of the discarded state again, so that its deposit is judged again, unless it was retired: the deposit
-// data of a key that another party owns must not be written again.
+// keepOffered copies an offered key of the discarded state. The key is offered again, so that its deposit is checked again.
+// A retired key stays retired, because no deposit data may be written for a key whose validator belongs to another party.
 func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	pool := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName())
 	t := termsOf(old.txn, was.GetOrigin())
@@ -78,7 +82,8 @@ func (w *entryTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 	return pool.GetId(), pool != nil
 }
 
-// keepKeystoreBans keeps an older backup from lifting a ban on keystores, or from hiding that one was lifted.
+// keepKeystoreBans copies bans on keystores from the discarded state, so that an older backup cannot lift one. It also keeps
+// the record of who last lifted a ban.
 func (w *entryTxn) keepKeystoreBans(old *entryTxn) {
 	for was := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
 		kept := poolByName(w.txn, was.GetName())
@@ -95,8 +100,9 @@ func (w *entryTxn) keepKeystoreBans(old *entryTxn) {
 	}
 }
 
-// keepMoves repeats the moves that are later than the backup, so that no key returns to its former owner. The discarded
-// state can also be the older one, after a restore of an older backup. Then the fences of the moves decide.
+// keepMoves repeats the moves that were made after the backup, so that no key returns to its former owner. The discarded
+// state is not always the newer one, because it may itself come from an older backup. The fences of the moves show which
+// move is later.
 func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 	moved := make(map[uint32][]*fsmpb.Key)
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
@@ -105,7 +111,8 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		if k == nil || !exists || IsUnplaced(was) {
 			continue
 		}
-		if IsUnplaced(k) && IsOfferedIndex(k) { // Only its deposit data can show whether its deposit has the right owner.
+		if IsUnplaced(k) && IsOfferedIndex(k) {
+			// Only the key's deposit data can show whether its deposit has the right owner, so the key stays unplaced.
 			continue
 		}
 		lastMove := old.lastMove(was)
@@ -113,7 +120,7 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		if movedLater {
 			mustInsert(w.txn, tableLastMoves, lastMove)
 		}
-		// A move below SafeguardLevel has left no fence.
+		// A move below SafeguardLevel recorded no fence. It is repeated only if no other restore lies between the two states.
 		movedUnnoted := noRestoreSince && lastMove == nil && w.lastMove(k) == nil
 		if pool != PoolID(k) && (movedLater || movedUnnoted) {
 			moved[pool] = append(moved[pool], k)

@@ -6,25 +6,23 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// CodeRestored is the code of allocations that are quarantined since a restore.
+// CodeRestored is the code of allocations that a restore has quarantined.
 const CodeRestored = "restored"
 
-// rewind prepares the restored state for use, in place of the old one. What happened after the
-// backup is unknown, so nothing can be assigned, signed or applied before it was found out,
-// and no number is used twice.
+// rewind makes the restored state w safe to use in place of the discarded state old. The lost history is unknown, so
+// everything that may have changed hands since the backup is blocked until the restore is confirmed.
 //
-//   - Numbers are skipped ([entryTxn.skipUsedNumbers]); members are those of the present
-//     cluster.
-//   - Requests are dropped, and so are keys without a signed deposit: one may have been
-//     signed since.
-//   - Every allocation is quarantined, without proof. So are free keys, which are marked,
-//     and keys with a pending deposit once it is final.
-//   - Keys that the discarded state exported stay retired.
-//   - Its pools and offered keys are kept, and nothing more is offered until an operator has named earlier deposit data.
-//   - Its moves of keys, bans on keystores, pauses and counted exits are kept.
-//   - Tokens are suspended, the accounts' next nonces are unknown, and the search for
-//     deposits starts again.
-//   - Logical clouds that are up get another generation.
+//   - The counters skip ahead ([entryTxn.skipUsedNumbers]). The members are those of the running cluster.
+//   - Requests are dropped. So are generated keys and keys whose deposit was never signed, because the lost history may
+//     have paid for them.
+//   - Every allocation is quarantined and loses its proof.
+//   - Free and shared keys are quarantined and marked as restored. Keys with a signed deposit are marked too.
+//   - Tokens are suspended, the next nonces of the accounts become unknown, and the seed search starts again.
+//   - Signing histories are merged with those of the discarded state, and become unknown.
+//   - The pools and offered keys of the discarded state are kept ([entryTxn.keepPools]).
+//   - If the discarded state is of the same cluster, its bans on keystores, moves of keys and counted exits are kept.
+//   - Its pauses and the IDs of its stake changes are always kept. Keys of the backup that it exported are retired.
+//   - Logical clouds that are up get a new generation.
 func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	sameCluster := w.meta.GetClusterId() == old.meta.GetClusterId()
 	noRestoreSince := w.meta.GetRestore().GetId() == old.meta.GetRestore().GetId()
@@ -69,12 +67,13 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	return nil
 }
 
-// rewindKey quarantines a key, or deletes it if no deposit was ever signed for it. Allocations
-// are changed by rewindAllocation.
+// rewindKey quarantines or marks a key of the backup. It deletes a key that is only generated or has an unsigned deposit.
+// The key's allocation is handled by rewindAllocation.
 func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	k := copyKey(old)
 	k.ReservedBy = ""
-	if k.GetHolder() != nil { // the restore has a wait of its own
+	if k.GetHolder() != nil {
+		// The restore brings its own wait, which replaces any earlier one.
 		k.FreeAtMs = 0
 	}
 	switch k.GetState() {
@@ -94,7 +93,8 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	case fsmpb.KeyState_KEY_STATE_HELD:
 		k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	case fsmpb.KeyState_KEY_STATE_RESTING:
-		if WaitsForChain(k) && k.GetProof().GetRanElsewhere() { // The pause asks for another confirmation, and another check.
+		if WaitsForChain(k) && k.GetProof().GetRanElsewhere() {
+			// The new pause requires another confirmation and another check of the chain.
 			w.quarantineWithoutPod(k)
 			mustInsert(w.txn, tablePauses, &fsmpb.Pause{
 				Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
@@ -102,12 +102,14 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 			})
 			return
 		}
-		if WaitsForChain(k) { // it needs a confirmation of its own again: that of the restore would free it unchecked
+		if WaitsForChain(k) {
+			// The key needs its own confirmation again. Confirming the restore would free it without a check of the chain.
 			k.Fence = w.nextFence()
 			k.Proof = nil
 			k.FreeAtMs = 0
 		}
-		if k.GetHolder() == nil && k.GetProof() != nil { // it was confirmed, and may have been assigned since
+		if k.GetHolder() == nil && k.GetProof() != nil {
+			// The key was confirmed before the backup, so the lost history may have assigned it.
 			w.quarantineWithoutPod(k)
 			return
 		}
@@ -116,13 +118,14 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	w.putKey(k)
 }
 
-// dropKey deletes a key that was only generated. It has no ciphertext to count.
+// dropKey deletes a key that was derived from the seed and never paid for. Such a key has no ciphertext, so only the count
+// of keys changes.
 func (w *entryTxn) dropKey(k *fsmpb.Key) {
 	w.meta.KeyCounts[k.GetState()]--
 	mustDelete(w.txn, tableKeys, k)
 }
 
-// quarantineWithoutPod quarantines a key until the restore is confirmed, under a new fence.
+// quarantineWithoutPod gives a key a new fence and quarantines it until the restore is confirmed.
 func (w *entryTxn) quarantineWithoutPod(k *fsmpb.Key) {
 	k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	k.Holder = nil
@@ -133,8 +136,7 @@ func (w *entryTxn) quarantineWithoutPod(k *fsmpb.Key) {
 	w.putKey(k)
 }
 
-// rewindAllocation quarantines an allocation. An earlier proof is void: another pod may have
-// had the keys since.
+// rewindAllocation quarantines an allocation. An earlier proof is void, because another pod may have had the keys since the backup.
 func (w *entryTxn) rewindAllocation(old *fsmpb.Allocation) {
 	a := copyAllocation(old)
 	a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
@@ -149,8 +151,8 @@ func (w *entryTxn) rewindAllocation(old *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-// rewindClouds gives every cloud that is up another generation, without a key. The drift check
-// removes what lost generations left in the clusters.
+// rewindClouds gives every cloud that is up a new generation, which has no key yet. The drift check later removes what the
+// generations of the lost history left in Kubernetes.
 func (w *entryTxn) rewindClouds() {
 	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
 		if !IsUp(o.GetCloud()) {
@@ -159,7 +161,7 @@ func (w *entryTxn) rewindClouds() {
 		next, c := copyCloud(o)
 		c.Plan = planWithRevision(c.GetPlan(), w.nextGeneration())
 		w.beginGeneration(c)
-		w.remember(c, "restore")
+		w.appendAction(c, "restore")
 		w.putObject(next)
 		w.updateCloudState(c.GetProject(), c.GetMetadata().GetName())
 	}

@@ -51,7 +51,7 @@ func TestSeedOfALostHistory(t *testing.T) {
 	t.Parallel()
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
-	r.ok(&fsmpb.RaiseFeatureLevel{Level: 1})
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: RestoreLevel})
 	r.ok(&fsmpb.InstallKeyring{Sealed: []byte("keyring")})
 	require.Equal(t, Restored(1), r.restoreBackup("a", snapshot(t, r.View()), 1000).Value)
 	r.ok(&fsmpb.BeginSession{NodeId: "n1"})

@@ -13,19 +13,19 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// ErrDiverged means that this replica has another state than most others at the same index:
-// another entry was in its log, or it decided one differently.
+// ErrDiverged means that the state of this replica differs from that of most others at the same index. Either its log had a
+// different entry, or it decided an entry differently.
 var ErrDiverged = errors.New("this node differs from the others")
 
-// beginRunning starts the running hash with the entry that is being applied.
-func (w *entryTxn) beginRunning() {
+// resetRunningHash restarts the running hash with the entry that is being applied.
+func (w *entryTxn) resetRunningHash() {
 	w.meta.RunningHash = bytes.Repeat([]byte{byte(w.meta.GetFeatureLevel())}, sha256.Size) //nolint:gosec // levels are few
 	w.meta.Mark = nil
 }
 
-// updateRunningHash adds the entry and its outcome to the running hash: the answers, the
-// newest audit record, whose hash covers those before, and the counters. They are listed one
-// by one, so that a field which a later version adds to Meta does not change the hash.
+// updateRunningHash adds the entry and its outcome to the running hash. The outcome consists of the answers, the counters
+// and the newest audit record, whose hash covers all earlier records. The counters are listed one by one, so that a field
+// that a later version adds to Meta does not change the hash.
 func (w *entryTxn) updateRunningHash(entry []byte, results []Result) {
 	if len(w.meta.GetRunningHash()) == 0 {
 		return
@@ -75,16 +75,14 @@ func numbers(h hash.Hash, list ...uint64) {
 	_, _ = h.Write(b)
 }
 
-// checkpoint sets a new mark. [entryTxn.checkDivergence] has compared the previous one
-// already.
+// checkpoint stores the current running hash as the new mark. [entryTxn.checkDivergence] has already checked the previous mark.
 func (w *entryTxn) checkpoint(*fsmpb.Checkpoint) Result {
 	w.meta.Mark = &fsmpb.Mark{Index: w.index, Hash: w.meta.GetRunningHash()}
 	return Result{}
 }
 
-// checkDivergence returns an error that wraps [ErrDiverged] if a checkpoint confirms another
-// hash than this replica had at that mark. This is no refusal: the node must not answer any
-// more.
+// checkDivergence returns an error that wraps [ErrDiverged] if a checkpoint confirms a different hash than this replica had
+// at the same mark. It is an error and not a refusal, because the node must stop answering.
 func (w *entryTxn) checkDivergence(c *fsmpb.Command) error {
 	confirmed := c.GetCheckpoint().GetConfirmed()
 	mark := w.meta.GetMark()

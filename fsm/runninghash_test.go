@@ -111,7 +111,7 @@ func TestFeatureLevel(t *testing.T) {
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
 	require.Empty(t, r.View().Meta().GetRunningHash())
 	r.refused(FeatureRefused, &fsmpb.Checkpoint{})
-	r.ok(&fsmpb.RaiseFeatureLevel{Level: 1})
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: RestoreLevel})
 	require.NotEmpty(t, r.View().Meta().GetRunningHash())
 	r.ok(&fsmpb.Checkpoint{})
 	r.ok(&fsmpb.RaiseFeatureLevel{})

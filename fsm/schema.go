@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// Tables of the state. Rows are immutable protobuf records: a change inserts a changed copy.
+// These are the tables of the state. Rows are immutable protobuf messages, so a change inserts a modified copy.
 const (
 	tableMeta        = "meta"
 	tableMembers     = "members"
@@ -27,25 +27,41 @@ const (
 	tableRemotePods      = "remote_pods"
 )
 
-// Indexes besides "id". All are partial: a row that does not qualify is absent.
+// These are the indexes. An index other than indexID may be partial: it omits the rows that do not qualify.
 const (
-	indexID       = memdb.IDIndex
-	indexFree     = "free"     // keys: free, unreserved and not paused, by pool, oldest first
-	indexPaused   = "paused"   // keys: free, unreserved and paused, by pool, oldest first
-	indexUnpaid   = "unpaid"   // deposits that were never signed, by pool, oldest first
-	indexLoose    = "loose"    // keys: deposit pending, unreserved, by pool
-	indexSpare    = "spare"    // keys: generated, without a deposit, oldest first
-	indexAlone    = "alone"    // keys: quarantined without an allocation, oldest first
-	indexRestored = "restored" // keys: marked by a restore, oldest first
-	indexSealed   = "sealed"   // keys with a ciphertext, by data key version
-	indexUnfilled = "unfilled" // requests that still lack reserved keys and are not blocked, by pool, oldest first
-	indexFreeAt   = "free_at"  // quarantined allocations with proof, by the cluster time at which they end
-	indexLease    = "lease"    // allocations with a lease and without proof, by the cluster time at which it expires
-	indexState    = "state"    // deposits that are not final, by state, then order
-	indexHash     = "hash"     // tokens, by SHA-256
-	indexUID      = "uid"      // allocations and requests with the remote signer, by the pod's UID
-	indexOrder    = "order"    // signing refusals and remote pods, oldest first
-	indexDue      = "due"      // allocations and keys whose quarantine ends by time alone, by pool
+	indexID = memdb.IDIndex
+	// indexFree has the free keys that are neither reserved nor paused, by pool, oldest first.
+	indexFree = "free"
+	// indexPaused has the free keys that are unreserved and paused, by pool, oldest first.
+	indexPaused = "paused"
+	// indexUnpaid has the deposits that were never signed, by pool, oldest first.
+	indexUnpaid = "unpaid"
+	// indexDepositing has the unreserved keys whose deposit is not final, by pool, oldest first.
+	indexDepositing = "loose"
+	// indexGenerated has the keys in the state generated, oldest first.
+	indexGenerated = "spare"
+	// indexWithoutPod has the keys that are in quarantine without an allocation, oldest first.
+	indexWithoutPod = "alone"
+	// indexRestored has the keys that a restore has marked, oldest first.
+	indexRestored = "restored"
+	// indexSealed has the keys and objects that contain a ciphertext, by data key version.
+	indexSealed = "sealed"
+	// indexUnfilled has the requests that are not blocked and have yet to reserve keys, by pool, oldest first.
+	indexUnfilled = "unfilled"
+	// indexFreeAt has the quarantined allocations with a proof, by the cluster time at which the quarantine ends.
+	indexFreeAt = "free_at"
+	// indexLease has the allocations with a lease and without a proof, by the cluster time at which the lease expires.
+	indexLease = "lease"
+	// indexState has the deposits that are not final, by state, oldest first.
+	indexState = "state"
+	// indexHash has the tokens by their SHA-256.
+	indexHash = "hash"
+	// indexUID has the allocations and requests that use the remote signer, by the pod's UID.
+	indexUID = "uid"
+	// indexOrder has the signing refusals, remote pods and counted exits, oldest first.
+	indexOrder = "order"
+	// indexDue has the allocations and keys whose quarantine needs only time to end, by pool.
+	indexDue = "due"
 )
 
 func schema() *memdb.DBSchema {
@@ -89,7 +105,7 @@ func schema() *memdb.DBSchema {
 		tableAllocations: rowsWatched(table(
 			tableAllocations,
 			func(a *fsmpb.Allocation) []byte { return podKey(a.GetPod().GetNamespace(), a.GetPod().GetName()) },
-			partial(indexFreeAt, restsWithProof, func(a *fsmpb.Allocation) []byte {
+			partial(indexFreeAt, isQuarantinedWithProof, func(a *fsmpb.Allocation) []byte {
 				return append(orderKey(a.GetFreeAtMs()), orderKey(a.GetFence())...)
 			}),
 			partial(indexUID, (*fsmpb.Allocation).GetRemote, func(a *fsmpb.Allocation) []byte {
@@ -106,7 +122,7 @@ func schema() *memdb.DBSchema {
 	}}
 }
 
-// depositTable stores final deposits packed.
+// depositTable returns the schema of the deposits. Final deposits are stored as [packedDeposit].
 func depositTable() *memdb.TableSchema {
 	t := table(
 		tableDeposits,
@@ -133,19 +149,19 @@ func keyTable() *memdb.TableSchema {
 		func(k *fsmpb.Key) []byte { return k.GetPubkey() },
 		partial(indexFree, isUnreservedFree, poolOrdinalKey),
 		partial(indexPaused, isPausedAndFree, poolOrdinalKey),
-		partial(indexLoose, isLoose, poolOrdinalKey),
+		partial(indexDepositing, isUnreservedDepositing, poolOrdinalKey),
 		partial(indexDue, quarantineEnds, poolOrdinalKey),
-		partial(indexPlace, func(k *fsmpb.Key) bool { return IsUnplaced(k) || k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED }, poolOrdinalKey),
+		partial(indexSharedOrUnplaced, isSharedOrUnplaced, poolOrdinalKey),
 		partial(indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), k.GetIndex()) }),
-		partial(indexSpare, isSpare, ordinalKey),
+		partial(indexGenerated, isGenerated, ordinalKey),
 		partial(indexRestored, (*fsmpb.Key).GetRestored, ordinalKey),
-		partial(indexAlone, IsQuarantinedWithoutPod, ordinalKey),
+		partial(indexWithoutPod, IsQuarantinedWithoutPod, ordinalKey),
 		partial(indexSealed, hasSealed, func(k *fsmpb.Key) []byte {
 			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(k.GetSealed())), k.GetPubkey()...)
 		}),
 		partial(indexSlashed, isSlashedAndInUse, (*fsmpb.Key).GetPubkey),
 		partial(indexDepositCheck, lacksDeposit, depositCheckKey),
-		partial(indexImportFreeAt, quarantineEnds, func(k *fsmpb.Key) []byte {
+		partial(indexKeyFreeAt, quarantineEnds, func(k *fsmpb.Key) []byte {
 			return append(orderKey(freeAt(k)), ordinalKey(k)...)
 		}),
 	)
@@ -159,17 +175,21 @@ func isPausedAndFree(k *fsmpb.Key) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" && k.GetPaused()
 }
 
-func isLoose(k *fsmpb.Key) bool {
+func isUnreservedDepositing(k *fsmpb.Key) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING && k.GetReservedBy() == ""
 }
 
-func isSpare(k *fsmpb.Key) bool { return k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED }
+func isGenerated(k *fsmpb.Key) bool { return k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED }
+
+func isSharedOrUnplaced(k *fsmpb.Key) bool {
+	return IsUnplaced(k) || k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED
+}
 
 func isUnfilled(r *fsmpb.Request) bool {
 	return !r.GetBlocked() && len(r.GetReserved()) < int(r.GetWant())
 }
 
-func restsWithProof(a *fsmpb.Allocation) bool {
+func isQuarantinedWithProof(a *fsmpb.Allocation) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && a.GetProof() != nil
 }
 
@@ -177,19 +197,19 @@ func isLeased(a *fsmpb.Allocation) bool { return a.GetLeaseUntilMs() > 0 && a.Ge
 
 func isOpen(d *fsmpb.Deposit) bool { return d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL }
 
-// orderKey sorts like the number.
+// orderKey encodes a number so that the bytes sort in numerical order.
 func orderKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 func poolFenceKey(a *fsmpb.Allocation) []byte { return inPoolOrder(a.GetPool(), a.GetFence()) }
 
 func ordinalKey(k *fsmpb.Key) []byte { return orderKey(uint64(k.GetOrdinal())) }
 
-// stateKey is the prefix of a state in an index by state.
+// stateKey returns the prefix that all deposits of one state have in indexState.
 func stateKey(s fsmpb.DepositState) []byte {
 	return []byte{byte(s)} //nolint:gosec // there are few states
 }
 
-// podKey identifies a pod without its UID; no name has a zero byte.
+// podKey identifies a pod by namespace and name, without its UID. The key is unambiguous because names contain no zero byte.
 func podKey(namespace, name string) []byte { return []byte(namespace + "\x00" + name + "\x00") }
 
 func accountKey(chainID uint64, address []byte) []byte { return append(orderKey(chainID), address...) }

@@ -17,13 +17,15 @@ import (
 
 const (
 	firstVersion = 1
-	versionBytes = 4         // every ciphertext begins with its data key version, big endian
-	maxReseal    = 512       // ciphertexts in one command
-	maxKeyring   = 256 << 10 // bytes
+	// versionBytes is the length of the big-endian data key version with which every ciphertext begins.
+	versionBytes = 4
+	// maxReseal is the maximum number of ciphertexts in one Reseal command.
+	maxReseal = 512
+	// maxKeyring is the maximum length of the keyring, in bytes.
+	maxKeyring = 256 << 10
 )
 
-// DataKeyVersion is the version of the data key that encrypted a ciphertext, 0 if it is too
-// short to have one.
+// DataKeyVersion returns the version of the data key that encrypted a ciphertext, or 0 if the ciphertext is too short.
 func DataKeyVersion(sealed []byte) uint32 {
 	if len(sealed) < versionBytes {
 		return 0
@@ -33,11 +35,10 @@ func DataKeyVersion(sealed []byte) uint32 {
 
 func hasSealed(k *fsmpb.Key) bool { return len(k.GetSealed()) > 0 }
 
-// checkCiphertext refuses a ciphertext that nobody could decrypt, or that a removed
-// key-encryption key could: its data key must be in the keyring, and newer than the last
-// removal of a key-encryption key. Ciphertexts from before a restore are refused too, since
-// the restored keyring may have another data key of the same version. Without a keyring there
-// is nothing to compare with.
+// checkCiphertext refuses a ciphertext that the cluster could not decrypt, or that a removed key-encryption key could. Its
+// data key must be in the keyring, and must not predate the last removal of a key-encryption key. A ciphertext from before a
+// restore is refused too, because the restored keyring may have a different data key with the same version. While the
+// cluster has no keyring, every version is accepted.
 func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
 	if refusal := w.checkKeyringRestore(StaleSeal); refusal != nil {
 		return refusal
@@ -63,7 +64,7 @@ func (w *entryTxn) checkKeyringRestore(code Code) *Refusal {
 	return refusal
 }
 
-// seal is the part of the counters about data keys.
+// seal returns the counters of the data keys, and creates them if necessary.
 func (w *entryTxn) seal() *fsmpb.SealState {
 	if w.meta.GetSeal() == nil {
 		w.meta.Seal = &fsmpb.SealState{}
@@ -71,7 +72,7 @@ func (w *entryTxn) seal() *fsmpb.SealState {
 	return w.meta.GetSeal()
 }
 
-// countCiphertext updates the number of ciphertexts per data key version; either may be nil.
+// countCiphertext updates the counts of the data key versions when the ciphertext sealed replaces old. Either may be nil.
 func (w *entryTxn) countCiphertext(old, sealed []byte) {
 	if bytes.Equal(old, sealed) {
 		return
@@ -86,7 +87,7 @@ func (w *entryTxn) countCiphertext(old, sealed []byte) {
 	}
 }
 
-// versionUse is the use of a data key version, which is added if it is missing.
+// versionUse returns the counters of a data key version, and adds them if they are missing.
 func versionUse(s *fsmpb.SealState, version uint32) *fsmpb.DataKeyUse {
 	i, found := slices.BinarySearchFunc(s.GetVersions(), version, func(t *fsmpb.DataKeyUse, version uint32) int {
 		return int(t.GetVersion()) - int(version)
@@ -97,7 +98,7 @@ func versionUse(s *fsmpb.SealState, version uint32) *fsmpb.DataKeyUse {
 	return s.GetVersions()[i]
 }
 
-// countAllCiphertexts counts the ciphertexts of a snapshot that is older than these counters.
+// countAllCiphertexts computes the counters of the data keys for a snapshot from a version that did not have them.
 func countAllCiphertexts(txn *memdb.Txn) {
 	meta := first[*fsmpb.Meta](txn, tableMeta, []byte{0})
 	if meta.GetSeal() != nil || first[*fsmpb.Secret](txn, tableSecrets, []byte(SecretKeyring)) == nil {
@@ -141,7 +142,7 @@ func (w *entryTxn) useDataKey(version uint32) {
 	s.SinceWallMs = w.cmd.GetWallMs()
 }
 
-// keyringChanges are the actions of audit records.
+// keyringChanges has the action of the audit record for each change of the keyring.
 var keyringChanges = map[fsmpb.UpdateKeyring_Change]string{
 	fsmpb.UpdateKeyring_CHANGE_ROTATE: "keyring.rotate",
 	fsmpb.UpdateKeyring_CHANGE_ADD:    "keyring.add",
@@ -150,9 +151,8 @@ var keyringChanges = map[fsmpb.UpdateKeyring_Change]string{
 	fsmpb.UpdateKeyring_CHANGE_PRUNE:  "keyring.prune",
 }
 
-// updateKeyring replaces the keyring. The new one must be made from the present one, versions
-// only grow, and no data key may be dropped while it is in use: it is the only way to decrypt
-// those secrets.
+// updateKeyring replaces the keyring. The new keyring must be derived from the current one, and versions can only grow. A
+// data key cannot be dropped while it is in use, because nothing else can decrypt its secrets.
 func (w *entryTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 	if refusal := w.checkKeyringRestore(StaleKeyring); refusal != nil {
 		return Result{Refusal: refusal}
@@ -190,7 +190,7 @@ func (w *entryTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 	return Result{}
 }
 
-// oldestInUse is the lowest data key version in use, or else the current one.
+// oldestInUse returns the lowest data key version that has a ciphertext, or the current version if none has.
 func (w *entryTxn) oldestInUse() uint32 {
 	for _, t := range w.meta.GetSeal().GetVersions() {
 		if t.GetRecords() > 0 {
@@ -200,11 +200,11 @@ func (w *entryTxn) oldestInUse() uint32 {
 	return w.meta.GetSeal().GetCurrentVersion()
 }
 
-// Resealed is the value of a Reseal command: how many ciphertexts it replaced.
+// Resealed is the value of a Reseal command. It counts the ciphertexts that were replaced.
 type Resealed int
 
-// reseal replaces ciphertexts by ones under the current data key. Those that have changed
-// since are skipped, so repeating is safe.
+// reseal replaces ciphertexts with ones that the current data key encrypts. It skips a ciphertext that has changed since the
+// leader read it, so repeating the command is safe.
 func (w *entryTxn) reseal(c *fsmpb.Reseal) Result {
 	if n := len(c.GetRecords()); n == 0 || n > maxReseal {
 		return Result{Refusal: refuseCiphertextCountInvalid(n, maxReseal)}
@@ -226,7 +226,7 @@ func (w *entryTxn) reseal(c *fsmpb.Reseal) Result {
 			done++
 		}
 	}
-	if done > 0 { // one record for all of them
+	if done > 0 {
 		w.record("keyring.reseal", SecretKeyring, fmt.Sprintf("%d under term %d", done, w.meta.GetSeal().GetCurrentVersion()))
 	}
 	return Result{Value: Resealed(done)}
@@ -269,10 +269,10 @@ func (w *entryTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool 
 		kind = kindCloud
 		names = r.GetCloud()
 	}
-	above, name, _ := strings.Cut(names, "/")
-	old := w.object(kind, above, name)
+	parent, name, _ := strings.Cut(names, "/")
+	old := w.object(kind, parent, name)
 	if cloud, generation, ofUser := strings.Cut(name, "/"); ofUser {
-		old = w.object(kindUserKey, above, cloud, generation)
+		old = w.object(kindUserKey, parent, cloud, generation)
 	}
 	if old == nil || !same(sealedIn(old)) {
 		return false
@@ -324,7 +324,7 @@ func (c *checker) checkCiphertexts() {
 	}
 }
 
-// Names of the encrypted secrets.
+// These are the names of the encrypted secrets.
 const (
 	SecretKeyring = "keyring"
 	SecretSeed    = "seed"
@@ -334,13 +334,13 @@ func (w *entryTxn) secret(name string) *fsmpb.Secret {
 	return first[*fsmpb.Secret](w.txn, tableSecrets, []byte(name))
 }
 
-// putSecret stores a secret under a data key, and counts it.
+// putSecret stores an encrypted secret, and counts its ciphertext.
 func (w *entryTxn) putSecret(s *fsmpb.Secret) {
 	w.countCiphertext(w.secret(s.GetName()).GetSealed(), s.GetSealed())
 	mustInsert(w.txn, tableSecrets, s)
 }
 
-// installKeyring stores the first keyring. All later ones are made from it.
+// installKeyring stores the first keyring. All later keyrings are derived from it.
 func (w *entryTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 	if n := len(c.GetSealed()); n == 0 || n > maxKeyring {
 		return Result{Refusal: refuseKeyringInvalid(n)}

@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// MaxTickMS is the most cluster time, in milliseconds, that one [fsmpb.Tick] adds, so that a
-// leader whose clock jumped cannot end quarantines or leases early by more.
+// MaxTickMS is the maximum cluster time, in milliseconds, that one [fsmpb.Tick] adds. It limits how early a leader whose
+// clock has jumped can end a quarantine or a lease.
 const MaxTickMS = 60_000
 
 // beginSession starts the leadership session of the entry's Raft term. Its value is that term.
@@ -19,12 +19,13 @@ func (w *entryTxn) beginSession(b *fsmpb.BeginSession) Result {
 	if w.meta.GetClusterId() == "" {
 		w.meta.ClusterId = b.GetNewClusterId()
 	}
-	w.dropStaged() // their upload was to another leader
+	// An unfinished upload of a backup belonged to the previous session.
+	w.dropStaged()
 	w.recordIfAudited("session.begin", b.GetNodeId(), "session %d of cluster %s", w.term, w.meta.GetClusterId())
 	return Result{Value: w.term}
 }
 
-// tick advances cluster time and ends the leases and quarantines that are due.
+// tick advances cluster time, and ends the leases, quarantines and counted exits whose time has come.
 func (w *entryTxn) tick(t *fsmpb.Tick) Result {
 	w.meta.ClusterTimeMs += min(t.GetElapsedMs(), MaxTickMS)
 	w.expireCountedExits()

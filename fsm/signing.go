@@ -10,18 +10,69 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
+// This file decides whether the remote signer may sign a block or an attestation.
+//
+// # The decision
+//
+// Each key is decided on its own. The first of these checks that fails gives the refusal:
+//
+//  1. The request is well-formed ([checkSigningRequest], [checkPod]).
+//  2. The pod holds the key through the remote signer, or has joined the key's shared pool ([refuseSigner]).
+//  3. No pause covers the key, the pod, the pool or the whole cluster ([entryTxn.refusePaused]).
+//  4. The key's history allows the message ([entryTxn.decideSignature]).
+//
+// A history stores only the highest slot of a block, the highest source and target epochs of an attestation, and the signing
+// roots of that block and that attestation. It allows:
+//
+//   - the last block or attestation again, with the same signing root, so that a caller can retry after a lost answer;
+//   - a block with a higher slot;
+//   - an attestation with a higher target, whose source is neither lower than the stored one nor higher than its target.
+//
+// # States of a history
+//
+//	absent   The state has no history for the key. A decision treats that like an unknown history.
+//	known    The history covers everything that the key has signed.
+//	unknown  Another party may have signed messages that the history does not cover.
+//
+//	from           to       cause                                                     function
+//	absent         known    A key that never signed goes to the remote signer.        beginCustody
+//	absent         unknown  Any other key goes to the remote signer.                  beginCustody
+//	known          unknown  A pod gets the key as a keystore.                         beginCustody
+//	absent, known  unknown  An EIP-3076 file is imported.                             importHistory
+//	absent, known  unknown  The key returns, is exported again, or ran elsewhere.     markHistoryUnknown
+//	known          unknown  A backup is restored.                                     rewindHistories
+//	unknown        known    The key is asked to sign a new message.                   decideAfterOthers
+//
+// The last transition first raises the history to a watermark: the end of the epoch in which the other party was proven to
+// have stopped. The source epoch is raised too, because waiting alone does not prevent a surround vote. The message is then
+// decided against the raised history.
+//
+// # Invariants
+//
+//   - The slot and the epochs of a history never decrease, even when a file is imported or a backup is restored.
+//   - A new message is allowed only by a known history, which stores the message in the same log entry.
+//   - Every key that is with the remote signer has a history.
+//   - Decisions and changes of the holder are ordered by the log, so a pod gets no new message allowed after it lost the key.
+//   - Every decision enters the running hash, so a node that decides differently is detected.
+//
+// The state machine has no clock, so the current slot comes with the command. The leader must not propose a message beyond
+// the next epoch ([RefuseSlot]), because the key could sign nothing else until then.
+//
+// TestNoSlashablePairInAnyHistory compares all signatures of the remote signer and of other signers across moves, restores
+// and differing clocks.
+
 const (
 	rootLength = 32
 	// maxSlot keeps computations with slots within 64 bits.
 	maxSlot = 1 << 48
-	// maxSlotsPerEpoch is far above that of any network.
+	// maxSlotsPerEpoch is far above the epoch length of any network.
 	maxSlotsPerEpoch = 1 << 16
-	// maxSigningRefusals is how many pods and reasons the state remembers to be in the audit log.
+	// maxSigningRefusals is the number of audited pairs of pod and refusal code that the state remembers.
 	maxSigningRefusals = 10_000
 )
 
-// SignatureDecisions is the value of a DecideSignatures command: for each key, in the order of
-// the command, why it must not sign, nil if it may.
+// SignatureDecisions is the value of a DecideSignatures command. It has one element for each key, in the order of the
+// command. The element is nil if the key may sign.
 type SignatureDecisions []*Refusal
 
 // decideSignatures decides for each key on its own whether it may sign a block or an
@@ -41,8 +92,8 @@ func (w *entryTxn) decideSignatures(c *fsmpb.DecideSignatures) Result {
 	return Result{Value: list}
 }
 
-// decideForPod decides for the keys of one pod. Requests of several pods share a command, so an
-// invalid one is refused alone.
+// decideForPod decides one message for the keys of one pod. If invalid is not nil, every key gets that refusal. The command
+// as a whole is not refused, because it also carries the requests of other pods.
 func (w *entryTxn) decideForPod(
 	c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, s *fsmpb.KeysOfPod, invalid *Refusal,
 ) (list SignatureDecisions) {
@@ -89,7 +140,7 @@ func checkSigningRequest(r *fsmpb.SigningRequest, slotsPerEpoch uint64) *Refusal
 	return nil
 }
 
-// refuseSigner refuses a pod that does not hold the key through the remote signer now. a is the
+// refuseSigner returns a refusal unless the pod may use the key through the remote signer now. The argument a is the
 // allocation of the pod's name.
 func refuseSigner(txn *memdb.Txn, a *fsmpb.Allocation, p *fsmpb.Pod, k *fsmpb.Key, pubkey []byte) *Refusal {
 	switch {
@@ -104,12 +155,14 @@ func refuseSigner(txn *memdb.Txn, a *fsmpb.Allocation, p *fsmpb.Pod, k *fsmpb.Ke
 	return nil
 }
 
-// decideSignature decides for a key whose holder is the caller.
+// decideSignature decides a message by the key's history, and stores the new history. The caller has checked that the pod
+// may use the key.
 func (w *entryTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, pubkey []byte) *Refusal {
 	h := w.signingHistory(pubkey)
 	next, refusal := decideMessage(h, r)
 	switch {
-	case next == nil && refusal == nil: // a repeat
+	case next == nil && refusal == nil:
+		// The key has signed this very message before.
 	case h.GetUnknown() && w.atLevel(PoolLevel):
 		next, refusal = w.decideAfterOthers(h, r, c)
 	case h.GetUnknown():
@@ -123,7 +176,7 @@ func (w *entryTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRe
 	return refusal
 }
 
-// decideMessage returns the history after a signature, nil if it does not change.
+// decideMessage returns the history after the message is signed, or a refusal. Both are nil if the message is a repeat.
 func decideMessage(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest) (*fsmpb.SigningHistory, *Refusal) {
 	if a := r.GetAttestation(); a != nil {
 		return decideAttestation(h, a)
@@ -131,9 +184,12 @@ func decideMessage(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest) (*fsmpb.Sig
 	return decideBlock(h, r.GetBlock())
 }
 
-// decideAfterOthers decides the first message of a key that another party may have used. It raises the history to
-// the end of the epoch in which that party was proven to be stopped. That epoch is counted back from the later of two
-// clocks, the request's and the leader's. If they differ by more than an epoch, one is wrong and nothing is stored.
+// decideAfterOthers decides the first message of a key whose history is unknown. It first raises the history to the end of
+// the epoch in which the other party was proven to have stopped.
+//
+// That epoch is not computed from the wall clock of the proof, which may have been wrong. It is counted back from the
+// current slot by the time that has passed since the proof. The current slot is the later of the request's and the leader's,
+// plus a margin. If those two differ by more than an epoch, one clock is wrong, and nothing is stored.
 func (w *entryTxn) decideAfterOthers(
 	h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, c *fsmpb.DecideSignatures,
 ) (*fsmpb.SigningHistory, *Refusal) {
@@ -147,26 +203,27 @@ func (w *entryTxn) decideAfterOthers(
 	if c.GetSlotMs() > 0 {
 		last -= min(last, w.sinceOthersStopped(w.key(h.GetPubkey()))/c.GetSlotMs())
 	}
-	// An imported history can show that the key signed after its confirmation.
+	// An imported history can show that the key signed after the proof, so the watermark covers the stored epochs too.
 	raised := endUnknownHistory(h, max(last/length, h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/length), length)
 	next, refusal := decideMessage(raised, r)
 	return cmp.Or(next, raised), explainWatermark(raised, r, refusal)
 }
 
-// sinceOthersStopped returns for how many milliseconds only the remote signer can have used the key, 0 if that is
-// unknown. It is the shorter of two measurements, because wall clocks can be wrong, and cluster time advances in steps.
+// sinceOthersStopped returns how many milliseconds ago every other party was proven to have stopped using the key, or 0 if
+// that is unknown. It takes the shorter of wall time and cluster time, because wall clocks can be wrong and cluster time
+// advances in steps.
 func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 	restore := w.meta.GetRestore()
 	second := max(k.GetProvenSecond(), restore.GetConfirmedSecond())
 	byWall := w.cmd.GetWallMs() - max(k.GetProvenWallMs(), restore.GetConfirmedWallMs())
-	if second == 0 || second > w.second() || byWall < 0 {
+	if second == 0 || second > w.clusterSecond() || byWall < 0 {
 		return 0
 	}
-	return min(uint64(w.second()-second)*1000, uint64(byWall))
+	return min(uint64(w.clusterSecond()-second)*1000, uint64(byWall))
 }
 
-// explainWatermark gives its own reason to a refusal by a mark without a signing root. Such a mark was raised or
-// imported: no conflicting message is known to exist.
+// explainWatermark changes the refusal to [LowWatermark] if the stored block or attestation has no signing root. Such a
+// value comes from a watermark or an import, so no conflicting message is known to exist.
 func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
 	asked := r.GetAttestation()
 	last := h.GetAttestation()
@@ -181,10 +238,9 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal 
 	return refusal
 }
 
-// decideUnknown is decideAfterOthers below feature level 5, which always refuses. An attestation ends
-// that: it raises the history to the end of the epoch by the later of two clocks, that of the
-// request and the leader's. If they differ by more than an epoch, one is wrong and nothing is
-// stored.
+// decideUnknown takes the place of decideAfterOthers below [PoolLevel]. It refuses every message. An attestation also makes
+// the history known, by raising it to the end of the current epoch. The current slot is the later of the request's and the
+// leader's, plus a margin. If those two differ by more than an epoch, one clock is wrong, and nothing is stored.
 func decideUnknown(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) (*fsmpb.SigningHistory, *Refusal) {
 	slot := r.GetAttestationSlot()
 	switch {
@@ -197,7 +253,7 @@ func decideUnknown(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, present, sl
 	return endUnknownHistory(h, epoch, slotsPerEpoch), refuseSigningHistoryRaised(h.GetPubkey(), epoch)
 }
 
-// signingHistory returns the history of a key; it is unknown if there is none.
+// signingHistory returns the history of a key. If none is stored, it returns an empty history that is marked unknown.
 func (w *entryTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 	if h := first[*fsmpb.SigningHistory](w.txn, tableSigningHistory, pubkey); h != nil {
 		return h
@@ -205,7 +261,8 @@ func (w *entryTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 	return &fsmpb.SigningHistory{Pubkey: pubkey, Unknown: true}
 }
 
-// recordSigningRefusal adds one audit record for each pod and reason, within the limit for refusals.
+// recordSigningRefusal writes an audit record for the first refusal with each code that a pod gets, subject to the rate
+// limit for refusals. Allowed signatures are not audited.
 func (w *entryTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *Refusal) {
 	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)}
 	if first[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, signingRefusalKey(row)) != nil {
@@ -232,9 +289,9 @@ func signingRefusalKey(r *fsmpb.SigningRefusal) []byte {
 	return []byte(r.GetPodUid() + "\x00" + r.GetCode())
 }
 
-// importHistory adds what other validator clients signed. The cluster does not know whether a
-// file has everything, so the histories are unknown afterwards. A key that signs now is refused:
-// the command would interrupt it.
+// importHistory merges what other validator clients have signed into the histories. The cluster cannot know whether a file
+// is complete, so these histories are unknown afterwards. A key that is with the remote signer is refused, because an
+// unknown history would interrupt its duties.
 func (w *entryTxn) importHistory(c *fsmpb.ImportHistory) Result {
 	for _, h := range c.GetHistories() {
 		if refusal := w.checkImportedHistory(h); refusal != nil {
@@ -277,16 +334,17 @@ func (w *entryTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 	return nil
 }
 
-// isRoot reports whether a root is unknown or has the right length.
+// isRoot reports whether b is a valid signing root. An empty root is valid, and means that the root is unknown.
 func isRoot(b []byte) bool { return len(b) == 0 || len(b) == rootLength }
 
-// SigningHistory returns what the key signed last, nil if it was never with the remote signer.
+// SigningHistory returns what the key signed last, or nil if the state has no history for it.
 func (v *View) SigningHistory(pubkey []byte) *fsmpb.SigningHistory {
 	return first[*fsmpb.SigningHistory](v.txn, tableSigningHistory, pubkey)
 }
 
-// HistoryForOthers returns what the key can have signed until the present slot, for a signer outside
-// the cluster. A retired key may sign elsewhere, unless the caller names the export that has just taken it.
+// HistoryForOthers returns a history for a signer outside the cluster. It covers everything that the key can have signed up
+// to the present slot. A retired key may be signing elsewhere, so its history counts as unknown, unless exportID names the
+// export that retired it.
 func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, present, slotsPerEpoch uint64) *fsmpb.SigningHistory {
 	h := v.SigningHistory(k.GetPubkey())
 	if h == nil {
@@ -298,16 +356,15 @@ func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, present, slotsPer
 	return endUnknownHistory(h, (present+unknownMarginSlots)/slotsPerEpoch, slotsPerEpoch)
 }
 
-// RefuseSigner says why the pod cannot use the key through the remote signer, nil if it can. The
-// answer can be outdated on any node; for blocks and attestations only a DecideSignatures counts.
+// RefuseSigner returns a refusal unless the pod may use the key through the remote signer. The view can be outdated on any
+// node, so this answer alone never authorizes a new block or attestation. Only a DecideSignatures does.
 func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
 	return refuseSigner(v.txn, v.Allocation(p.GetNamespace(), p.GetName()), p, v.Key(pubkey), pubkey)
 }
 
-// ForeseeSignature returns the decision about a block or attestation if no later state can change
-// it: a repeat is allowed, and a slashable message stays refused because histories only grow.
-// Otherwise final is false, and the leader has to propose a DecideSignatures. So it is for the
-// first refusal of a pod and reason, which has to be recorded.
+// ForeseeSignature tries to decide a block or an attestation without a log entry. It sets final in two cases: a repeated
+// message is allowed, and a slashable message stays refused because histories never decrease. If final is false, the leader
+// must propose a DecideSignatures. That includes a pod's first refusal with each code, which must be audited.
 func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest) (refusal *Refusal, final bool) {
 	h := v.SigningHistory(pubkey)
 	if holds := v.RefuseSigner(p, pubkey) == nil; h == nil || !holds || pauseOf(v.txn, p, pubkey) != nil {
@@ -338,8 +395,8 @@ func (v *View) RemotePods(uid string) (pods []*fsmpb.Pod) {
 	return pods
 }
 
-// RefuseSlot refuses a message for an epoch beyond the next one, which is never proposed: the key
-// could sign nothing until then.
+// RefuseSlot returns the refusal for a message beyond the next epoch. The leader never proposes such a message, because the
+// key could sign nothing else until that epoch.
 func RefuseSlot(slot, present uint64) *Refusal {
 	return refuseSigningClocksDiffer(slot, present)
 }

@@ -9,7 +9,7 @@ type keyRequest struct {
 	pool           uint32
 }
 
-// allocateToSigner is [entryTxn.allocate] for keys that the pod uses through the remote signer.
+// allocateToSigner is like [entryTxn.allocate], but for keys that the pod uses through the remote signer.
 func (w *entryTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
 	return w.allocateKeys(keyRequest{
 		Allocate: &fsmpb.Allocate{Pod: c.GetPod(), Keys: c.GetKeys(), PoolOnly: c.GetPoolOnly(), Pool: c.GetPool()},
@@ -17,8 +17,8 @@ func (w *entryTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
 	})
 }
 
-// checkCustody refuses a pod that changes between keystores and the remote signer: it could go
-// on signing with its keystores while the cluster signs for it.
+// checkCustody refuses a pod that switches between keystores and the remote signer. Such a pod could keep signing with its
+// keystores while the cluster signs for it too.
 func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 	if a := w.allocation(c.GetPod()); a.GetPod().GetUid() == c.GetPod().GetUid() && a.GetRemote() != c.remote {
 		return refuseCustodyDiffers(podName(c.GetPod()), a.GetRemote())
@@ -36,8 +36,8 @@ func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 	return nil
 }
 
-// RefuseSharedUID refuses a pod that is new to the remote signer, if one of the selected other pods has its UID
-// there: callers that name only the UID could not tell them apart.
+// RefuseSharedUID refuses a pod that is new to the remote signer if another pod uses the signer under the same UID. Callers
+// that name only the UID could not tell the two apart. Only pods for which selected returns true are considered.
 func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (refusal *Refusal) {
 	pods := v.RemotePods(p.GetUid())
 	for r := range rows[*fsmpb.Request](v.txn, tableRequests, indexUID, []byte(p.GetUid()+"\x00")...) {
@@ -54,10 +54,10 @@ func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (re
 	return refusal
 }
 
-// maxRemotePods is how many pods are remembered to have used the remote signer.
+// maxRemotePods is the number of past users of the remote signer that the state remembers.
 const maxRemotePods = 100_000
 
-// rememberRemote lets the custody of a pod outlast its allocation.
+// rememberRemote records that a pod has used the remote signer, so that it gets no keystores even after its allocation has ended.
 func (w *entryTxn) rememberRemote(a *fsmpb.Allocation) {
 	if !a.GetRemote() || !w.atLevel(PoolLevel) || first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
 		return
@@ -73,8 +73,9 @@ func uidKey(p *fsmpb.Pod) []byte {
 	return []byte(p.GetUid() + "\x00" + p.GetNamespace() + "\x00" + p.GetName())
 }
 
-// beginCustody notes before a key gets a holder whether another party may have signed with it,
-// or may do so from now on. k is the key as it was before.
+// beginCustody updates the history of a key that is about to be assigned or shared. The remote signer needs a history, which
+// is unknown if another party may have signed before. A keystore makes an existing history unknown. The argument k is the
+// key before the assignment.
 func (w *entryTxn) beginCustody(k *fsmpb.Key, remote bool) {
 	h := first[*fsmpb.SigningHistory](w.txn, tableSigningHistory, k.GetPubkey())
 	switch {
@@ -89,20 +90,20 @@ func (w *entryTxn) beginCustody(k *fsmpb.Key, remote bool) {
 	mustInsert(w.txn, tableSigningHistory, h)
 }
 
-// neverSigned reports whether a key without a history cannot have signed anything yet: it had no
-// holder, and was created here after the last restore.
+// neverSigned reports whether a key without a history cannot have signed anything. That is so if the cluster derived and
+// paid for the key after the last restore, and the key has never had a holder.
 func neverSigned(m *fsmpb.Meta, k *fsmpb.Key) bool {
 	return k.GetFence() == 0 && !IsImportedOrAdopted(k) && !k.GetRestored() && k.GetIndex() >= m.GetRestore().GetNextIndex()
 }
 
-// remoteProof is the proof that ends the quarantine of keys with the remote signer at once:
-// decisions after this entry refuse the pod, which never had their secrets.
+// remoteProof returns the proof of termination for a pod of the remote signer. The pod never had the secrets, and every
+// decision after this entry refuses it, so its keys need no wait.
 func remoteProof() *fsmpb.Proof {
 	return &fsmpb.Proof{Kind: fsmpb.Proof_KIND_REMOTE_SIGNER, By: "remote signer"}
 }
 
-// resumeRemote gives keys of the remote signer back to their holders once a restore is
-// confirmed. Their histories are unknown, and other pods get them only after the wait.
+// resumeRemote returns the keys of the remote signer to their holders when a restore is confirmed. That is safe because
+// their histories are unknown. Other pods can get these keys only after the wait.
 func (w *entryTxn) resumeRemote(waitMS uint64) {
 	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if !a.GetRemote() || a.GetProof() != nil {
@@ -118,8 +119,7 @@ func (w *entryTxn) resumeRemote(waitMS uint64) {
 	}
 }
 
-// rewindHistories marks all histories of a restored state as unknown, and keeps what is higher
-// in the discarded one.
+// rewindHistories merges the histories of the discarded state into those of the backup, and marks all of them as unknown.
 func (w *entryTxn) rewindHistories(old *entryTxn) {
 	for _, h := range gather(lowerBound[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
 		h = copyHistory(h)

@@ -6,12 +6,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// unknownMarginSlots is the number of slots by which the clocks of an earlier signer and of the
-// leader can differ.
+// unknownMarginSlots is the number of slots by which the clock of an earlier signer may be ahead of the leader's.
 const unknownMarginSlots = 2
 
-// decideBlock returns the history after the key signs a block, nil if it signed the same one
-// before.
+// decideBlock returns the history after the key signs a block, or a refusal. Both are nil if the block is a repeat of the last one.
 func decideBlock(h *fsmpb.SigningHistory, b *fsmpb.SignedBlock) (*fsmpb.SigningHistory, *Refusal) {
 	last := h.GetBlock()
 	switch {
@@ -25,8 +23,8 @@ func decideBlock(h *fsmpb.SigningHistory, b *fsmpb.SignedBlock) (*fsmpb.SigningH
 	return next, nil
 }
 
-// decideAttestation returns the history after the key signs an attestation, nil if it signed the
-// same one before. Sources and targets never decrease, so no attestation surrounds another.
+// decideAttestation returns the history after the key signs an attestation, or a refusal. Both are nil if the attestation is
+// a repeat of the last one. Sources and targets never decrease, so no attestation surrounds another.
 func decideAttestation(h *fsmpb.SigningHistory, a *fsmpb.SignedAttestation) (*fsmpb.SigningHistory, *Refusal) {
 	last := h.GetAttestation()
 	switch {
@@ -47,19 +45,19 @@ func decideAttestation(h *fsmpb.SigningHistory, a *fsmpb.SignedAttestation) (*fs
 // isSameRoot reports whether both roots are known and equal.
 func isSameRoot(a, b []byte) bool { return len(a) > 0 && bytes.Equal(a, b) }
 
-// endUnknownHistory raises an unknown history so that it covers everything another party can
-// have signed until the end of the epoch.
+// endUnknownHistory returns a known history that covers everything another party can have signed until the end of the epoch.
 func endUnknownHistory(h *fsmpb.SigningHistory, epoch, slotsPerEpoch uint64) *fsmpb.SigningHistory {
 	next := mergeHistory(h, &fsmpb.SigningHistory{
-		Block:       &fsmpb.SignedBlock{Slot: (epoch+1)*slotsPerEpoch - 1},
-		Attestation: &fsmpb.SignedAttestation{Source: max(epoch, 1) - 1, Target: epoch}, // a source is below its target
+		Block: &fsmpb.SignedBlock{Slot: (epoch+1)*slotsPerEpoch - 1},
+		// A source precedes its target, so the highest possible source is the previous epoch.
+		Attestation: &fsmpb.SignedAttestation{Source: max(epoch, 1) - 1, Target: epoch},
 	})
 	next.Unknown = false
 	return next
 }
 
-// mergeHistory returns the maximum of two histories of a key. A signing root stays known only if
-// no other block or attestation is as high.
+// mergeHistory returns the maximum of two histories of a key. If both have the same slot or target with different signing
+// roots, the result has no root, so that neither message can be repeated.
 func mergeHistory(h, other *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 	next := copyHistory(h)
 	next.Block = mergeBlocks(h.GetBlock(), other.GetBlock())

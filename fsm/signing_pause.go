@@ -18,35 +18,35 @@ const MaxPauseTargets = 1000
 // Paused means that signing with the key is paused.
 const Paused Code = "paused"
 
-// AllTarget is every key.
+// AllTarget returns the target that covers every key.
 func AllTarget() *fsmpb.PauseTarget { return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_ALL} }
 
-// PodTarget is every UID of a pod's name.
+// PodTarget returns the target that covers every UID of a pod's name.
 func PodTarget(p *fsmpb.Pod) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p)}
 }
 
-// PodInPoolTarget is [PodTarget], but only for the keys of one pool.
+// PodInPoolTarget is like [PodTarget], but covers only the keys of one pool.
 func PodInPoolTarget(p *fsmpb.Pod, pool string) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p), Pool: pool}
 }
 
-// PoolTarget is every key of a pool, whichever pod has it.
+// PoolTarget returns the target that covers every key of a pool, whichever pod has it.
 func PoolTarget(name string) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POOL, Name: name}
 }
 
-// KeyTarget is one key, whichever pod has it.
+// KeyTarget returns the target that covers one key, whichever pod has it.
 func KeyTarget(pubkey []byte) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_KEY, Name: hexName(pubkey)}
 }
 
-// TargetsOf returns the targets that include a pod's use of a key, the narrowest first.
+// TargetsOf returns the targets whose pause would stop the pod from using the key, the narrowest first.
 func (v *View) TargetsOf(p *fsmpb.Pod, k *fsmpb.Key) []*fsmpb.PauseTarget {
 	return append([]*fsmpb.PauseTarget{KeyTarget(k.GetPubkey())}, TargetsOfPod(p, v.PoolOf(k))...)
 }
 
-// TargetsOfPod returns the targets that include all keys of a pool that a pod uses, the narrowest first.
+// TargetsOfPod returns the targets whose pause would stop the pod from using any key of the pool, the narrowest first.
 func TargetsOfPod(p *fsmpb.Pod, pool string) []*fsmpb.PauseTarget {
 	return []*fsmpb.PauseTarget{PodInPoolTarget(p, pool), PodTarget(p), PoolTarget(pool), AllTarget()}
 }
@@ -61,7 +61,8 @@ func (v *View) FirstPause(targets []*fsmpb.PauseTarget) *fsmpb.Pause {
 	return nil
 }
 
-// TargetName is "all", or scope and name, such as "pod ns/a" or "pod ns/a in pool b". It is the object of audit records.
+// TargetName returns "all", or the scope and the name, such as "pod ns/a" or "pod ns/a in pool b". Audit records use it as
+// their object, so it must not change.
 func TargetName(t *fsmpb.PauseTarget) string {
 	scope := strings.ToLower(strings.TrimPrefix(t.GetScope().String(), "SCOPE_"))
 	if t.GetPool() != "" {
@@ -83,12 +84,12 @@ func (v *View) Pauses() iter.Seq[*fsmpb.Pause] {
 	return lowerBound[*fsmpb.Pause](v.txn, tablePauses, nil)
 }
 
-// Pause returns the pause of exactly this target, nil if there is none.
+// Pause returns the pause of exactly this target, or nil if there is none.
 func (v *View) Pause(t *fsmpb.PauseTarget) *fsmpb.Pause {
 	return first[*fsmpb.Pause](v.txn, tablePauses, pauseKey(t))
 }
 
-// PauseOf returns the narrowest pause that keeps a pod, which may be nil, from signing with the key; nil if there is none.
+// PauseOf returns the narrowest pause that stops the pod from signing with the key, or nil if there is none. The pod may be nil.
 func (v *View) PauseOf(p *fsmpb.Pod, k *fsmpb.Key) *fsmpb.Pause {
 	return pauseOf(v.txn, p, k.GetPubkey())
 }
@@ -101,7 +102,7 @@ func pauseOf(txn *memdb.Txn, p *fsmpb.Pod, pubkey []byte) *fsmpb.Pause {
 	return v.FirstPause(v.TargetsOf(p, v.Key(pubkey)))
 }
 
-// PausedKey returns the key that a target names, nil if it is unknown or the scope is another.
+// PausedKey returns the key that a target names. It returns nil if the key is unknown or the target has another scope.
 func (v *View) PausedKey(t *fsmpb.PauseTarget) *fsmpb.Key {
 	pubkey, err := hex.DecodeString(strings.TrimPrefix(t.GetName(), "0x"))
 	if t.GetScope() != fsmpb.PauseTarget_SCOPE_KEY || err != nil || hexName(pubkey) != t.GetName() {
@@ -117,8 +118,8 @@ func (w *entryTxn) refusePaused(p *fsmpb.Pod, pubkey []byte) *Refusal {
 	return nil
 }
 
-// pauseSigning refuses targets that do not exist, so that a mistyped name does not look like a stop. A target that is
-// paused already keeps its reason. Its value is nil.
+// pauseSigning pauses the targets. It refuses a target that does not exist, so that a mistyped name does not look like a
+// successful pause. A target that is already paused keeps its reason.
 func (w *entryTxn) pauseSigning(c *fsmpb.PauseSigning) Result {
 	if n := len(c.GetTargets()); n == 0 || n > MaxPauseTargets || c.GetReason() == "" {
 		return Result{Refusal: refusePauseInvalid(n, MaxPauseTargets)}
@@ -153,7 +154,8 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 	}
 }
 
-// pause replaces an operator's pause by one with another cause, which may need a confirmation to end.
+// pause stores a pause. An operator's pause never replaces an existing one. A pause with an automatic cause replaces one
+// with a different cause, because ending it may need a confirmation.
 func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
 	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
 		return
@@ -165,13 +167,14 @@ func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason s
 	w.markPausedKey(t)
 }
 
-// hasOwnPause returns the value of a key's field Paused.
+// hasOwnPause reports whether a pause names this very key. [entryTxn.putKey] stores the answer in the key's field Paused.
 func (w *entryTxn) hasOwnPause(k *fsmpb.Key) bool {
-	return w.atLevel(SafeguardLevel) && w.any(tablePauses) && w.view().Pause(KeyTarget(k.GetPubkey())) != nil
+	return w.atLevel(SafeguardLevel) && w.hasRows(tablePauses) && w.view().Pause(KeyTarget(k.GetPubkey())) != nil
 }
 
-// markPausedKey updates the key that a target names, if it names one, after its pause began or ended. A request for
-// keystores gives up a free key that is paused, and takes another.
+// markPausedKey updates the field Paused of the key that a target names, after its pause has begun or ended. Other targets
+// are ignored. If a request for keystores reserves a free key that is now paused, the request loses that key and takes
+// another.
 func (w *entryTxn) markPausedKey(t *fsmpb.PauseTarget) {
 	old := w.view().PausedKey(t)
 	if old == nil || old.GetPaused() == w.hasOwnPause(old) {
@@ -184,7 +187,8 @@ func (w *entryTxn) markPausedKey(t *fsmpb.PauseTarget) {
 	w.putKey(k)
 }
 
-// markPausedKeys marks the keys whose pauses are older than [SafeguardLevel], or come from another state.
+// markPausedKeys updates the field Paused for all pauses. That is needed for pauses from below [SafeguardLevel], and after a
+// restore.
 func (w *entryTxn) markPausedKeys() {
 	for _, p := range gather(w.view().Pauses()) {
 		w.markPausedKey(p.GetTarget())
@@ -201,8 +205,8 @@ func (w *entryTxn) takeFromRequest(k *fsmpb.Key) {
 	w.leaveRequest(k)
 }
 
-// pauseOnSlashing pauses a pool that asks for it, when a key in use changes from active to slashed. A key that came
-// slashed pauses nothing.
+// pauseOnSlashing pauses the key's pool if the key has changed from active to slashed and the pool's settings ask for that.
+// A key that was already slashed when the cluster first saw it pauses nothing.
 func (w *entryTxn) pauseOnSlashing(old, k *fsmpb.Key) {
 	if !isSlashedAndInUse(k) || isSlashedAndInUse(old) || !strings.HasPrefix(old.GetValidatorStatus(), "active_") {
 		return
@@ -212,7 +216,7 @@ func (w *entryTxn) pauseOnSlashing(old, k *fsmpb.Key) {
 	}
 }
 
-// resumeSigning ends the pauses of exactly these targets; wider and narrower ones stay. Its value is nil.
+// resumeSigning ends the pauses of exactly these targets. Wider and narrower pauses stay in force.
 func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 	if n := len(c.GetTargets()); n == 0 || n > MaxPauseTargets {
 		return Result{Refusal: refusePauseInvalid(n, MaxPauseTargets)}
@@ -243,7 +247,7 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 	return Result{}
 }
 
-// keepPauses adds the pauses of the discarded state to those of the backup: a restore resumes nothing.
+// keepPauses adds the pauses of the discarded state to those of the backup, so that a restore ends no pause.
 func (w *entryTxn) keepPauses(old *entryTxn) {
 	for p := range lowerBound[*fsmpb.Pause](old.txn, tablePauses, nil) {
 		if w.view().Pause(p.GetTarget()).GetCause() != fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {

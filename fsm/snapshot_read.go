@@ -19,12 +19,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// maxRecord is the maximum length of a snapshot's record, in bytes: an allocation of
-// MaxKeysPerPod keys, or what one command of maxCommand creates.
+// maxRecord is the maximum length of a snapshot record, in bytes. It is enough for an allocation of MaxKeysPerPod keys, and
+// for any row that a command of maxCommand bytes creates.
 const maxRecord = 8 << 20
 
-// Restore replaces the state by a stream that [View.WriteTo] wrote. After an error, which
-// wraps [ErrDamaged] unless reading failed, the state is unchanged.
+// Restore replaces the state with a stream that [View.WriteTo] wrote. After an error the state is unchanged. The error wraps
+// [ErrDamaged] if the stream is malformed.
 func (m *StateMachine) Restore(in io.Reader) error {
 	s := newStore()
 	txn := s.db.Txn(true)
@@ -37,8 +37,8 @@ func (m *StateMachine) Restore(in io.Reader) error {
 	return nil
 }
 
-// restore decodes records in another goroutine while it inserts rows. The result, also an error, is
-// the same as if it did one after the other.
+// restore reads a snapshot into the transaction. One goroutine decodes records while the calling one inserts rows. The
+// result and any error are the same as if both steps ran in sequence.
 func restore(txn *memdb.Txn, in io.Reader) error {
 	var readErr error
 	parts := make(chan []tableRow, partsAhead)
@@ -49,7 +49,8 @@ func restore(txn *memdb.Txn, in io.Reader) error {
 	}()
 	insertErr := insertRows(txn, parts)
 	close(stop)
-	for range parts { // waits for the reader
+	// Draining the channel waits for the reading goroutine to end.
+	for range parts {
 	}
 	if err := cmp.Or(insertErr, readErr, checkMeta(txn)); err != nil {
 		return err
@@ -72,7 +73,8 @@ func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
 	return nil
 }
 
-// checkMeta checks the counters, on whose lengths other code relies.
+// checkMeta checks that the counters exist and have the lengths that other code relies on, and that this program supports
+// their feature level.
 func checkMeta(txn *memdb.Txn) error {
 	meta := first[*fsmpb.Meta](txn, tableMeta, []byte{0})
 	if meta == nil {
@@ -89,7 +91,7 @@ func insertRow(txn *memdb.Txn, table string, row any, common *sharing, log *audi
 	if row == nil {
 		return fmt.Errorf("a record of an unknown kind: %w", ErrDamaged)
 	}
-	if !isSound(row) {
+	if !isWellFormed(row) {
 		return fmt.Errorf("%s: a row without a name or in an unknown state: %w", table, ErrDamaged)
 	}
 	common.share(row)
@@ -102,9 +104,9 @@ func insertRow(txn *memdb.Txn, table string, row any, common *sharing, log *audi
 	return nil
 }
 
-// isSound checks what other code relies on in every row. [View.Check] checks whether rows are
+// isWellFormed checks the properties of a single row that other code relies on. [View.Check] checks whether the rows are
 // consistent with each other.
-func isSound(row any) bool {
+func isWellFormed(row any) bool {
 	switch r := row.(type) {
 	case *fsmpb.Key:
 		return len(r.GetPubkey()) == PubkeyLength && known(fsmpb.KeyState_name, int32(r.GetState()))
@@ -123,13 +125,13 @@ func isSound(row any) bool {
 	case *fsmpb.Token:
 		return checkToken(r) == nil && r.GetId() == tokenID(r)
 	}
-	return isSoundOther(row)
+	return isWellFormedOther(row)
 }
 
 func known(states map[int32]string, state int32) bool { return states[state] != "" && state != 0 }
 
-// isSoundOther is isSound for rows of logical clouds and of the remote signer.
-func isSoundOther(row any) bool {
+// isWellFormedOther continues isWellFormed for the rows of logical clouds and of the remote signer.
+func isWellFormedOther(row any) bool {
 	switch r := row.(type) {
 	case *fsmpb.SigningHistory:
 		return len(r.GetPubkey()) == PubkeyLength
@@ -175,7 +177,7 @@ func rowOfRecord(rec *fsmpb.Record) (string, any) {
 	return rowOfLaterRecord(rec)
 }
 
-// rowOfLaterRecord is rowOfRecord from feature level 3 on.
+// rowOfLaterRecord continues rowOfRecord for the tables that exist from [SignerLevel] on.
 func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 	switch r := rec.GetRecord().(type) {
 	case *fsmpb.Record_SigningHistory:
@@ -204,7 +206,8 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 	return "", nil
 }
 
-// Decoded rows are passed on in parts. Deposits are decoded while the keys' indexes are built.
+// The reading goroutine passes decoded rows on in parts. It can run far ahead, so that it decodes the deposits while the
+// indexes of the keys are being built.
 const (
 	rowsInPart = 1024
 	partsAhead = 1024
@@ -238,7 +241,7 @@ func readRows(in io.Reader, parts chan<- []tableRow, stop <-chan struct{}) error
 	}
 }
 
-// nextPart returns fewer rows than rowsInPart at the trailer or an error.
+// nextPart returns the next rowsInPart rows. It returns fewer at the trailer or after an error.
 func (r *recordReader) nextPart() ([]tableRow, error) {
 	part := make([]tableRow, 0, rowsInPart)
 	for len(part) < rowsInPart {
@@ -265,13 +268,14 @@ func (r *recordReader) nextPart() ([]tableRow, error) {
 
 // recordReader reads records and hashes all but the last one.
 type recordReader struct {
-	in      *bufio.Reader
-	sum     hash.Hash
-	last    []byte // the last record, after its length
+	in  *bufio.Reader
+	sum hash.Hash
+	// last is the most recent record with its length prefix. It is not hashed yet.
+	last    []byte
 	records uint64
 }
 
-// next returns a record; for keys and final deposits, of which there are many, just the row.
+// next returns the next record. For keys and final deposits, which are numerous, it returns only the row, which is faster.
 func (r *recordReader) next() (*fsmpb.Record, any, error) {
 	encoded, err := r.read()
 	if err != nil {

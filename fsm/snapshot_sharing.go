@@ -10,12 +10,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// sharing makes rows that are decoded one by one share equal values, as rows made by commands
-// do: keys share the holder, other rows share public keys with the keys' rows.
+// sharing saves memory by letting decoded rows share equal values, as the rows that commands create do. Keys share their
+// holder, and other rows share the public keys in the keys' rows.
 type sharing struct {
-	txn    *memdb.Txn
-	pods   map[podIdentity]*fsmpb.Pod
-	caller *fsmpb.Caller // of the last audit record
+	txn  *memdb.Txn
+	pods map[podIdentity]*fsmpb.Pod
+	// caller is the caller of the previous audit record.
+	caller *fsmpb.Caller
 }
 
 type podIdentity struct{ namespace, name, uid string }
@@ -39,7 +40,7 @@ func (s *sharing) share(row any) {
 	}
 }
 
-// pod returns the first equal one.
+// pod returns the first pod seen that is equal to p.
 func (s *sharing) pod(p *fsmpb.Pod) *fsmpb.Pod {
 	if p == nil || len(p.ProtoReflect().GetUnknown()) > 0 {
 		return p
@@ -53,7 +54,8 @@ func (s *sharing) pod(p *fsmpb.Pod) *fsmpb.Pod {
 }
 
 func (s *sharing) pubkeys(list [][]byte) [][]byte {
-	list = slices.Clone(list) // without the spare capacity of decoding
+	// The copy drops the spare capacity that decoding left.
+	list = slices.Clone(list)
 	for i, pubkey := range list {
 		list[i] = s.pubkey(pubkey)
 	}
@@ -69,15 +71,18 @@ func (s *sharing) pubkey(pubkey []byte) []byte {
 
 // field is a part of an encoded message.
 type field struct {
-	number  protowire.Number
-	value   uint64 // of a number
-	bytes   []byte // of bytes or a message
-	encoded []byte // with the tag
+	number protowire.Number
+	// value is set for a number.
+	value uint64
+	// bytes is set for a byte string or a message.
+	bytes []byte
+	// encoded is the whole field, including its tag.
+	encoded []byte
 }
 
-// canonicalFields calls visit for each field of a message. It returns false if visit does, or if
-// the message has other fields than these, another order, or empty fields. The types are by
-// number: b for bytes, * for repeated bytes, n for a number.
+// canonicalFields calls visit for each field of a message. It returns false if visit does, or if a field is unexpected, out
+// of order or empty. The string types has one character for each field number: b for bytes, * for repeated bytes, n for a
+// number, and ? for a field that must not occur.
 func canonicalFields(message []byte, types string, visit func(field) bool) bool {
 	for last := protowire.Number(0); len(message) > 0; {
 		number, kind, tag := protowire.ConsumeTag(message)
@@ -98,8 +103,8 @@ func canonicalFields(message []byte, types string, visit func(field) bool) bool 
 	return true
 }
 
-// canonicalField reads a field behind its tag, of length n. If n is not positive, the field
-// has another type, is empty, or is longer than necessary.
+// canonicalField reads the value that follows a field's tag, and returns its encoded length as n. If n is not positive, the
+// field has another type, is empty, or is not in its shortest encoding.
 func canonicalField(left []byte, want byte, kind protowire.Type) (value uint64, b []byte, n int) {
 	switch {
 	case want == 'n' && kind == protowire.VarintType:

@@ -16,7 +16,7 @@ import (
 // SnapshotFormat is the version of the stream that [View.WriteTo] writes.
 const SnapshotFormat = 1
 
-// Field numbers of the records of which there is about one for every key.
+// These are the field numbers in [fsmpb.Record] of the two most numerous kinds of records.
 const (
 	keyRecord     = 5
 	depositRecord = 8
@@ -29,7 +29,7 @@ var marshal = proto.MarshalOptions{Deterministic: true}
 func (v *View) WriteTo(out io.Writer) (int64, error) {
 	s := &recordWriter{out: out, sum: sha256.New()}
 	s.put(&fsmpb.Record{Record: &fsmpb.Record_Header{Header: &fsmpb.Header{Format: SnapshotFormat}}})
-	for r := range v.recordsBut(s.putPacked) {
+	for r := range v.recordsWith(s.putPacked) {
 		s.put(r)
 		if s.err != nil {
 			break
@@ -44,18 +44,19 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 	return s.n, nil
 }
 
-// Hash is the SHA-256 of the state, equal on all nodes that applied the same log.
+// Hash returns the SHA-256 of the state. It is equal on all nodes that have applied the same log.
 func (v *View) Hash() [sha256.Size]byte {
 	h := sha256.New()
 	if _, err := v.WriteTo(h); err != nil {
-		panic(fmt.Sprintf("hash the state: %v", err)) // writing to a hash never fails
+		// Writing to a hash never fails.
+		panic(fmt.Sprintf("hash the state: %v", err))
 	}
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// recordsBut is records, but calls packed for packed deposits, unless it is nil, until it
-// returns false.
-func (v *View) recordsBut(packed func(*packedDeposit) bool) iter.Seq[*fsmpb.Record] {
+// recordsWith iterates over all records of the state. If packed is not nil, packed deposits are passed to it instead of being
+// yielded, and the iteration ends when it returns false.
+func (v *View) recordsWith(packed func(*packedDeposit) bool) iter.Seq[*fsmpb.Record] {
 	return func(yield func(*fsmpb.Record) bool) {
 		_ = yield(&fsmpb.Record{Record: &fsmpb.Record_Meta{Meta: v.Meta()}}) &&
 			each(v, tableMembers, yield, func(m *fsmpb.Member) *fsmpb.Record {
@@ -96,7 +97,7 @@ func each[T any](v *View, table string, yield func(*fsmpb.Record) bool, wrap fun
 	return true
 }
 
-// eachLater is each for the tables from feature level 3 on.
+// eachLater yields the rows of the tables that exist from [SignerLevel] on, and reports whether to continue.
 func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
 	return each(v, tableSigningHistory, yield, func(h *fsmpb.SigningHistory) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningHistory{SigningHistory: h}}
@@ -147,9 +148,10 @@ func (v *View) eachDeposit(packed func(*packedDeposit) bool, yield func(*fsmpb.D
 
 // recordWriter writes records until the first error.
 type recordWriter struct {
-	out     io.Writer
-	sum     hash.Hash
-	waiting []byte // not written and hashed yet
+	out io.Writer
+	sum hash.Hash
+	// waiting has the bytes that are not yet written and hashed.
+	waiting []byte
 	n       int64
 	records uint64
 	err     error

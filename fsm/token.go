@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// Limits for access tokens.
+// These constants limit access tokens.
 const (
 	// MaxTokens is the maximum number of tokens, including expired ones.
 	MaxTokens = 10_000
@@ -41,13 +41,12 @@ func tokenTable() *memdb.TableSchema {
 	)
 }
 
-// Token returns the access token with the ID, nil if there is none.
+// Token returns the access token with the ID, or nil if there is none.
 func (v *View) Token(id string) *fsmpb.Token {
 	return first[*fsmpb.Token](v.txn, tableTokens, []byte(id))
 }
 
-// TokenBySHA256 returns the access token with the hash, nil if there is none. It may have
-// expired.
+// TokenBySHA256 returns the access token with the hash, or nil if there is none. It may have expired.
 func (v *View) TokenBySHA256(hash [sha256.Size]byte) *fsmpb.Token {
 	for t := range rows[*fsmpb.Token](v.txn, tableTokens, indexHash, hash[:]...) {
 		return t
@@ -55,12 +54,12 @@ func (v *View) TokenBySHA256(hash [sha256.Size]byte) *fsmpb.Token {
 	return nil
 }
 
-// Tokens iterates over access tokens by ID, from the first that is not less than from.
+// Tokens iterates over the access tokens in the order of their IDs, starting at from.
 func (v *View) Tokens(from string) iter.Seq[*fsmpb.Token] {
 	return lowerBound[*fsmpb.Token](v.txn, tableTokens, []byte(from))
 }
 
-// tokenID is a part of the token's hash, which reveals nothing: the token is 32 random bytes.
+// tokenID returns the first bytes of the token's hash in hex. They reveal nothing about the token, which is 32 random bytes.
 func tokenID(t *fsmpb.Token) string {
 	const part = 8
 	return hex.EncodeToString(t.GetSha256()[:min(part, len(t.GetSha256()))])
@@ -114,7 +113,8 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 	return Result{Value: t}
 }
 
-// makeRoomForToken revokes the oldest token of a user who has MaxUserTokens.
+// makeRoomForToken revokes the oldest token of a user who already has MaxUserTokens. Otherwise it refuses the new token if
+// the cluster has too many.
 func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 	n := 0
 	var own []*fsmpb.Token
@@ -133,7 +133,7 @@ func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 	return nil
 }
 
-// revokeToken deletes a token. Its value is nil.
+// revokeToken deletes a token.
 func (w *entryTxn) revokeToken(c *fsmpb.RevokeToken) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
 	if t == nil {
@@ -220,10 +220,11 @@ func (c *checker) checkTokens() {
 }
 
 const (
-	// MaxUserTokens is how many tokens one user of a cloud keeps. Scripts create one with every
-	// kubeconfig, so another one replaces the oldest.
+	// MaxUserTokens is the maximum number of tokens for one user of a cloud. Scripts create a token with every kubeconfig, so a
+	// further token replaces the oldest one instead of being refused.
 	MaxUserTokens = 32
-	// reservedTokens of MaxTokens are not for the role user, whose tokens operators create too.
+	// reservedTokens is the part of MaxTokens that tokens with the role user cannot take. Operators can create those too, and
+	// must not be able to use up all tokens.
 	reservedTokens = 1000
 
 	roleUser = "user"
@@ -242,7 +243,8 @@ func namesUser(cloud *fsmpb.LogicalCloud, user string) bool {
 	return user != "" && cloud.GetUser() == user || slices.Contains(cloud.GetUsers(), user)
 }
 
-// setTokenUser stores the name of the default user too, because the default can change.
+// setTokenUser binds a token to a user of a cloud. An empty user means the cloud's default user. That name is stored too,
+// because the default can change.
 func (w *entryTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 	o := w.cloud(t.GetProjects()[0], cloud)
 	user = cmp.Or(user, o.GetCloud().GetUser())
@@ -257,8 +259,8 @@ func (w *entryTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 	return nil
 }
 
-// bindToken limits a token without a cloud to the default user of one. Its value is the stored
-// [*fsmpb.Token], which has another cloud if an earlier command bound it.
+// bindToken limits a token that has no cloud to the default user of the given cloud. Its value is the stored [*fsmpb.Token],
+// which names a different cloud if an earlier command has bound it.
 func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(asked.GetId()))
 	switch {
@@ -276,8 +278,8 @@ func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
 	return Result{Value: t}
 }
 
-// revokingFormerUsers extends the handler that changes or deletes an object. Tokens must not outlive their user or
-// cloud: they would be valid for the next one of that name.
+// revokingFormerUsers wraps a handler that changes or deletes an object, and revokes the tokens of the users that it
+// removes. A token that outlived its user or cloud would be valid for the next one of that name.
 func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](handle func(*entryTxn, T) Result) func(*entryTxn, T) Result {
 	return func(w *entryTxn, c T) Result {
 		result := handle(w, c)

@@ -11,14 +11,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// View is the state at one applied index. It never changes, costs nothing to keep for a while,
-// and may be used by several goroutines. What it returns must not be modified.
+// View is an immutable snapshot of the state at one applied index. It is cheap to create and safe for concurrent use.
+// Callers must not modify the rows that it returns.
 type View struct {
 	txn  *memdb.Txn
 	from *store
 }
 
-// View returns the state as of now.
+// View returns a snapshot of the current state.
 func (m *StateMachine) View() *View {
 	s := m.store.Load()
 	return &View{txn: s.db.Txn(false), from: s}
@@ -27,15 +27,15 @@ func (m *StateMachine) View() *View {
 // Meta returns the counters.
 func (v *View) Meta() *fsmpb.Meta { return first[*fsmpb.Meta](v.txn, tableMeta, []byte{0}) }
 
-// Key returns the key with the public key (48 bytes), nil if it is unknown.
+// Key returns the key with the public key (48 bytes), or nil if it is unknown.
 func (v *View) Key(pubkey []byte) *fsmpb.Key { return first[*fsmpb.Key](v.txn, tableKeys, pubkey) }
 
-// Keys iterates over all keys by public key, from the first that is not less than from.
+// Keys iterates over the keys in the order of their public keys, starting at from.
 func (v *View) Keys(from []byte) iter.Seq[*fsmpb.Key] {
 	return lowerBound[*fsmpb.Key](v.txn, tableKeys, from)
 }
 
-// Allocation returns the allocation of the pod name, nil if there is none.
+// Allocation returns the allocation of the pod name, or nil if there is none.
 func (v *View) Allocation(namespace, name string) *fsmpb.Allocation {
 	return first[*fsmpb.Allocation](v.txn, tableAllocations, podKey(namespace, name))
 }
@@ -45,7 +45,7 @@ func (v *View) Allocations() iter.Seq[*fsmpb.Allocation] {
 	return lowerBound[*fsmpb.Allocation](v.txn, tableAllocations, nil)
 }
 
-// Request returns the pending request of the pod name, nil if there is none.
+// Request returns the pending request of the pod name, or nil if there is none.
 func (v *View) Request(namespace, name string) *fsmpb.Request {
 	return first[*fsmpb.Request](v.txn, tableRequests, podKey(namespace, name))
 }
@@ -55,9 +55,9 @@ func (v *View) Requests() iter.Seq[*fsmpb.Request] {
 	return lowerBound[*fsmpb.Request](v.txn, tableRequests, nil)
 }
 
-// Shortfall is how many keys have to be generated for pending requests and shared pools.
+// Shortfall returns how many keys must be generated for pending requests and shared pools.
 func (v *View) Shortfall() (n int) {
-	for _, pool := range hungryPools(v.txn) {
+	for _, pool := range poolsNeedingKeys(v.txn) {
 		n += v.shortfallOf(pool)
 	}
 	return n
@@ -65,27 +65,27 @@ func (v *View) Shortfall() (n int) {
 
 func (v *View) shortfallOf(pool uint32) int {
 	lacking := lackingKeys(v.txn, pool) - dueKeys(v.txn, v.Meta(), pool)
-	return max(0, min(max(lacking, lackingShared(v.PoolByID(pool))), room(v.txn, pool)))
+	return max(0, min(max(lacking, lackingShared(v.PoolByID(pool))), remainingDeposits(v.txn, pool)))
 }
 
-// Deposit returns the deposit for the public key, nil if there is none.
+// Deposit returns the deposit for the public key, or nil if there is none.
 func (v *View) Deposit(pubkey []byte) *fsmpb.Deposit {
 	return first[*fsmpb.Deposit](v.txn, tableDeposits, pubkey)
 }
 
-// Deposits iterates over all deposits by public key, from the first that is not less than from.
+// Deposits iterates over the deposits in the order of their public keys, starting at from.
 func (v *View) Deposits(from []byte) iter.Seq[*fsmpb.Deposit] {
 	return lowerBound[*fsmpb.Deposit](v.txn, tableDeposits, from)
 }
 
-// DepositsIn iterates over the deposits in one state, oldest first. Final ones are not
-// indexed.
+// DepositsIn iterates over the deposits in one state, oldest first. It yields nothing for the state final, which is not indexed.
 func (v *View) DepositsIn(state fsmpb.DepositState) iter.Seq[*fsmpb.Deposit] {
 	return rows[*fsmpb.Deposit](v.txn, tableDeposits, indexState, stateKey(state)...)
 }
 
-// ToSign iterates over the planned deposits that are needed. Pools take turns, from the one after that of the last signed deposit.
-// In each, the deposits of requests come first, oldest first, then those of spare keys.
+// ToSign iterates over the planned deposits that may be signed, in the order in which to sign them. Pools take turns,
+// starting with the pool after the one that was paid for last. Within a pool the oldest deposit comes first, except that the
+// deposits of spare keys come after those of requests.
 func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 	return func(yield func(*fsmpb.Deposit) bool) {
 		named := hasPools(v.txn)
@@ -133,12 +133,12 @@ func (v *View) lastPaidPool() uint32 {
 	return PoolID(v.Key(last.GetPubkey()))
 }
 
-// DepositStatus returns why deposits wait; its code is empty if they do not.
+// DepositStatus returns the reason why deposits are waiting. Its code is empty if they are not waiting.
 func (v *View) DepositStatus() *fsmpb.DepositStatus {
 	return first[*fsmpb.DepositStatus](v.txn, tableStatus, []byte{0})
 }
 
-// Account returns a funding account by its address (20 bytes), nil if it is unknown.
+// Account returns a funding account by its address (20 bytes), or nil if it is unknown.
 func (v *View) Account(chainID uint64, address []byte) *fsmpb.Account {
 	return first[*fsmpb.Account](v.txn, tableAccounts, accountKey(chainID, address))
 }
@@ -148,7 +148,7 @@ func (v *View) Accounts() iter.Seq[*fsmpb.Account] {
 	return lowerBound[*fsmpb.Account](v.txn, tableAccounts, nil)
 }
 
-// Member returns the member with the node ID, nil if there is none.
+// Member returns the member with the node ID, or nil if there is none.
 func (v *View) Member(nodeID string) *fsmpb.Member {
 	return first[*fsmpb.Member](v.txn, tableMembers, []byte(nodeID))
 }
@@ -158,12 +158,12 @@ func (v *View) Members() iter.Seq[*fsmpb.Member] {
 	return lowerBound[*fsmpb.Member](v.txn, tableMembers, nil)
 }
 
-// Secret returns an encrypted secret by its name, nil if there is none.
+// Secret returns an encrypted secret by its name, or nil if there is none.
 func (v *View) Secret(name string) *fsmpb.Secret {
 	return first[*fsmpb.Secret](v.txn, tableSecrets, []byte(name))
 }
 
-// Audit iterates over the kept audit records, from a sequence number on.
+// Audit iterates over the audit records that the state keeps, starting at the sequence number from.
 func (v *View) Audit(from uint64) iter.Seq[*fsmpb.Audit] {
 	return slices.Values(auditLogOf(v.txn).from(from))
 }
@@ -174,12 +174,13 @@ func lowerBound[T any](txn *memdb.Txn, table string, from []byte) iter.Seq[T] {
 	}
 }
 
-// Changes is a set of watched places in the state.
+// Changes watches a set of tables or rows for changes made after a [View] was taken. It may also report a change that does
+// not concern them.
 type Changes struct {
 	chans []<-chan struct{}
 }
 
-// WatchPod returns changes of the allocation or the request of a pod name.
+// WatchPod watches the allocation and the request of a pod name.
 func (v *View) WatchPod(namespace, name string) Changes {
 	c := Changes{chans: []<-chan struct{}{v.from.replaced}}
 	for _, table := range []string{tableAllocations, tableRequests} {
@@ -192,27 +193,26 @@ func (v *View) WatchPod(namespace, name string) Changes {
 	return c
 }
 
-// WatchWaiting returns changes that concern a pod waiting for keys: its allocation or request,
-// why deposits wait, the seed, pauses.
+// WatchWaiting watches what concerns a pod that waits for keys: its allocation, its request, the deposit status, the seed
+// and the pauses.
 func (v *View) WatchWaiting(namespace, name string) Changes {
 	c := v.watch(tableStatus, tableSecrets, tablePauses)
 	c.chans = append(c.chans, v.WatchPod(namespace, name).chans...)
 	return c
 }
 
-// WatchWork returns changes that concern the deposit controller: requests, deposits, stake changes,
-// keys, the seed.
+// WatchWork watches what concerns the deposit controller: requests, deposits, stake changes, keys, secrets and pools.
 func (v *View) WatchWork() Changes {
 	return v.watch(tableRequests, tableDeposits, tableStakeChanges, tableKeys, tableSecrets, tablePools)
 }
 
-// WatchKeys returns changes of keys.
+// WatchKeys watches the keys.
 func (v *View) WatchKeys() Changes { return v.watch(tableKeys) }
 
-// WatchHolders returns changes of allocations and requests.
+// WatchHolders watches the allocations and the requests.
 func (v *View) WatchHolders() Changes { return v.watch(tableAllocations, tableRequests) }
 
-// WatchSigner returns changes that concern the secrets of the remote signer.
+// WatchSigner watches the tables that determine which secret keys the remote signer needs.
 func (v *View) WatchSigner() Changes {
 	if hasPools(v.txn) {
 		return v.watch(tableAllocations, tableSecrets, tablePools, tablePoolPods, tableKeys)
@@ -220,11 +220,10 @@ func (v *View) WatchSigner() Changes {
 	return v.watch(tableAllocations, tableSecrets, tablePools, tablePoolPods)
 }
 
-// WatchSecrets returns changes of the keyring and the seed.
+// WatchSecrets watches the keyring and the seed.
 func (v *View) WatchSecrets() Changes { return v.watch(tableSecrets) }
 
-// WatchReplaced returns when the whole state is replaced, by a restored backup or by another
-// member's snapshot.
+// WatchReplaced watches for a replacement of the whole state by a restored backup or by another member's snapshot.
 func (v *View) WatchReplaced() Changes { return Changes{chans: []<-chan struct{}{v.from.replaced}} }
 
 func (v *View) watch(tables ...string) Changes {
@@ -239,8 +238,7 @@ func (v *View) watch(tables ...string) Changes {
 	return c
 }
 
-// Wait blocks until one of the places has changed since the View, or until done is closed. It
-// reports whether something changed.
+// Wait blocks until a watched table or row has changed, or until done is closed. It reports whether something changed.
 func (c Changes) Wait(done <-chan struct{}) bool {
 	cases := make([]reflect.SelectCase, 0, len(c.chans)+1)
 	for _, ch := range append(c.chans[:len(c.chans):len(c.chans)], done) {
