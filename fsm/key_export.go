@@ -63,9 +63,10 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 			return refuseKeyWithSigner(hexName(pubkey), podName(k.GetHolder()))
 		}
 	case fsmpb.KeyState_KEY_STATE_RESTING:
-		// A key can be exported if its quarantine has a proof and the wait is over. It then waits only for a check, such as the
-		// search for its deposit.
-		if k.GetProof() == nil || k.GetProof().GetRanElsewhere() || k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
+		// A key can be exported if its quarantine has a proof and the wait is over. It may still wait for its deposit.
+		// From SafeguardLevel it must not wait for the chain, which may have shown that it still signs elsewhere.
+		mayRunElsewhere := w.atLevel(SafeguardLevel) && WaitsForChain(k)
+		if k.GetProof() == nil || mayRunElsewhere || k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 			return w.refuseInUse(k)
 		}
 	case fsmpb.KeyState_KEY_STATE_FREE:

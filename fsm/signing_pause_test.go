@@ -65,6 +65,7 @@ func TestQuarantineWaitsForTheChain(t *testing.T) {
 	r.ok(&fsmpb.ObserveActivity{Epoch: 9, Quiet: first})
 	require.True(t, IsContradicted(r.View().Key(key)), "silence does not mend a wrong confirmation")
 	require.Zero(t, r.View().Shortfall(), "no stake is paid in its place")
+	r.refused(KeyInUse, &fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
 
 	r.confirmWithCheck(key, 2*slotMS)
 	r.ok(&fsmpb.ObserveActivity{Epoch: 9, Quiet: first})

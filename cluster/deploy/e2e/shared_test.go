@@ -37,7 +37,7 @@ func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubern
 	install(t, s)
 	s.kubectl(t, "cordon", "node-2") // no members there
 	s.run(t, "bin/tools/helm", "upgrade", "keysteward", "cluster/deploy/chart", "-n", system, "--reuse-values",
-		"--set", "signer.enabled=true,pods={validators/validator=100:remote}", "--set-json", fmt.Sprintf(
+		"--set", "signer.enabled=true,pods={validators/validator=100:remote:pool=shared}", "--set-json", fmt.Sprintf(
 			`extraArgs=["--genesis-time=%d","--genesis-validators-root=%s","--seconds-per-slot=%d","--slots-per-epoch=%d"]`,
 			s.beacon.GenesisTime, s.beacon.GenesisValidatorsRoot, s.beacon.SecondsPerSlot, s.beacon.SlotsPerEpoch))
 	s.awaitAll(t, system, "keysteward")
@@ -85,7 +85,7 @@ func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubern
 func (s *site) sharePool(t *testing.T, copies int) {
 	t.Helper()
 	spec := fmt.Sprintf(`{"namespaces":[%q],"payer":"cluster","withdrawalAddress":"0x000000000000000000000000000000000000dEaD",`+
-		`"shared":{"copies":%d,"keys":%d}}`, validators, copies, poolKeys)
+		`"keystores":false,"shared":{"copies":%d,"keys":%d}}`, validators, copies, poolKeys)
 	s.node(t, "node-1", "curl", "-sSL", "--fail-with-body", "--retry", "5", "--retry-all-errors", "--noproxy", "*", "-X",
 		"PUT", "--json", spec,
 		"--cacert", s.access("ca.crt"), "--cert", s.access("tls.crt"), "--key", s.access("tls.key"),
