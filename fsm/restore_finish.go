@@ -24,8 +24,8 @@ import (
 //	any          uploading    StageRestore    The parts of the backup are stored. The state works as before.
 //	uploading    (as before)  AbandonRestore  The parts are dropped. A new leadership session drops them too.
 //	uploading    unconfirmed  FinishRestore   The backup is decoded, made safe by rewind, and replaces the state.
-//	unconfirmed  unconfirmed  SettleAccount   The next nonce of an account is known again. The seed search starts over.
-//	unconfirmed  unconfirmed  AdoptKeys       The seed search adopts the keys that the lost history paid for.
+//	unconfirmed  (the same)   SettleAccount   The next nonce of an account is known again. The seed search starts over.
+//	unconfirmed  (the same)   AdoptKeys       The seed search adopts the keys that the lost history paid for.
 //	unconfirmed  confirmed    ConfirmRestore  An operator vouches for the pods. The quarantines of the restore start to end.
 //
 // ConfirmRestore is refused until the accounts are settled and the seed search has finished. [View.RestoreMissing] lists

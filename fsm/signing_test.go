@@ -164,8 +164,8 @@ func (v *validators) signRemotely() {
 }
 
 type foreseen struct {
-	refusal    *Refusal
-	final bool
+	refusal *Refusal
+	final   bool
 }
 
 func (v *validators) foresee(r *fsmpb.SigningRequest) (list []foreseen) {

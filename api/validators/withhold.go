@@ -34,7 +34,7 @@ func withheldKeystores(view *fsm.View, body allocationBody) *fsm.Refusal {
 // quarantine, which can end without any action by the pod. Other refusals are errors.
 func answerWithheld(view *fsm.View, body allocationBody, refusal *fsm.Refusal) (httpserver.Answer, error) {
 	reason := wire.Reason{Detail: refusaltext.Of(refusal.Detail)}
-	switch refusal.Code { //nolint:exhaustive // The other codes are errors.
+	switch refusal.Code {
 	case fsm.Paused:
 		reason.Code = reasonPaused
 	case fsm.RanElsewhere:

@@ -61,7 +61,8 @@ func TestExport(t *testing.T) {
 	}
 	got := at(cluster).run(t, "deposits", "export", "--fork-version", clienttest.ForkVersion, "--network", "testnet")
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, "omitted: 1 deposit, signed but possibly not sent\nalready paid: 2 deposits of the cluster; do not pay them again\n", got.err)
+	require.Equal(t, "omitted: 1 deposit, signed but possibly not sent\n"+
+		"already paid: 2 deposits of the cluster; do not pay them again\n", got.err)
 	var file []map[string]any
 	require.NoError(t, json.Unmarshal([]byte(got.out), &file))
 	require.Len(t, file, 2)

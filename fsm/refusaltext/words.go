@@ -220,8 +220,8 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"validator-status-invalid": "invalid validator status of {bytes} bytes",
 
 	// Exits and keystores
-	"exit-limit": "pool {pool} has had {counted} exits in 24 hours, and {asked} more would exceed the servers' --max-exits-per-day of {most}: " +
-		"ask for fewer, wait, or raise that limit",
+	"exit-limit": "pool {pool} has had {counted} exits in 24 hours, and {asked} more would exceed " +
+		"the servers' --max-exits-per-day of {most}: ask for fewer, wait, or raise that limit",
 	"exits-invalid": "{exits} exits: expected 1 to {most}",
 	"key-moved": "key {key} was moved to pool {pool} after the restored backup was made: " +
 		"stop and release the pod, whose next UID gets another key",

@@ -55,6 +55,7 @@ func run(paths []string, out io.Writer) int {
 // checkTree returns the findings of all Go files at or below root, each as "file:line:column: advice".
 func checkTree(root string) ([]string, error) {
 	var findings []string
+	//nolint:gosec // The developer names the folder.
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err

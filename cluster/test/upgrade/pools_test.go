@@ -85,7 +85,7 @@ func reportPod(ctx context.Context, nodes *local.Nodes, pod string) (share wire.
 	if err != nil {
 		return share, err
 	}
-	url := nodes.Signers()[rand.N(members)] + "/keysteward/v1/share" //nolint:gosec // The choice is no secret.
+	url := nodes.Signers()[rand.N(members)] + "/keysteward/v1/share"
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
 		return share, err

@@ -34,9 +34,9 @@ const (
 	retryFirst = 30 * time.Second
 	retryMax   = 30 * time.Minute
 	// An attempt has a timeout, so that it is repeated if the destination hangs. The timeout is the backup interval, limited to
-	// the range from attemptMin to attemptMax.
-	attemptMin = 10 * time.Minute
-	attemptMax = 12 * time.Hour
+	// the range from shortestAttempt to longestAttempt.
+	shortestAttempt = 10 * time.Minute
+	longestAttempt  = 12 * time.Hour
 	// removeTimeout bounds the removal of an invalid backup.
 	removeTimeout = 10 * time.Second
 	// keyringPoll is the time between two checks whether a new cluster has a keyring.
@@ -192,7 +192,7 @@ func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err
 		// A new cluster cannot authenticate a backup until it has a keyring.
 		return time.Now().Add(keyringPoll), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(max(s.cfg.Every, attemptMin), attemptMax))
+	ctx, cancel := context.WithTimeout(ctx, min(max(s.cfg.Every, shortestAttempt), longestAttempt))
 	defer cancel()
 	lineage := backup.Lineage(view.Meta().GetClusterId(), backup.HistoryOf(view.Meta().GetRestore().GetId()))
 	all, err := s.cfg.Store.List(ctx)
