@@ -15,8 +15,8 @@ import (
 // AuditKept is the number of audit records that the state keeps, unless Meta sets another number.
 const AuditKept = 100_000
 
-// auditedVersion is the first command version whose audit records follow [audit.Version]. Older entries must still produce
-// exactly the records that they produced when they were written.
+// auditedVersion is the first command version whose audit records follow [audit.Version]. When an older log entry is
+// replayed, it must produce exactly the same audit records as it did originally.
 const auditedVersion = 2
 
 // audited reports whether the current command writes audit records of the current format.
@@ -71,7 +71,8 @@ func (w *entryTxn) auditCaller() *fsmpb.Caller {
 	return w.recorded.caller
 }
 
-// recorded caches the caller of the last audit record and its encoding, for the next records of the entry.
+// recorded caches the caller of the last audit record, together with that caller's encoding. Later audit records of the same
+// log entry reuse both.
 type recorded struct {
 	cmd     *fsmpb.Command
 	from    origin
@@ -82,7 +83,8 @@ type recorded struct {
 // origin has the fields of a caller in a comparable form. A test checks that it has all fields of [fsmpb.Caller].
 type origin struct{ name, role, remote, method, credential string }
 
-// origin returns the command's caller. A controller has no remote address, so the leader's node ID is used instead.
+// origin returns the command's caller. A controller runs on the leader and has no remote address, so the leader's node ID is
+// used as its address.
 func (w *entryTxn) origin() origin {
 	c := w.cmd.GetCaller()
 	return origin{
@@ -98,7 +100,8 @@ func (o origin) caller() *fsmpb.Caller {
 	}
 }
 
-// append adds the record to the chain and drops the oldest ones beyond the limit.
+// append adds the record to the audit log and its hash chain. If the log then has too many records, the oldest ones are
+// dropped.
 func (w *entryTxn) append(a *fsmpb.Audit) {
 	w.meta.NextAudit++
 	a.Seq = w.meta.GetNextAudit()
@@ -123,7 +126,7 @@ func (w *entryTxn) auditSum(a *fsmpb.Audit) audit.Hash {
 	}
 	sum, err := AuditRecord(a).Sum(w.auditHash())
 	if err != nil {
-		// This program made the record, so it is valid.
+		// This cannot happen, because this program has just built the record.
 		panic(fmt.Sprintf("audit record %d: %v", a.GetSeq(), err))
 	}
 	return sum
@@ -189,15 +192,16 @@ func auditRecord(a *fsmpb.Audit, caller map[string]string) audit.Record {
 	}
 }
 
-// AuditAnchor returns the number and hash of the record before the oldest kept one. The hash is empty if an older version of
-// this program dropped that record.
+// AuditAnchor returns the sequence number and hash of the last audit record that was dropped. Verification of the remaining
+// records starts from there. The hash is empty if an older version of this program dropped that record.
 func (v *View) AuditAnchor() audit.Head { return auditAnchor(v.Meta()) }
 
 func auditAnchor(m *fsmpb.Meta) audit.Head {
 	return audit.Head{Seq: max(m.GetFirstAudit(), 1) - 1, Hash: m.GetAuditAnchor()}
 }
 
-// AuditHead returns the number and hash of the newest record, or the anchor if there is no record.
+// AuditHead returns the sequence number and hash of the newest audit record. If the state has no records, it returns
+// [View.AuditAnchor].
 func (v *View) AuditHead() audit.Head { return auditHead(v.txn, v.Meta()) }
 
 func auditHead(txn *memdb.Txn, m *fsmpb.Meta) audit.Head {
@@ -211,8 +215,8 @@ func auditHead(txn *memdb.Txn, m *fsmpb.Meta) audit.Head {
 // AuditBy returns the record with the sequence number, or nil if it is not kept.
 func (v *View) AuditBy(seq uint64) *fsmpb.Audit { return auditLogOf(v.txn).by(seq) }
 
-// AuditRecords is like [View.Audit], but converts each record with [AuditRecord]. Consecutive records may share the map of
-// their caller, so it must not be modified.
+// AuditRecords is like [View.Audit], but converts each record with [AuditRecord]. Consecutive records may share one Caller
+// map, so do not modify that map.
 func (v *View) AuditRecords(from uint64) iter.Seq[audit.Record] {
 	return func(yield func(audit.Record) bool) {
 		var of *fsmpb.Caller
@@ -232,7 +236,7 @@ func (v *View) AuditRecords(from uint64) iter.Seq[audit.Record] {
 // WatchAudit watches for new audit records.
 func (v *View) WatchAudit() Changes { return v.watch(tableAudit) }
 
-// checkAudit verifies the chain from the anchor to the newest record.
+// checkAudit verifies the hash chain of all audit records that the state keeps.
 func (c *checker) checkAudit() {
 	chain := audit.NewChain(c.view.AuditAnchor())
 	for a := range c.view.Audit(0) {
@@ -257,8 +261,9 @@ func truncateList(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// auditLog has the kept audit records, oldest first. The whole list is a single row, because a command adds and drops
-// several records, and updating a tree would take a fifth of the command's time.
+// auditLog lists the audit records that the state keeps, oldest first. The whole list is stored as one table row. With one
+// row per record, a command would spend a fifth of its time updating the table's tree, because it adds and drops several
+// records.
 //
 // All versions of the log share one array. That is safe because only the newest version is extended, and an older version
 // never reads beyond its own length.
@@ -271,7 +276,7 @@ func auditLogOf(txn *memdb.Txn) auditLog {
 	return auditLog{}
 }
 
-// changeAuditLog returns the log that this entry can change until it is committed.
+// changeAuditLog returns a version of the audit log that the current log entry may modify until it is committed.
 func (w *entryTxn) changeAuditLog() *auditLog {
 	if w.auditLog == nil {
 		w.auditLog = new(auditLogOf(w.txn))
@@ -312,7 +317,7 @@ func (l *auditLog) dropOldest(seq uint64) *fsmpb.Audit {
 	return oldest
 }
 
-// restore adds a record of a snapshot.
+// restore appends a record that was read from a snapshot.
 func (l *auditLog) restore(a *fsmpb.Audit) error {
 	if n := len(l.records); n > 0 && a.GetSeq() <= l.records[n-1].GetSeq() {
 		return fmt.Errorf("audit record %d after %d: %w", a.GetSeq(), l.records[n-1].GetSeq(), ErrDamaged)
@@ -323,7 +328,7 @@ func (l *auditLog) restore(a *fsmpb.Audit) error {
 
 // recordAct audits an operation that does not change the state, such as a change of the Raft configuration or a read. The
 // record is written before the operation, so no operation goes unrecorded. If the operation fails, a second record follows.
-// The proposer names the operation, so that versions of the program cannot disagree about which operations exist.
+// The command supplies the operation's name, so that versions of the program cannot disagree about which operations exist.
 func (w *entryTxn) recordAct(c *fsmpb.RecordAct) Result {
 	if c.GetAction() == "" {
 		return Result{Refusal: refuseOperationUnnamed()}

@@ -10,16 +10,17 @@ import (
 const (
 	// refusalBurst is the number of refusals that can be recorded in quick succession.
 	refusalBurst = 100
-	// refusalEveryMS is the cluster time after which one more refusal can be recorded.
+	// refusalEveryMS is the refill interval of the rate limit, in cluster time. Each interval allows one more refusal to be
+	// recorded.
 	refusalEveryMS = 60_000
-	// refusalLookback is the number of recent records that are searched for the same refusal. A refusal that is found there is
-	// not recorded again.
+	// refusalLookback is how many recent audit records are searched for a duplicate. A duplicate refusal is not recorded
+	// again.
 	refusalLookback = 64
 )
 
-// recordRefusal audits a refused command of an external caller, because it may be an attempt to gain access. Repeated
-// refusals and refusals beyond the rate limit are only counted, and the next recorded refusal states their number. Refusals
-// that ask the client to retry are not recorded.
+// recordRefusal writes an audit record when an external caller's command is refused, because the command may be an attempt
+// to gain access. Repeated refusals and refusals beyond the rate limit are only counted. The next refusal that is recorded
+// includes that count. Refusals that ask the client to retry are not recorded.
 func (w *entryTxn) recordRefusal(refusal *Refusal) {
 	if !w.audited() || isInternal(w.cmd.GetCaller()) ||
 		refusal.Code == StaleSession || refusal.Code == PoolShort || refusal.Code == RestoreUnconfirmed {
@@ -45,7 +46,8 @@ func (w *entryTxn) recordRefusal(refusal *Refusal) {
 	w.append(a)
 }
 
-// recordsReasons reports whether audit records store the reason of a refusal with its arguments, instead of its text.
+// recordsReasons reports whether audit records store a refusal in its structured form (reason and arguments) and not as a
+// sentence.
 func (w *entryTxn) recordsReasons() bool { return w.atLevel(RefusalCodeLevel) }
 
 func (w *entryTxn) recordedDetail(refusal *Refusal) string {

@@ -85,15 +85,15 @@ func (w *entryTxn) nextGeneration() uint64 {
 	return w.meta.GetGeneration()
 }
 
-// NextGeneration returns the generation that the next cloud gets when it is instantiated or its key is rotated.
+// NextGeneration returns the generation number that will be assigned the next time any cloud is instantiated or has its key
+// rotated.
 func NextGeneration(m *fsmpb.Meta) uint64 { return m.GetGeneration() + perGeneration }
 
-// perGeneration is how many numbers a new generation takes from the counter: one for the plan's revision, and one for the
-// generation.
+// perGeneration is how far the counter advances when a cloud starts a new generation. One number becomes the plan's
+// revision, and the other becomes the generation.
 const perGeneration = 2
 
-// actOnCloud starts an operator's action on a cloud. Its value is the resulting
-// [*fsmpb.LogicalCloud].
+// actOnCloud starts an operator's action on a cloud. The result is the resulting [*fsmpb.LogicalCloud].
 func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	o := w.cloud(a.GetProject(), a.GetCloud())
 	if refusal := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), checkAction(a, o)); refusal != nil {
@@ -177,7 +177,7 @@ func (w *entryTxn) setCloudState(c *fsmpb.LogicalCloud, s fsmpb.CloudState) {
 	c.SinceMs = w.meta.GetClusterTimeMs()
 }
 
-// updateCloudState stores the state that follows from the cloud's certificates, if it has changed.
+// updateCloudState recomputes a cloud's state from its certificates, and stores the state if it has changed.
 func (w *entryTxn) updateCloudState(project, name string) {
 	o := w.cloud(project, name)
 	state := w.cloudState(o.GetCloud())
@@ -197,7 +197,8 @@ func (w *entryTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 	stuck := false
 	for row := range certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName()) {
 		if row.GetRemoving() && IsUp(c) {
-			// The cloud is being removed from this Kubernetes cluster. That cluster may be lost, so it must not hold the cloud up.
+			// The cloud is being removed from this Kubernetes cluster. That cluster may be unreachable for good, so the
+			// cloud's state does not wait for the removal.
 			continue
 		}
 		done = done && !isOpenCertificate(row)
@@ -230,8 +231,8 @@ func isStuck(row *fsmpb.Certificate) bool {
 	return row.GetRemoving() && !row.GetRemoved() && row.GetCode() == CodeStuck
 }
 
-// plan returns what the cloud's Kubernetes clusters should contain from now on. The plan of an admin cloud (EMCO's level 0)
-// is empty.
+// plan returns what the cloud's Kubernetes clusters should contain from now on. The plan of an admin cloud (a "level 0"
+// cloud in EMCO) is empty.
 func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 	project := c.GetProject()
 	name := c.GetMetadata().GetName()
@@ -246,7 +247,8 @@ func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 			return nil, refusal
 		}
 	}
-	// A cloud that is up needs no permission on its namespace, so that an update can remove the last one.
+	// A cloud normally needs a permission on its own namespace. A cloud that is already up is exempt, so that an update can
+	// remove the last such permission.
 	primary := len(c.GetClusterRoles()) > 0 || IsUp(c) && LiveChanges(w.meta)
 	for o := range objectsUnder(w.txn, kindPermission, project, name) {
 		p.Permissions = append(p.Permissions, o.GetPermission())
@@ -291,7 +293,8 @@ func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
 	}
 }
 
-// WantedSettings returns the settings that the next update of a cloud will apply. The generations of their users are not set.
+// WantedSettings returns the settings that the next update of a cloud will apply. The users in the result have no generation
+// numbers yet.
 func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	s := &fsmpb.CloudSettings{
 		Labels: c.GetLabels(), ExpirationSeconds: c.GetExpirationSeconds(), Groups: c.GetGroups(), ClusterRoles: c.GetClusterRoles(),
@@ -313,8 +316,8 @@ func PlannedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	return s
 }
 
-// planWithSettings returns a copy of the cloud's plan that includes its settings, so that later edits of the cloud do not
-// affect it.
+// planWithSettings returns a copy of the cloud's plan with the settings stored in it. Later edits of the cloud then do not
+// affect the plan.
 func planWithSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudPlan {
 	p := planWithRevision(c.GetPlan(), c.GetPlan().GetRevision())
 	p.Settings = PlannedSettings(c)
@@ -325,7 +328,7 @@ func planWithSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudPlan {
 // recording the health of Kubernetes clusters.
 func LiveChanges(m *fsmpb.Meta) bool { return m.GetFeatureLevel() >= ExportLevel }
 
-// cloudFieldsLevel returns the feature level that a command about clouds needs because of the fields that it sets.
+// cloudFieldsLevel returns the feature level that a command needs, based on which fields for logical clouds it sets.
 func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
 	o := cmd.GetPutObject().GetObject()
 	c := o.GetCloud()

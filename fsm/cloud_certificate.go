@@ -27,7 +27,8 @@ func isRefusedCertificate(c *fsmpb.Certificate) bool {
 	return c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
-// installCloudKey stores the key of a generation that has none, and its first certificate requests.
+// installCloudKey stores the key for one generation of a cloud, and records the first certificate requests for that key. It
+// is refused if the generation already has a key.
 func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	switch cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
@@ -67,7 +68,7 @@ func checkCloudKey(k *fsmpb.CloudKey) *Refusal {
 	return nil
 }
 
-// Requested is the value of a RequestCertificates command. It counts the requests that were recorded.
+// Requested is the result of a RequestCertificates command. It counts the requests that were recorded.
 type Requested int
 
 // requestCertificates records certificate requests before they are created in Kubernetes. It skips outdated requests, and is
@@ -115,7 +116,7 @@ func certificatePath(c *fsmpb.Certificate) string {
 	return c.GetProject() + "/" + c.GetCloud() + "/" + c.GetReference()
 }
 
-// setWaitReason records why a certificate waits.
+// setWaitReason records why work on a certificate is not making progress.
 func (w *entryTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
 	code = truncate(code)
 	detail = truncate(detail)
@@ -152,11 +153,11 @@ func (w *entryTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	return Result{}
 }
 
-// Observed is the value of an ObserveCertificates command. It counts the observations that were accepted.
+// Observed is the result of an ObserveCertificates command. It counts the observations that were accepted.
 type Observed int
 
-// observeCertificates records what the leader did and saw in the Kubernetes clusters. It skips observations of an older
-// generation, round or request, and is refused if it skips all of them.
+// observeCertificates records what the leader did and saw in the Kubernetes clusters. It skips observations about an earlier
+// generation or an earlier certificate request. The command is refused if all observations are skipped.
 func (w *entryTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 	if n := len(c.GetObservations()); n == 0 || n > maxObserve {
 		return Result{Refusal: refuseObservationCountInvalid(n, maxObserve)}
@@ -196,7 +197,7 @@ func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal 
 	if refusal != nil {
 		return refusal
 	}
-	// A certificate that remains denied or failed keeps the reason for that.
+	// Update the wait reason. The exception is a certificate that stays denied or failed, which keeps its original reason.
 	if !isRefusedCertificate(old) || !isRefusedCertificate(row) || !LiveChanges(w.meta) {
 		w.setWaitReason(row, o.GetCode(), o.GetDetail())
 	}
@@ -204,7 +205,8 @@ func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal 
 		return nil
 	}
 	mustInsert(w.txn, tableCertificates, row)
-	// A row with remarks is kept until the cloud's next action.
+	// Delete the row once the cloud has left this Kubernetes cluster. If the row has remarks about leftover objects, keep it
+	// until the cloud's next action.
 	if row.GetRemoved() && w.isLeaving(row) && len(row.GetRemarks()) == 0 {
 		mustDelete(w.txn, tableCertificates, row)
 	}
@@ -311,7 +313,7 @@ func (w *entryTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 	return nil
 }
 
-// observeRejected discards a certificate that Kubernetes no longer accepts, and marks a new one as wanted.
+// observeRejected discards a certificate that Kubernetes no longer accepts, so that the leader requests a new one.
 func (w *entryTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	if row.GetPem() == "" || row.GetSerial() != o.GetSerial() {
 		return refuseCertificateRequestsOutdated()

@@ -60,7 +60,7 @@ func (c *checker) checkCloud(o *fsmpb.Object, cloud *fsmpb.LogicalCloud, generat
 	}
 }
 
-// checkUsers checks that every user has a row in every cluster of the plan.
+// checkUsers checks that every user of the cloud has a certificate row for every Kubernetes cluster in the plan.
 func (c *checker) checkUsers(o *fsmpb.Object, cloud *fsmpb.LogicalCloud) {
 	if cloud.GetKey() != nil && userName(cloud, cloud.GetGeneration()) == "" {
 		c.failf("%s has the key of a removed user", objectText(o))
@@ -114,8 +114,8 @@ func (c *checker) checkCertificateState(row *fsmpb.Certificate, cloud *fsmpb.Log
 	}
 }
 
-// numberUsers gives each user of the plan a generation. A user who is listed in known keeps that generation, and any other
-// user gets a new one. The keys of all other generations are deleted.
+// numberUsers assigns a generation number to each user in the plan. Users listed in known keep their number, and all others
+// get a new one. It deletes the keys whose generation no longer belongs to a user.
 func (w *entryTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) {
 	if c.GetPlan().GetSettings() == nil {
 		return
@@ -138,7 +138,7 @@ func (w *entryTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) 
 	}
 }
 
-// userName returns the name of the planned user with the generation, or the empty string if there is none.
+// userName returns the name of the user who has this generation in the cloud's plan, or the empty string if there is none.
 func userName(c *fsmpb.LogicalCloud, generation uint64) string {
 	for _, u := range PlannedSettings(c).GetUsers() {
 		if u.GetGeneration() == generation {
@@ -161,9 +161,9 @@ func (w *entryTxn) userKeys(c *fsmpb.LogicalCloud) []*fsmpb.Object {
 	return gather(objectsUnder(w.txn, kindUserKey, c.GetProject(), c.GetMetadata().GetName()))
 }
 
-// CloudFor returns the cloud as it applies to the user with the generation. The result has that user's name, generation and
-// key, and the labels and expiration of the plan. If no user has the generation, the result has no user and keeps the
-// cloud's own generation. It is nil if the cloud does not exist.
+// CloudFor returns the cloud as one of its users sees it. The user is identified by generation number. The result has that
+// user's name, generation and key, and takes its labels and expiration from the plan. If no user has that number, the result
+// has no user and keeps the cloud's own generation. CloudFor returns nil if the cloud does not exist.
 func (v *View) CloudFor(project, name string, generation uint64) *fsmpb.LogicalCloud {
 	return (&entryTxn{txn: v.txn}).cloudFor(project, name, generation)
 }
@@ -185,8 +185,8 @@ func (w *entryTxn) cloudFor(project, name string, generation uint64) *fsmpb.Logi
 	return c
 }
 
-// CertificateFor returns the certificate row of the user with the generation. If that user has no row of its own, it returns
-// the main row of the reference.
+// CertificateFor returns the certificate row of the user who has this generation number. If that user has no separate row,
+// it returns the cloud's main row for the reference (see [View.Certificate]).
 func (v *View) CertificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
 	return (&entryTxn{txn: v.txn}).certificateFor(project, cloud, reference, generation)
 }

@@ -91,13 +91,14 @@ func UserCredentialText(c fsmpb.UserCredential) string {
 	}
 }
 
-// UserEndpoint returns the URL that the kubeconfigs of users have for a Kubernetes cluster.
+// UserEndpoint returns the URL of a Kubernetes cluster that is written into users' kubeconfigs.
 func UserEndpoint(k *fsmpb.KubernetesCluster) string {
 	return cmp.Or(k.GetUserEndpoint(), k.GetServer())
 }
 
-// keepClusterFields copies the fields that survive a new kubeconfig from was to k. The health is not copied, because it is
-// unknown for the new kubeconfig.
+// keepClusterFields is called when a Kubernetes cluster's registration is replaced. It copies the fields that stay valid
+// from the old registration (was) to the new one (k). It does not copy the health, because the new kubeconfig has not been
+// tried yet.
 func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	k.Uid = was.GetUid()
 	k.UserCredential = was.GetUserCredential()
@@ -107,8 +108,8 @@ func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	}
 }
 
-// checkRsync checks the fields for EMCO's rsync and monitor. A provider cannot switch to rsync while it has clusters,
-// because the objects that were applied to them directly would never be removed.
+// checkRsync validates the fields that configure EMCO's rsync and monitor services. A provider cannot switch to rsync while
+// it has clusters. Objects that were applied directly to those clusters would otherwise never be removed.
 func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	o := c.GetObject()
 	via := o.GetProvider().GetRsync()
@@ -127,8 +128,8 @@ func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	return w.checkCiphertext(via.GetSealed())
 }
 
-// keepRsync keeps a provider's connection to rsync if the replacement has none. Clients cannot read the connection, so they
-// cannot send it back.
+// keepRsync carries a provider's rsync connection over from the old object if the new object has none. Clients cannot read
+// the connection, so they cannot include it in an update.
 func keepRsync(old, asked *fsmpb.Object) {
 	if p := asked.GetProvider(); p != nil && p.GetRsync() == nil {
 		p.Rsync = old.GetProvider().GetRsync()

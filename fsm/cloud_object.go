@@ -13,8 +13,8 @@ import (
 
 // These constants limit the objects that operators create.
 const (
-	// MaxCloudParts is the maximum number of objects of each kind below a logical cloud: references, permissions, quotas and
-	// key-values.
+	// MaxCloudParts is the maximum number of objects of one kind that a logical cloud can have. The kinds are references,
+	// permissions, quotas and key-values.
 	MaxCloudParts = 256
 	// maxObject is the maximum length of an object, in bytes. Permissions and quotas are limited to maxPart instead, so that a
 	// plan with all of them fits into one snapshot record.
@@ -23,9 +23,8 @@ const (
 	maxObjectName = 128
 )
 
-// createOrReplace creates an object, or replaces the fields that an operator sets. Its value
-// is the stored [*fsmpb.Object]. Repeating a creation with the same Idempotency-Key and
-// content changes nothing.
+// createOrReplace creates an object, or replaces the fields that an operator sets. The result is the stored [*fsmpb.Object].
+// Repeating a creation with the same Idempotency-Key and content changes nothing.
 func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	asked := operatorFields(c.GetObject())
 	if refusal := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), w.checkRsync(c), checkObject(asked)); refusal != nil {
@@ -163,8 +162,8 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// checkNotLive refuses to change the cluster references of a cloud that is being terminated. Without [LiveChanges] it
-// refuses that for every live cloud.
+// checkNotLive refuses to change the cluster references of a cloud that is being terminated. If [LiveChanges] is false, it
+// also refuses the change for a cloud that is up.
 func (w *entryTxn) checkNotLive(project, cloud, done string) *Refusal {
 	if c := w.cloud(project, cloud).GetCloud(); isLive(c) && (!IsUp(c) || !LiveChanges(w.meta)) {
 		return refuseReferencesInUse(project, cloud, stateText(c), done)
@@ -206,7 +205,8 @@ func (w *entryTxn) requireObject(kind byte, names ...string) *Refusal {
 	return refuseParentUnknown(kindTexts[kind], strings.Join(names, "/"))
 }
 
-// checkPartCount limits the number of controllers, and of objects below a cloud or a cluster.
+// checkPartCount limits the number of EMCO controllers, and the number of objects of one kind that belong to a cloud or a
+// Kubernetes cluster.
 func (w *entryTxn) checkPartCount(o *fsmpb.Object) *Refusal {
 	kind, names := objectNames(o)
 	if kind < kindReference {
@@ -268,7 +268,8 @@ func fitsLevel(c *fsmpb.LogicalCloud) bool {
 	return c.GetNamespace() != "" && !hasInvalidUser(c)
 }
 
-// deleteObject deletes an object that nothing else uses, and everything below a cloud or a Kubernetes cluster.
+// deleteObject deletes an object, unless something else uses it. Deleting a cloud or a Kubernetes cluster also deletes the
+// objects that belong to it.
 func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 	kind, names := objectNames(c.GetObject())
 	if kind == 0 || kind == kindUserKey {
@@ -293,7 +294,7 @@ func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 	return Result{}
 }
 
-// dropParts deletes everything below a cloud.
+// dropParts deletes the objects and certificate rows that belong to a cloud.
 func (w *entryTxn) dropParts(project, cloud string) {
 	w.dropBelow(cloudKinds, project, cloud)
 	for _, c := range gather(certificatesOf(w.txn, project, cloud)) {
@@ -309,7 +310,8 @@ func (w *entryTxn) dropBelow(kinds []byte, parent ...string) {
 	}
 }
 
-// dropLeaving abandons the pending removals of clouds from a Kubernetes cluster that is being deleted.
+// dropLeaving is called when a Kubernetes cluster is deleted. It cancels the pending work of removing clouds from that
+// cluster.
 func (w *entryTxn) dropLeaving(provider, cluster string) {
 	for _, row := range gather(certificatesOn(w.txn, indexOpen, provider, cluster)) {
 		mustDelete(w.txn, tableCertificates, row)

@@ -8,9 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A cloud has one main row in the table of certificates for each reference of its plan. The main row tracks the cloud's
-// objects in that Kubernetes cluster, and the certificate for the cloud's key. Each user with a separate generation has an
-// additional row for each reference.
+// For each Kubernetes cluster that its plan references, a cloud has one main row in the certificate table. The main row
+// tracks the cloud's objects in that Kubernetes cluster, and the certificate for the cloud's key. Each user with a separate
+// generation has an additional row for each reference.
 
 const (
 	certificateWanted    = fsmpb.CertificateState_CERTIFICATE_STATE_WANTED
@@ -25,7 +25,8 @@ func (w *entryTxn) referenceOf(c *fsmpb.LogicalCloud, name string) *fsmpb.Cluste
 	return w.object(kindReference, c.GetProject(), c.GetMetadata().GetName(), name).GetReference()
 }
 
-// dropRowsKeptForRemarks deletes the rows of Kubernetes clusters that a cloud has left. They were kept only to show their remarks.
+// dropRowsKeptForRemarks deletes the certificate rows for Kubernetes clusters that the cloud has left. These rows were kept
+// only to show remarks about objects that the removal left behind.
 func (w *entryTxn) dropRowsKeptForRemarks(c *fsmpb.LogicalCloud) {
 	for _, row := range w.rowsOf(c) {
 		if row.GetRemoved() && len(row.GetRemarks()) > 0 && w.isLeaving(row) {
@@ -34,7 +35,7 @@ func (w *entryTxn) dropRowsKeptForRemarks(c *fsmpb.LogicalCloud) {
 	}
 }
 
-// location is a registered Kubernetes cluster, as rows and references name it.
+// location identifies a registered Kubernetes cluster. Certificate rows and cluster references both implement it.
 type location interface {
 	GetProvider() string
 	GetCluster() string
@@ -49,7 +50,8 @@ func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 	c.Generation = w.nextGeneration()
 	c.Key = nil
 	w.numberUsers(c, []*fsmpb.CloudUser{{Name: PlannedSettings(c).GetUsers()[0].GetName(), Generation: c.GetGeneration()}})
-	// The old rows say where the plan was applied. The references may have changed since the plan was made.
+	// Take the Kubernetes clusters from the old certificate rows, because the references may have been edited since the plan
+	// was made.
 	planned := make(map[string]location)
 	for _, row := range w.rowsOf(c) {
 		mustDelete(w.txn, tableCertificates, row)
@@ -73,8 +75,9 @@ func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 	w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
 }
 
-// applyPlan updates the rows for a changed plan, so that the leader applies it. Issued certificates are kept, and denied or
-// failed ones are requested again. If the lifetime of certificates has changed, all are renewed.
+// applyPlan updates the cloud's certificate rows after its plan has changed, so that the leader applies the new plan. Issued
+// certificates are kept, and denied or failed ones are requested again. If the lifetime of certificates has changed, all are
+// renewed.
 func (w *entryTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings) {
 	w.numberUsers(c, before.GetUsers())
 	for _, row := range w.rowsOf(c) {
@@ -94,7 +97,7 @@ func (w *entryTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings)
 	w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
 }
 
-// planRows creates or updates the rows of one reference to match the plan.
+// planRows creates or updates the certificate rows of one cluster reference, so that they match the plan.
 func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location, renew bool) {
 	generations := []uint64{c.GetGeneration()}
 	for _, u := range PlannedSettings(c).GetUsers() {
@@ -124,9 +127,10 @@ func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location
 	}
 }
 
-// continueRow returns a copy of the existing row, or a new row if the cloud is new in that Kubernetes cluster. If the
-// reference named another cluster before, the old row is marked for removal, under a name that no reference can have. Below
-// [PoolLevel], only the drift check removes the cloud from the old cluster.
+// continueRow returns a copy of the existing certificate row, or a new row if the cloud is new in that Kubernetes cluster.
+// If the reference used to point to another cluster, the old row is marked for removal. It is also renamed, so that it
+// cannot collide with any reference. Below [PoolLevel] that step is skipped, and only the drift check removes the cloud from
+// the old cluster.
 func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at location, generation uint64) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
 		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
@@ -141,7 +145,8 @@ func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at locat
 		former.Reference += "@" + old.GetProvider() + "+" + old.GetCluster()
 		w.removeRow(former)
 	}
-	// The rounds continue, so that late observations of the old row's requests are ignored.
+	// Round counts the certificate requests. Keep the old count, so that late reports about the old row's requests are
+	// ignored.
 	row.Round = old.GetRound()
 	return row
 }

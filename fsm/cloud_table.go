@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// The logical clouds have two tables. The objects are what operators describe. The certificates track the leader's progress
-// in each Kubernetes cluster.
+// Logical clouds are stored in two tables. The objects table stores what operators configure. The certificates table tracks
+// the leader's progress in each Kubernetes cluster.
 const (
 	tableObjects      = "objects"
 	tableCertificates = "certificates"
@@ -181,7 +181,7 @@ func (w *entryTxn) cloud(project, name string) *fsmpb.Object {
 	return w.object(kindCloud, project, name)
 }
 
-// putObject stores an object and counts its ciphertext.
+// putObject stores an object, and updates the count of ciphertexts per data key version.
 func (w *entryTxn) putObject(o *fsmpb.Object) {
 	old := first[*fsmpb.Object](w.txn, tableObjects, objectKey(o))
 	w.countCiphertext(sealedIn(old), sealedIn(o))
@@ -206,7 +206,7 @@ func certificatesOn(txn *memdb.Txn, index, provider, cluster string) iter.Seq[*f
 	return rows[*fsmpb.Certificate](txn, tableCertificates, index, path(provider, cluster)...)
 }
 
-// gather collects the rows of an iteration into a slice, for a caller that is about to change their table.
+// gather collects all rows into a slice. Callers use it when they will modify the table while they loop over the rows.
 func gather[T any](seq iter.Seq[T]) []T {
 	var list []T
 	for row := range seq {
@@ -221,7 +221,7 @@ var kindTexts = map[byte]string{
 	kindUserKey: "user key", kindClusterLabel: "cluster label", kindClusterKeyValues: "cluster key-values", kindController: "controller",
 }
 
-// actionNames has the name of each kind of object as it appears in the actions of audit records.
+// actionNames maps each kind of object to the name that audit actions use for it, such as "cloud" in "cloud.create".
 var actionNames = map[byte]string{
 	kindProject: "project", kindProvider: "provider", kindCluster: "cluster", kindCloud: "cloud",
 	kindReference: "reference", kindPermission: "permission", kindQuota: "quota", kindKeyValues: "key-values",

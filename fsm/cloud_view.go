@@ -149,13 +149,14 @@ func (v *View) AllKeyValues(project, cloud string) iter.Seq[*fsmpb.KeyValues] {
 	return listed(v, (*fsmpb.Object).GetKeyValues, kindKeyValues, project, cloud)
 }
 
-// Certificate returns the main row of a cloud for one reference, which shows the cloud's progress in that Kubernetes
-// cluster. It returns nil if there is no such row.
+// Certificate returns a cloud's main certificate row for one cluster reference, or nil if there is none. The main row shows
+// how far the cloud has been applied to that Kubernetes cluster.
 func (v *View) Certificate(project, cloud, reference string) *fsmpb.Certificate {
 	return first[*fsmpb.Certificate](v.txn, tableCertificates, path(project, cloud, reference))
 }
 
-// Certificates iterates over the main rows of a cloud by reference. [View.CertificateFor] returns the rows of additional users.
+// Certificates iterates over a cloud's main certificate rows, one for each cluster reference. [View.CertificateFor] returns
+// the rows of additional users.
 func (v *View) Certificates(project, cloud string) iter.Seq[*fsmpb.Certificate] {
 	return func(yield func(*fsmpb.Certificate) bool) {
 		for row := range certificatesOf(v.txn, project, cloud) {
@@ -166,13 +167,14 @@ func (v *View) Certificates(project, cloud string) iter.Seq[*fsmpb.Certificate] 
 	}
 }
 
-// CertificatesOn iterates over the rows of all users and clouds that are, or were, in a
-// Kubernetes cluster, by project, cloud and reference.
+// CertificatesOn iterates over all certificate rows for a Kubernetes cluster, ordered by project, cloud and reference. It
+// includes the rows of additional users, and the remaining rows of clouds that were removed from that cluster.
 func (v *View) CertificatesOn(provider, cluster string) iter.Seq[*fsmpb.Certificate] {
 	return certificatesOn(v.txn, indexOn, provider, cluster)
 }
 
-// OpenCertificates is like [View.CertificatesOn], but yields only the rows for which the leader has work other than a renewal.
+// OpenCertificates is like [View.CertificatesOn], but yields only the rows with pending work. An upcoming renewal does not
+// count as pending work.
 func (v *View) OpenCertificates(provider, cluster string) iter.Seq[*fsmpb.Certificate] {
 	return certificatesOn(v.txn, indexOpen, provider, cluster)
 }
@@ -190,7 +192,8 @@ func (v *View) Renewals() iter.Seq[*fsmpb.Certificate] {
 // WatchClouds watches the objects and certificates of all logical clouds.
 func (v *View) WatchClouds() Changes { return v.watch(tableObjects, tableCertificates) }
 
-// ObjectsEncryptedBelow is [View.EncryptedBelow] for Kubernetes clusters and logical clouds.
+// ObjectsEncryptedBelow is like [View.EncryptedBelow], but iterates over objects such as Kubernetes clusters and logical
+// clouds.
 func (v *View) ObjectsEncryptedBelow(term uint32) iter.Seq[*fsmpb.Object] {
 	return func(yield func(*fsmpb.Object) bool) {
 		for o := range rows[*fsmpb.Object](v.txn, tableObjects, indexSealed) {

@@ -17,8 +17,8 @@ const (
 )
 
 // commands has one row for each command of fsm.proto. A row names the handler, the feature level that introduced the
-// command, whether the command may run during a restore, and the subject under which its refusals are audited.
-// docs/development.md explains how to add a command.
+// command, whether the command may run during a restore, and the action and object to put in the audit record if the command
+// is refused. docs/development.md explains how to add a command.
 var commands = commandTable(
 	// The cluster
 	row((*entryTxn).beginSession, baseLevel, duringRestore, nil),
@@ -75,7 +75,8 @@ var commands = commandTable(
 	row((*entryTxn).retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
 	row((*entryTxn).exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
 
-	// Pools. Older commands have fields for pools, which also need PoolLevel (see poolFieldsLevel).
+	// Pools. Some commands that predate pools have pool fields. Setting those fields also needs PoolLevel (see
+	// poolFieldsLevel).
 	row((*entryTxn).putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject { return subject{"pool.put", c.GetName()} }),
 	row((*entryTxn).deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) subject { return subject{"pool.delete", c.GetName()} }),
 	row((*entryTxn).moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys]("key.move")),

@@ -11,8 +11,9 @@ import (
 // PubkeyLength is the length in bytes of a compressed BLS12-381 public key.
 const PubkeyLength = 48
 
-// generateKeys adds the keys of the seed's next indexes. The command names the first index, so a delayed duplicate is
-// refused. If a key was already imported, its index is skipped, because the cluster must not pay for that key.
+// generateKeys adds keys that were derived from the seed at its next unused indexes. The command states the first index, so
+// a delayed duplicate is refused. If a key was already imported, its index is skipped, because the cluster must not pay for
+// that key.
 func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	if w.secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
@@ -52,7 +53,8 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	return Result{}
 }
 
-// planDeposit gives a generated key to a pool, with the pool's present terms, and plans its deposit. The caller stores the key.
+// planDeposit assigns a generated key to a pool and plans its deposit. The deposit will use the pool's current withdrawal
+// credentials and amount. The caller stores the key.
 func (w *entryTxn) planDeposit(k *fsmpb.Key, pool uint32) *fsmpb.Key {
 	k.Origin = pool<<termsBits | poolByID(w.txn, pool).GetTerms()
 	k.State = fsmpb.KeyState_KEY_STATE_DEPOSITING
@@ -69,18 +71,20 @@ func isPlanned(d *fsmpb.Deposit) bool {
 }
 
 // isUnpaid reports whether no transaction was ever signed for the deposit. Only such a deposit may be dropped freely,
-// because any other deposit is the record of what a nonce was used for.
+// because every other deposit documents how a nonce was used.
 func isUnpaid(d *fsmpb.Deposit) bool { return isPlanned(d) && len(d.GetLosses()) == 0 }
 
-// isWanted reports whether a deposit may be signed. It must be planned, and its key must not be marked by a restore. A lost
-// deposit is signed again only if a request reserves its key or a shared pool needs it.
+// isWanted reports whether a deposit may be signed. The deposit must be planned, and its key must not have the Restored
+// flag. If the deposit's earlier transactions were lost, it is signed again only if a request reserves its key or a shared
+// pool needs the key.
 func (w *entryTxn) isWanted(d *fsmpb.Deposit) bool {
 	k := w.key(d.GetPubkey())
 	return isPlanned(d) && !k.GetRestored() && (isUnpaid(d) || k.GetReservedBy() != "" ||
 		isUnreservedDepositing(k) && PoolID(k) != 0 && lackingShared(poolByID(w.txn, PoolID(k))) >= 0)
 }
 
-// firstUnpaidDeposit returns the first deposit that is planned for a request and was never signed, or nil if there is none.
+// firstUnpaidDeposit returns the pool's oldest deposit that was never signed and whose key is reserved by a request. It
+// returns nil if there is none.
 func (w *entryTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
 	for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...) {
 		if w.key(d.GetPubkey()).GetReservedBy() != "" {
@@ -161,12 +165,14 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		w.record("deposit.sign", hexName(d.GetPubkey()), hexName(s.GetAttempt().GetTxHash()))
 	}
 	w.moveNonce(account, account.GetNextNonce()+uint64(len(c.GetDeposits())))
-	// A spare key that is now signed can replace a key whose unsigned deposit a request reserves.
+	// A spare key may now have a signed deposit. A request can take that key in place of one whose deposit is still
+	// unsigned.
 	w.assignKeys()
 	return Result{}
 }
 
-// signingAccount returns the account if its next nonce may be used. It refuses an unknown, stopped or unsettled account.
+// signingAccount returns the account if its next nonce may be used. It refuses an account that is unknown or stopped, or
+// whose next nonce is unknown because of a restore.
 func (w *entryTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Account, *Refusal) {
 	account := w.account(chainID, address)
 	if account == nil {
@@ -199,7 +205,7 @@ func checkSigned(s *fsmpb.SignedDeposit) *Refusal {
 const MaxAttempts = 64
 
 // replaceDeposit records a replacement transaction before it is sent. All transactions of a deposit have the same nonce, so
-// the chain includes only one of them. All are kept, because any of them may be that one.
+// the chain includes only one of them. All of them are kept, because any of them may be the one that is included.
 func (w *entryTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	d := w.deposit(c.GetPubkey())
 	a := c.GetAttempt()
@@ -239,7 +245,7 @@ func isPending(d *fsmpb.Deposit) bool {
 // DayMS is a day in milliseconds of cluster time.
 const DayMS = 24 * 60 * 60 * 1000
 
-// indexSigned has the deposits that are not planned, by the cluster time at which they were signed.
+// indexSigned has the deposits that are past the planned state, ordered by the cluster time at which they were signed.
 const indexSigned = "signed"
 
 func isSigned(d *fsmpb.Deposit) bool { return !isPlanned(d) }
@@ -249,8 +255,8 @@ func signedKey(d *fsmpb.Deposit) []byte {
 }
 
 // SignedToday iterates over the deposits that were signed within the last 24 hours of cluster time, oldest first. A deposit
-// appears once, however many transactions it has. A lost deposit appears again when it is signed again. A deposit from a
-// version that did not record this time counts as signed at cluster time 0.
+// appears once, however many transactions it has. A lost deposit appears again when it is signed again. Older program
+// versions did not record the signing time, so their deposits count as signed at cluster time 0.
 func (v *View) SignedToday() iter.Seq[*fsmpb.Deposit] {
 	return lastDay[*fsmpb.Deposit](v, tableDeposits, indexSigned)
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// stopAccount records that another party uses a funding account. It refuses a report about nonces that are below the next
-// one or that an operator has confirmed, so that a delayed duplicate does not stop the account again.
+// stopAccount stops deposits from a funding account because another party is using it. The command is refused if the cluster
+// has already passed the reported nonces, or if an operator has already confirmed them. A delayed duplicate therefore does
+// not stop the account again.
 func (w *entryTxn) stopAccount(c *fsmpb.StopAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
@@ -26,7 +27,8 @@ func (w *entryTxn) stopAccount(c *fsmpb.StopAccount) Result {
 	return Result{}
 }
 
-// recordStop stops an account, or extends its stop to higher nonces.
+// recordStop stops deposits from an account. If the account is already stopped, it only updates the stop when nonce is
+// higher than the recorded one.
 func (w *entryTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 	since := w.cmd.GetWallMs()
 	if old := a.GetStop(); old != nil {
@@ -41,8 +43,8 @@ func (w *entryTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 	w.record("account.stop", hexName(a.GetAddress()), a.GetStop().GetReason())
 }
 
-// resumeDeposits ends the stop of an account, and allows the nonces of that stop to be skipped. It is refused if the stop
-// covers more nonces than the operator confirmed. Repeating it is safe.
+// resumeDeposits lets a stopped account make deposits again, and allows the cluster to skip the nonces that caused the stop.
+// It is refused if the other party has used more nonces than the operator confirmed. Repeating it is safe.
 func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
@@ -99,8 +101,8 @@ func (w *entryTxn) moveNonce(a *fsmpb.Account, next uint64) {
 	mustInsert(w.txn, tableAccounts, a)
 }
 
-// depositWithNonce returns an unfinished deposit of the account that was signed with this nonce or a later one. For the
-// account's next nonce there should be none.
+// depositWithNonce returns an unfinished deposit of the account that was signed with this nonce or a later one. When nonce
+// is the account's next nonce, no such deposit should exist.
 func (w *entryTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Deposit {
 	for _, state := range []fsmpb.DepositState{
 		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED,
@@ -115,8 +117,8 @@ func (w *entryTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Depos
 	return nil
 }
 
-// stopAfterLoss stops the account if a deposit was lost to a third-party transaction. This happens in the command that
-// records the loss, so that nothing can be signed in between.
+// stopAfterLoss stops the account if a third-party transaction took the nonce of a deposit. The same command records the
+// lost deposit and stops the account, so that nothing can be signed in between.
 func (w *entryTxn) stopAfterLoss(lost *fsmpb.Deposit, o *fsmpb.Observation) {
 	a := w.account(lost.GetChainId(), lost.GetAccount())
 	if !o.GetForeignTransaction() || a == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// observeDeposits records what the leader saw on the chain. It skips observations that are outdated or that concern
-// unrecorded transactions, so repeating it is safe.
+// observeDeposits records what the leader saw on the chain. It skips observations that are outdated or that refer to unknown
+// transactions, so repeating it is safe.
 func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 	var freed []*fsmpb.Key
 	var sent, mined []string
@@ -108,7 +108,8 @@ func dropSignedBytes(attempts []*fsmpb.Attempt) {
 	}
 }
 
-// matches reports whether an observation concerns a recorded transaction or block of the deposit, and says something new.
+// matches reports whether an observation applies to the deposit. It must refer to one of the deposit's recorded transactions
+// or to its block, and must contain new information.
 func matches(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	var (
 		ours      = hasAttempt(d.GetAttempts(), o.GetTxHash())
@@ -140,7 +141,8 @@ func hasAttempt(attempts []*fsmpb.Attempt, txHash []byte) bool {
 	})
 }
 
-// recordLoss records that no attempt can be included any more, and plans the deposit again.
+// recordLoss records that none of the deposit's transactions can be included anymore, and returns the deposit to the planned
+// state.
 func recordLoss(d *fsmpb.Deposit, reason string) {
 	for _, a := range d.GetAttempts() {
 		d.Losses = append(d.Losses, &fsmpb.Loss{
@@ -152,8 +154,8 @@ func recordLoss(d *fsmpb.Deposit, reason string) {
 	d.Attempts = nil
 }
 
-// seeFinal records the newest finalized block. Later leaders use it to recognize a chain that was reset. A block of another
-// chain always replaces it, whatever its number.
+// seeFinal records the newest finalized block. Later leaders use it to recognize a chain that was reset. A block from a
+// different chain always replaces the recorded block, whatever its number.
 func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
 	b := c.GetBlock()
 	if b.GetChainId() == 0 || len(b.GetGenesisHash()) != blockHashLength || len(b.GetHash()) != blockHashLength {
@@ -171,7 +173,7 @@ func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
 	return Result{}
 }
 
-// checkGenesis refuses a chain that is recorded with another genesis.
+// checkGenesis refuses a chain ID that is already recorded with a different genesis hash.
 func (w *entryTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
 	// All accounts of a chain have the same genesis hash, so checking the first one is enough.
 	for known := range rows[*fsmpb.Account](w.txn, tableAccounts, indexID, orderKey(chainID)...) {

@@ -11,16 +11,16 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// packedDeposit is the form in which the table stores a final deposit. Almost every key has one and they are rarely read, so
-// the fields stay encoded, and values that other rows have too are shared.
+// packedDeposit is the compact form in which the table stores a finalized deposit. Almost every key has such a deposit, and
+// they are rarely read. To save memory, the fields stay encoded, and equal values are shared between rows.
 type packedDeposit struct {
 	// key points to the public key in the key's row.
 	key *[PubkeyLength]byte
 	// settings has the encoded amount, credentials, chain and account, which many deposits have in common.
 	settings unique.Handle[string]
-	// own has the other encoded fields.
+	// own has the remaining encoded fields, which are specific to this deposit.
 	own []byte
-	// signed is the deposit's key in indexSigned.
+	// signed is the deposit's sort key in indexSigned.
 	signed [16]byte
 }
 
@@ -129,13 +129,13 @@ func unpack(row any) any {
 	}
 	d := &fsmpb.Deposit{}
 	if err := proto.Unmarshal(p.appendTo(make([]byte, 0, p.size())), d); err != nil {
-		// This program made the encoding, so it is valid.
+		// This cannot happen, because packedOf has validated the encoding.
 		panic(fmt.Sprintf("decode a final deposit: %v", err))
 	}
 	return d
 }
 
-// depositIndex indexes deposits without decoding packed ones.
+// depositIndex computes the index keys of deposits. It does so without decoding packed deposits.
 type depositIndex struct {
 	rowIndex[*fsmpb.Deposit]
 

@@ -13,7 +13,7 @@ import (
 )
 
 // planStakeChange adds a top-up, withdrawal, exit or consolidation. Each ID gets at most one nonce, so repeating the command
-// is safe. Its value is the [*fsmpb.StakeChange].
+// is safe. The result is the [*fsmpb.StakeChange].
 func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	old := w.stakeChange(c.GetId())
 	op := c.GetOperation()
@@ -55,7 +55,8 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	return Result{Value: s}
 }
 
-// CanPlanAgain reports whether the change is nil, or failed before anything was signed for it.
+// CanPlanAgain reports whether a stake change's ID may be used for a new plan. It may if s is nil, or if s failed before any
+// transaction was signed.
 func CanPlanAgain(s *fsmpb.StakeChange) bool {
 	return s == nil || s.GetState() == fsmpb.StakeChange_STATE_FAILED && len(s.GetAttempts()) == 0 && len(s.GetTxHash()) == 0
 }
@@ -145,8 +146,8 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	return Result{}
 }
 
-// recordVerdict records what the beacon chain did with a finalized request. An ignored request makes the change fail. The
-// change keeps its transaction, so its ID is never signed again.
+// recordVerdict records whether the beacon chain accepted or ignored a request whose transaction is finalized. If the
+// request was ignored, the stake change fails. It still keeps its transaction, so nothing is ever signed for its ID again.
 func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) Result {
 	s = proto.CloneOf(s)
 	s.Reason = truncate(c.GetReason())
@@ -180,9 +181,10 @@ func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
 	}
 }
 
-// rewindStakeChanges prevents a restored state from executing a stake change that the lost history may have executed. A
-// change that has a nonce in the backup continues. All other changes of both states keep their ID but lose their nonce,
-// which [entryTxn.settleAccount] later records as given up.
+// rewindStakeChanges runs during a restore. It prevents the cluster from repeating a stake change that may have been
+// executed after the backup was made. A change that already has a nonce in the backup continues. All other changes, from the
+// backup or from the discarded state, keep their ID but lose their nonce. [entryTxn.settleAccount] later records those
+// nonces as skipped.
 func (w *entryTxn) rewindStakeChanges(old *entryTxn) {
 	changes := gather(lowerBound[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
 	for _, s := range append(changes, gather(lowerBound[*fsmpb.StakeChange](old.txn, tableStakeChanges, nil))...) {
@@ -220,7 +222,8 @@ const (
 	indexOpenChanges = "open"
 	// indexTopUps has the signed top-ups, oldest first.
 	indexTopUps = "top_ups"
-	// indexAwaited has the final changes that await the beacon chain's verdict, oldest first.
+	// indexAwaited has the finalized stake changes that the beacon chain has not yet been seen to accept or ignore, oldest
+	// first.
 	indexAwaited = "awaited"
 )
 
@@ -276,7 +279,8 @@ func (v *View) OpenStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexOpenChanges)
 }
 
-// AwaitedStakeChanges iterates over the final changes that await the beacon chain's verdict.
+// AwaitedStakeChanges iterates over the finalized stake changes that the beacon chain has not yet been seen to accept or
+// ignore.
 func (v *View) AwaitedStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexAwaited)
 }

@@ -8,7 +8,7 @@
 // [StateMachine.Apply] means that this node cannot continue, because the entry is damaged or unknown to this version, or
 // because the node has diverged from the others.
 //
-// Start reading at commands.go, which lists all commands. Three files begin with the states, transitions and invariants of
-// the hard parts: key_assign.go for the assignment of keys, signing.go for the signing decision, and restore_finish.go for
-// restores. DESIGN.md gives the reasons for the design.
+// Start reading at commands.go, which lists all commands. Three files cover the hard parts, and each begins with an overview
+// of its states, transitions and invariants: key_assign.go for the assignment of keys, signing.go for the signing decision,
+// and restore_finish.go for restores. DESIGN.md gives the reasons for the design.
 package fsm

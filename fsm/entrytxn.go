@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// entryTxn is the change that one log entry makes. It holds a write transaction, a copy of the counters, and the command
-// that is being decided.
+// entryTxn is the transaction that applies one log entry. It consists of a write transaction on the tables, a copy of the
+// counters, and the command that is being applied.
 type entryTxn struct {
 	txn   *memdb.Txn
 	meta  *fsmpb.Meta
@@ -26,7 +26,8 @@ type entryTxn struct {
 	dueChanged bool
 	// changedPools lists the named pools that the command has changed. [entryTxn.assignKeys] visits them.
 	changedPools []uint32
-	// storedGeneratedKey is set when the command stores a key in the state generated. Any pool that lacks keys can use it.
+	// storedGeneratedKey is set when the command stores a key whose state is "generated". Any pool that lacks keys can take
+	// such a key.
 	storedGeneratedKey bool
 	// auditLog is nil until the entry adds an audit record.
 	auditLog *auditLog
@@ -73,7 +74,8 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	k.Paused = w.hasOwnPause(k)
 	w.dueChanged = w.dueChanged || quarantineEnds(k) || k.GetPaused() || old.GetPaused()
 	w.countCiphertext(old.GetSealed(), k.GetSealed())
-	// The counts are hashed, so the list gets a place for a newer state only when the first key enters that state.
+	// KeyCounts is hashed, so its length must not depend on the program version. It grows only when the first key enters a
+	// state that has no element yet.
 	for int(k.GetState()) >= len(w.meta.GetKeyCounts()) {
 		w.meta.KeyCounts = append(w.meta.KeyCounts, 0)
 	}

@@ -9,16 +9,16 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A feature level names a set of commands and decisions. The cluster raises its level once the programs of all members
-// support it. Until then it accepts no command of that level, so that a node of the previous version can read every entry
-// while the nodes are upgraded one by one. Each constant is named after the most prominent feature of its level, and
-// docs/development.md lists them all.
+// A feature level stands for a set of commands and the rules for applying them. The cluster raises its level once the
+// programs of all members support it. Until then it accepts no command of that level, so that a node of the previous version
+// can read every entry while the nodes are upgraded one by one. Each constant is named after the most prominent feature of
+// its level, and docs/development.md lists them all.
 const (
 	// baseLevel is the level of a cluster that has never raised it.
 	baseLevel = 0
 	// RestoreLevel added restores, the running hash and checkpoints.
 	RestoreLevel = 1
-	// RefusalCodeLevel made audit records store the reason of a refusal with its arguments, instead of its text.
+	// RefusalCodeLevel changed how audit records store a refusal: as a reason with arguments, and no longer as a sentence.
 	RefusalCodeLevel = 2
 	// SignerLevel added the remote signer.
 	SignerLevel = 3
@@ -45,8 +45,8 @@ func checkFeatureLevel(level uint32) error {
 	return nil
 }
 
-// Accepts refuses a command that needs a higher feature level than the cluster has. Proposers must call it, because such a
-// command in the log would stop every node of an older version.
+// Accepts returns an error for a command that needs a higher feature level than the cluster has. Proposers must call it,
+// because such a command in the log would stop every node of an older version.
 func (v *View) Accepts(c *fsmpb.Command) error {
 	if v.Meta().GetFeatureLevel() == FeatureLevel {
 		return nil
@@ -82,7 +82,7 @@ func (w *entryTxn) requireLevel(level uint32) *Refusal {
 	return refuseFeatureLevelLow(level, w.meta.GetFeatureLevel())
 }
 
-// poolFieldsLevel returns [PoolLevel] for an older command that sets a field for pools.
+// poolFieldsLevel returns [PoolLevel] if a command that predates pools sets one of its pool fields.
 func poolFieldsLevel(c *fsmpb.Command) uint32 {
 	if cmp.Or(c.GetAllocate().GetPool(), c.GetAllocateToSigner().GetPool(), c.GetImportKeys().GetPool()) != "" ||
 		c.GetAllocateToSigner().GetShrink() || len(c.GetCreateToken().GetToken().GetPools()) > 0 {
@@ -91,7 +91,8 @@ func poolFieldsLevel(c *fsmpb.Command) uint32 {
 	return baseLevel
 }
 
-// safeguardFieldsLevel returns [SafeguardLevel] for an older command with a field that an older program would ignore.
+// safeguardFieldsLevel returns [SafeguardLevel] if the command sets a field that was added at that level. An older program
+// would ignore such a field.
 func safeguardFieldsLevel(c *fsmpb.Command) uint32 {
 	limitedToPool := func(t *fsmpb.PauseTarget) bool { return t.GetPool() != "" }
 	if c.GetPutPool().GetSettings().GetNoKeystores() || c.GetPlanStakeChange().GetMaxExitsPerDay() > 0 ||

@@ -186,7 +186,8 @@ func (c *checker) checkImported(k *fsmpb.Key) {
 	c.checkQuarantineSinceImport(k)
 }
 
-// checkQuarantineSinceImport checks that the quarantine after an import or adoption ends only by a proof.
+// checkQuarantineSinceImport checks that an imported or adopted key can leave quarantine only through a proof that nobody
+// else signs with it.
 func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 	if IsQuarantinedSinceImport(k) && (k.GetFence() == 0 || k.GetProofFence() != 0 || k.GetReservedBy() != "") {
 		c.failf("key %x rests since its import at fence %d, its last proof is of fence %d, reserved by %q",
@@ -206,7 +207,7 @@ func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 	}
 }
 
-// checkSearch checks that no index found by the search can be used again.
+// checkSearch checks that the cluster cannot reuse a seed index for which the seed search found a deposit.
 func (c *checker) checkSearch() {
 	s := c.meta.GetSeedSearch()
 	if s.GetFound() > min(s.GetNextIndex(), c.meta.GetNextIndex()) {
@@ -254,7 +255,8 @@ func (c *checker) checkDeposits() {
 	}
 }
 
-// checkNeedlessDeposits checks that no deposit is planned while an unreserved key needs none.
+// checkNeedlessDeposits checks that no request has a planned deposit while it could use an existing key that needs no
+// payment.
 func (c *checker) checkNeedlessDeposits() {
 	w := &entryTxn{txn: c.view.txn}
 	pools := []uint32{0}
@@ -272,7 +274,8 @@ func (c *checker) checkNeedlessDeposits() {
 	}
 }
 
-// checkAccounts checks stops and confirmations of funding accounts.
+// checkAccounts checks that the records of stopped and resumed funding accounts are consistent, and that every used nonce is
+// accounted for.
 func (c *checker) checkAccounts() {
 	for a := range c.view.Accounts() {
 		if a.GetStop() != nil && a.GetStop().GetReason() == "" {
@@ -285,7 +288,7 @@ func (c *checker) checkAccounts() {
 	}
 }
 
-// checkUsedNonces checks that every used nonce belongs to a deposit or was given up.
+// checkUsedNonces checks that every used nonce belongs to a deposit or a stake change, or is recorded as skipped.
 func (c *checker) checkUsedNonces(a *fsmpb.Account) {
 	for _, r := range a.GetGivenUp() {
 		for nonce := r.GetFirst(); nonce <= r.GetLast(); nonce++ {

@@ -9,20 +9,20 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// WaitsForChain reports whether a key stays in quarantine after an operator's confirmation, because the beacon chain has not
-// yet shown that it is inactive. Such a key still counts among the [dueKeys]: pods wait for it, and no deposit is paid to
-// replace it.
+// WaitsForChain reports whether a key stays in quarantine until the beacon chain shows that it is inactive. An operator has
+// already confirmed that its validator is stopped. Such a key still counts among the [dueKeys]: pods wait for it, and no
+// deposit is paid to replace it.
 func WaitsForChain(k *fsmpb.Key) bool {
 	return k.GetProof().GetCheck() != fsmpb.Proof_CHECK_UNSPECIFIED
 }
 
-// IsContradicted reports whether a key in quarantine signed after an operator confirmed that it is stopped.
+// IsContradicted reports whether a quarantined key has signed after an operator confirmed that its validator was stopped.
 func IsContradicted(k *fsmpb.Key) bool {
 	return k.GetProof().GetCheck() == fsmpb.Proof_CHECK_CONTRADICTED
 }
 
-// freeAt returns the cluster time at which the quarantine of a key without an allocation ends. While the key waits for the
-// chain, that time is infinitely far away.
+// freeAt returns the cluster time at which the quarantine of a key without an allocation ends. It returns the maximum value
+// while [WaitsForChain] is true.
 func freeAt(k *fsmpb.Key) uint64 {
 	if WaitsForChain(k) {
 		return math.MaxUint64
@@ -30,8 +30,8 @@ func freeAt(k *fsmpb.Key) uint64 {
 	return k.GetFreeAtMs()
 }
 
-// replacesProof reports whether a new confirmation replaces the one that the key already has. It does if the chain has
-// contradicted the earlier confirmation, or if the new one waives the check of the chain.
+// replacesProof reports whether an operator's new confirmation that a key is stopped replaces the earlier confirmation. It
+// does if the key has signed since the earlier one, or if the new one skips the pending check on the beacon chain.
 func replacesProof(c *fsmpb.ConfirmStopped, k *fsmpb.Key) bool {
 	return IsContradicted(k) || WaitsForChain(k) && !c.GetCheckChain()
 }
@@ -52,7 +52,7 @@ func (v *View) IsWithSigner(k *fsmpb.Key) bool {
 
 // SignedElsewhere reports whether a message that the chain shows for the key must have been signed outside the cluster. The
 // message is the block at blockSlot, or the attestation of the epoch if blockSlot is 0. The caller must ensure that the
-// epoch began after the key's last proof.
+// epoch began after the key's previous user was proven to have stopped.
 func (v *View) SignedElsewhere(k *fsmpb.Key, epoch, blockSlot uint64) bool {
 	if !v.IsWithSigner(k) && k.GetState() != fsmpb.KeyState_KEY_STATE_FREE {
 		return false
@@ -64,9 +64,9 @@ func (v *View) SignedElsewhere(k *fsmpb.Key, epoch, blockSlot uint64) bool {
 	return h.GetAttestation().GetTarget() < epoch
 }
 
-// observeActivity applies what the beacon chain showed about keys. For a key in quarantine that waits for the chain,
-// inactivity ends the wait and activity contradicts the confirmation. Any other key that signed outside the cluster is
-// paused. A finding is ignored if the key has received a newer proof.
+// observeActivity records which keys the beacon chain shows as active or inactive. If a quarantined key is waiting for this
+// check, inactivity ends the wait, and activity marks the operator's confirmation as contradicted. Any other key that signed
+// outside the cluster is paused. A report is ignored if the key has received a newer proof of termination in the meantime.
 func (w *entryTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	current := func(f *fsmpb.ObserveActivity_Finding) *fsmpb.Key {
 		if k := w.key(f.GetPubkey()); k.GetProvenWallMs() == f.GetProvenWallMs() {
@@ -103,10 +103,10 @@ func (w *entryTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch
 	w.putKey(k)
 }
 
-// confirmStoppedElsewhere records an operator's confirmation that a key no longer runs elsewhere. It counts as a new proof,
-// because the other party may have signed until now. The remote signer can use the key at once, because the key's history
-// becomes unknown. A keystore has no such protection, so from [SafeguardLevel] on no pod gets one before the usual wait has
-// ended.
+// confirmStoppedElsewhere records an operator's confirmation that a key no longer runs outside the cluster. This counts as a
+// new proof of termination, because the other party may have signed until now. The remote signer can use the key at once:
+// the key's signing history is marked unknown, so the signer refuses anything that could conflict. A keystore has no such
+// protection. From [SafeguardLevel] on, pods therefore get the keystore only after the usual quarantine period.
 func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
 	k.ProvenSecond = w.clusterSecond()
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
@@ -126,7 +126,8 @@ func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning)
 		k.FreeAtMs = until
 		w.prolongWait(copyAllocation(w.allocation(k.GetHolder())), until)
 	case k.GetProof() != nil:
-		// A key in quarantine that has no proof yet needs no case here: its wait starts with the proof.
+		// Extend the running quarantine. A quarantined key without a proof of termination needs no case of its own, because
+		// its waiting period has not started yet.
 		k.FreeAtMs = until
 	}
 	w.putKey(k)

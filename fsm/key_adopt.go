@@ -16,9 +16,10 @@ const (
 	maxIndex = 1<<32 - 1
 )
 
-// adoptKeys records one part of the seed search, and adds the keys for which that part found a deposit. Another validator
-// client may be signing with these keys, so they are quarantined like imported keys. Indexes below the last one found are
-// never used, because the party that made the deposits may have keystores for them.
+// adoptKeys records the progress of the seed search, which looks on the chain for deposits to keys derived from the seed. It
+// adds the keys for which a deposit was found. Another validator client may be signing with these keys, so they are
+// quarantined like imported keys. The cluster never generates keys at indexes below the highest one found, because the party
+// that made the deposits may have keystores for those indexes.
 func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	if w.secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
@@ -55,7 +56,8 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	return Result{}
 }
 
-// adoptMoreKeys adopts keys that the seed search did not find. Repeating it changes nothing.
+// adoptMoreKeys adds keys of the seed that have a deposit on the chain, but that the seed search did not find. Repeating it
+// changes nothing.
 func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	found := c.GetFound()
 	if w.secret(SecretSeed) == nil {
@@ -66,7 +68,8 @@ func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	}
 	for _, f := range found {
 		if w.atLevel(PoolLevel) && f.GetIndex() >= FirstOfferedIndex {
-			// The seed's next index must stay below the range of offered keys.
+			// Do not advance the seed's next index. It must stay below the range that is reserved for keys that other
+			// parties pay for.
 			w.adoptOffered(f)
 		} else if w.adopt(f) {
 			w.meta.NextIndex = max(w.meta.GetNextIndex(), f.GetIndex()+1)
@@ -112,8 +115,8 @@ func (w *entryTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	return nil
 }
 
-// SameSearch reports whether the search one can continue the search other. Both must read the events of the same contract,
-// and one must not start at an earlier block than other.
+// SameSearch reports whether its first argument can continue the seed search that its second argument describes. Both
+// searches must read the events of the same contract, and the first must not start at an earlier block than the second.
 func SameSearch(one, other *fsmpb.SeedSearch) bool {
 	return one.GetChainId() == other.GetChainId() && bytes.Equal(one.GetGenesisHash(), other.GetGenesisHash()) &&
 		bytes.Equal(one.GetContract(), other.GetContract()) && one.GetStartBlock() >= other.GetStartBlock()
@@ -160,9 +163,10 @@ func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	return nil
 }
 
-// adopt puts a found key into quarantine, and reports whether it did. It adopts a key that is unknown, or for which no
-// deposit was signed. A key with a signed deposit is left alone, because the found deposit may be that one. The exception is
-// a deposit that was paid after a restored backup was made (see wasPaidAfterBackup).
+// adopt quarantines a key for which a deposit was found on the chain, and reports whether it did so. It only takes a key
+// that is unknown, or for which the cluster has signed no deposit. If the cluster has signed a deposit, the one on the chain
+// may be its own, so the key is left alone. The exception is a deposit that was paid after the backup of an unconfirmed
+// restore was made (see wasPaidAfterBackup).
 func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	k := w.key(f.GetPubkey())
 	signed := false
@@ -198,13 +202,13 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	return true
 }
 
-// wasPaidAfterBackup reports whether a restore is unconfirmed and the found deposit is none of the known transactions. The
-// cluster may then have paid it after the backup was made, with a replacement transaction.
+// wasPaidAfterBackup reports whether a restore is unconfirmed and the deposit on the chain matches none of the known
+// transactions. The cluster may then have paid it after the backup was made, with a replacement transaction.
 func (w *entryTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
 	return isRestoreOpen(w.meta) && (isPending(d) || isPlanned(d)) && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
 }
 
-// giveUpNonces records the nonces of a deposit as given up, because the deposit is about to be deleted.
+// giveUpNonces adds a deposit's nonces to the account's list of skipped nonces. It is called before the deposit is deleted.
 func (w *entryTxn) giveUpNonces(d *fsmpb.Deposit) {
 	give := func(chainID uint64, address []byte, nonce uint64) {
 		a := proto.CloneOf(w.account(chainID, address))

@@ -10,18 +10,20 @@ import (
 // MaxKeysPerPod is the maximum number of keys that one pod can request. Servers enforce a lower limit of their own.
 const MaxKeysPerPod = 100_000
 
-// Allocated is the value of an Allocate command.
+// Allocated is the result of an Allocate command.
 type Allocated struct {
-	// Allocation is the allocation of the pod's name, or nil if there is none. It may belong to an earlier UID.
+	// Allocation is the allocation stored under the pod's name, or nil if there is none. It may belong to an earlier pod
+	// that had the same name and another UID.
 	Allocation *fsmpb.Allocation
 	// Request is the pending request of this UID, or nil if the pod has all keys that it asked for.
 	Request *fsmpb.Request
-	// Withheld is set if the pod holds its keys but must not get their secrets now. No disclosure is recorded in that case.
+	// Withheld is set if the pod holds its keys but must not get their secrets now. The audit log then records no disclosure
+	// of the keys.
 	Withheld *Refusal
 }
 
 // allocate gives the pod at least as many keys as it asks for, or stores a request for the missing ones. A repeated command
-// joins the pending request and plans no further deposits. Its value is [Allocated].
+// joins the pending request and plans no further deposits. The result is [Allocated].
 func (w *entryTxn) allocate(c *fsmpb.Allocate) Result {
 	return w.allocateKeys(keyRequest{Allocate: c})
 }
@@ -62,7 +64,7 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 		}
 	}
 	answer := Allocated{Allocation: w.allocation(p)}
-	// The pending request may belong to a later UID of the pod's name.
+	// Return the pending request only if it is this pod's. It could belong to a newer pod with the same name.
 	if r := w.request(p); r.GetPod().GetUid() == p.GetUid() {
 		answer.Request = r
 	}
@@ -78,8 +80,8 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 	return Result{Value: answer}
 }
 
-// requestKeys creates the pod's request, or extends the pending one. A request of an earlier
-// UID is taken over with its reserved keys, so that nothing is paid for twice.
+// requestKeys creates the pod's request, or extends the pending one. If an earlier pod with the same name left a request,
+// this pod takes over that request and its reserved keys, so that nothing is paid for twice.
 func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
 	p := c.GetPod()
 	keys := c.GetKeys()
@@ -127,7 +129,8 @@ func (w *entryTxn) grantFreeKeys(r *fsmpb.Request) {
 	w.storeGrant(r, a)
 }
 
-// extendedAllocation returns a copy of the pod's allocation, or a new allocation if the pod has none. The result has a new fence.
+// extendedAllocation returns a copy of the pod's allocation, or a new allocation if the pod has none. The result has a new
+// fencing token.
 func (w *entryTxn) extendedAllocation(r *fsmpb.Request) *fsmpb.Allocation {
 	a := &fsmpb.Allocation{Pod: r.GetPod(), State: fsmpb.AllocationState_ALLOCATION_STATE_HELD, Remote: r.GetRemote(), Pool: r.GetPool()}
 	if old := w.allocation(r.GetPod()); old != nil {
@@ -155,9 +158,9 @@ func (w *entryTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	w.record("allocation.grant", podName(r.GetPod()), plural(int(r.GetWant()), "key")+w.holderText(a))
 }
 
-// requestFromPredecessor stores a blocked request for a new UID whose pod name still has an allocation of an earlier UID.
-// The request reserves the keys of that allocation. Deposits for further keys are planned only after that allocation has
-// ended.
+// requestFromPredecessor stores the request of a pod while an earlier pod with the same name still has an allocation. The
+// request is marked as blocked, and reserves the keys of that allocation. Deposits for further keys are planned only after
+// that allocation has ended.
 func (w *entryTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 	p := c.GetPod()
 	n := c.GetKeys()
@@ -205,8 +208,8 @@ func (w *entryTxn) newRequest(p *fsmpb.Pod, keys uint32) *fsmpb.Request {
 	return &fsmpb.Request{Pod: p, Keys: keys, Seq: w.meta.GetNextRequest(), SinceWallMs: w.cmd.GetWallMs()}
 }
 
-// resumeHolding returns keys in quarantine to the pod that released them. It is still their
-// holder, so no proof is needed.
+// resumeHolding returns quarantined keys to the pod that had them. No other pod has had the keys in between, so no proof of
+// termination is needed.
 func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return a
@@ -246,7 +249,7 @@ func (w *entryTxn) grantIfReady(r *fsmpb.Request) {
 	w.storeGrant(r, a)
 }
 
-// holderText returns the part of an audit record's detail that names the UID and the fence of an allocation.
+// holderText formats an allocation's pod UID and fencing token for the detail of an audit record.
 func (w *entryTxn) holderText(a *fsmpb.Allocation) string {
 	if !w.audited() {
 		return ""
@@ -258,8 +261,9 @@ func (w *entryTxn) holderText(a *fsmpb.Allocation) string {
 	return text
 }
 
-// checkFreeKeys refuses a request that allows no new deposits, if its pool has too few free and due keys. Keys that the pod
-// already holds or has reserved count toward the request.
+// checkFreeKeys applies to requests that allow no new deposits. It refuses such a request if the pool has too few keys that
+// are free or are expected to become free (see [dueKeys]). Keys that the pod already holds or has reserved count toward the
+// request.
 func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if !c.GetPoolOnly() {
 		return nil
@@ -285,15 +289,16 @@ func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 	return refusePoolShort(podName(c.GetPod()), plural(lacks, "key"), free)
 }
 
-// missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that the pod or an earlier UID of
-// its name holds, and the keys that its request reserves.
+// missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that are held by this pod or by an
+// earlier pod with the same name, and the keys that the pod's request reserves.
 func (w *entryTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmpb.Request) int {
 	switch {
 	case r.GetPod().GetUid() == p.GetUid() && int(r.GetKeys()) >= n:
 		// The command joins the pending request.
 		return 0
 	case held == nil:
-		// The pod takes over the reserved keys of a pending request, even one of an earlier UID.
+		// The pod takes over the reserved keys of a pending request, even if an earlier pod with the same name made that
+		// request.
 		return n - len(r.GetReserved())
 	case held.GetPod().GetUid() == p.GetUid():
 		n -= len(held.GetKeys())

@@ -51,17 +51,17 @@ import (
 // # Requests
 //
 // A pod name has at most one request. The request reserves keys one by one, and is granted as a whole once all of them are
-// free. It is blocked while an earlier UID of the pod's name has an allocation, and then reserves only keys of that
-// allocation. Within each pool, the oldest unblocked request is served first, from these sources in this order:
+// free. The request is blocked while an earlier pod with the same name has an allocation. A blocked request reserves only
+// keys of that allocation. Within each pool, the oldest unblocked request is served first, from these sources in this order:
 //
 //  1. free keys;
 //  2. keys whose deposit is under way and that no request reserves;
 //  3. generated keys, for which a deposit is then planned;
 //  4. free keys that are paused, but only for a request that uses the remote signer.
 //
-// A key is due if it is in quarantine and its proof or its lease sets an end to that, or if it is free but paused. Requests
-// wait for due keys, and deposits are planned only for the rest (see [dueKeys]). If the holder of due keys returns, deposits
-// are planned after all.
+// A key is called due if it is expected to become available without a payment. That covers quarantined keys that have a
+// proof of termination or a lease, and free keys that are paused. Requests wait for due keys, and deposits are planned only
+// for the rest (see [dueKeys]). If the previous holder takes its due keys back, deposits are planned after all.
 //
 // A deposit that was never signed is dropped as soon as a paid or due key can take its place. A signed deposit is never
 // dropped for that reason, because its transaction may already have been sent.
@@ -83,8 +83,8 @@ import (
 // assignKeys gives unreserved keys to requests, and plans or drops deposits, until the invariants above hold. It handles the
 // default pool and its spare keys first, and then each named pool that has changed.
 //
-// Pools have only the generated keys in common. Dropping a deposit makes its key generated again, and another pool may need
-// that key, so the loop then runs again.
+// Pools affect each other only through generated keys, which any pool can take. Dropping a deposit returns its key to the
+// "generated" state. Another pool may need that key, so the loop then runs again.
 func (w *entryTxn) assignKeys() {
 	for again := true; again; again = w.storedGeneratedKey {
 		w.fillRequests(0)
@@ -100,7 +100,8 @@ func (w *entryTxn) assignKeys() {
 			w.fillRequests(pool)
 			w.updateSharedKeys(pool)
 			w.planShared(pool)
-			// The first call could not yet use the keys that became free because the pool is no longer shared.
+			// If the pool has stopped being shared, updateSharedKeys has just made its keys free. Give them to the requests
+			// too.
 			w.fillRequests(pool)
 		}
 		w.changedPools = nil
@@ -114,8 +115,8 @@ func (w *entryTxn) markPoolChanged(pool uint32) {
 	}
 }
 
-// poolsToVisit returns the IDs of the changed pools in ascending order. If the unplaced keys have changed it returns all
-// named pools, because unplaced keys stop the deposits of every named pool.
+// poolsToVisit returns the IDs of the changed pools in ascending order. It returns all named pools if a key without a pool
+// has changed (see [IsUnplaced]), because such keys block deposits in every named pool.
 func (w *entryTxn) poolsToVisit() (pools []uint32) {
 	if !slices.Contains(w.changedPools, unplaced) {
 		return slices.Compact(slices.Sorted(slices.Values(w.changedPools)))
@@ -126,7 +127,8 @@ func (w *entryTxn) poolsToVisit() (pools []uint32) {
 	return pools
 }
 
-// poolsNeedingKeys returns the pools that have an unfilled request, and the shared pools that are below their number of keys.
+// poolsNeedingKeys returns the pools in which a request still lacks keys, and the shared pools that have fewer keys than
+// configured.
 func poolsNeedingKeys(txn *memdb.Txn) (pools []uint32) {
 	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled) {
 		pools = append(pools, r.GetPool())
@@ -166,8 +168,8 @@ func (w *entryTxn) fillRequests(pool uint32) {
 	w.reservePausedKeys(pool)
 }
 
-// reservePausedKeys gives paused keys to the requests for the remote signer that still lack keys. The signer refuses to sign
-// with a paused key, but the pod can sign with its other keys. If the pod waited instead, all of them would miss their
+// reservePausedKeys gives paused keys to requests that use the remote signer and still lack keys. The signer refuses to sign
+// with a paused key, but the pod can sign with its other keys. If the pod waited instead, all of its keys would miss their
 // duties.
 func (w *entryTxn) reservePausedKeys(pool uint32) {
 	nextPaused := func(pool uint32) *fsmpb.Key { return w.firstKey(indexPaused, pool) }
@@ -181,8 +183,9 @@ func (w *entryTxn) reservePausedKeys(pool uint32) {
 	}
 }
 
-// replacePlannedDeposits drops the unsigned deposits of requests, for as long as paid keys or due keys can take their place.
-// Each swap drops one deposit and plans none, so the loop ends.
+// replacePlannedDeposits drops unsigned deposits that were planned for requests. It continues while keys that are already
+// paid for, or are expected to become free, can take their place. Each swap drops one deposit and plans none, so the loop
+// ends.
 func (w *entryTxn) replacePlannedDeposits(pool uint32) {
 	for d := w.firstUnpaidDeposit(pool); d != nil; d = w.firstUnpaidDeposit(pool) {
 		k := w.firstPaidKey(pool)
@@ -194,8 +197,8 @@ func (w *entryTxn) replacePlannedDeposits(pool uint32) {
 	}
 }
 
-// reserveForAll reserves keys for the unfilled requests of a pool, oldest first. It leaves as many places open as there are
-// due keys.
+// reserveForAll reserves keys for the pool's requests that still lack some, oldest request first. It plans no deposits for
+// the part of the demand that [dueKeys] will cover.
 func (w *entryTxn) reserveForAll(pool uint32) {
 	from := func(next func(pool uint32) *fsmpb.Key) {
 		for {
@@ -235,7 +238,8 @@ func (w *entryTxn) firstPaidKey(pool uint32) *fsmpb.Key {
 	return nil
 }
 
-// reserveKeys reserves keys from next until the request is filled or next returns nil. It reports whether the request is filled.
+// reserveKeys calls next repeatedly and reserves each key that it returns, until the request has enough keys or next returns
+// nil. It reports whether the request has enough keys.
 func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key) bool {
 	for len(r.GetReserved()) < int(r.GetWant()) {
 		k := next(r.GetPool())
@@ -270,7 +274,7 @@ func (w *entryTxn) firstAvailable(pool uint32) *fsmpb.Key {
 	return lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 }
 
-// swap replaces the reserved key of the unsigned deposit d with a paid key, and drops d.
+// swap makes a request reserve the key paid in place of the key of the unsigned deposit d. It then drops d.
 func (w *entryTxn) swap(d *fsmpb.Deposit, paid *fsmpb.Key) {
 	unpaid := copyKey(w.key(d.GetPubkey()))
 	r := copyRequest(w.requestOf(unpaid))
@@ -287,8 +291,8 @@ func (w *entryTxn) swap(d *fsmpb.Deposit, paid *fsmpb.Key) {
 	w.grantIfReady(r)
 }
 
-// unreserve ends the reservation of a key. If the key's deposit was never signed, it is dropped, and the key is generated
-// again. Any other key keeps its state and becomes available to other requests.
+// unreserve ends the reservation of a key. If the key's deposit was never signed, the deposit is dropped and the key returns
+// to the "generated" state. Any other key keeps its state and becomes available to other requests.
 func (w *entryTxn) unreserve(k *fsmpb.Key) {
 	k.ReservedBy = ""
 	if d := w.deposit(k.GetPubkey()); d != nil && isUnpaid(d) {
@@ -299,7 +303,7 @@ func (w *entryTxn) unreserve(k *fsmpb.Key) {
 	w.putKey(k)
 }
 
-// trim ends the reservations of a request that exceed the number of keys that it wants.
+// trim releases the surplus reservations of a request that has reserved more keys than it wants.
 func (w *entryTxn) trim(r *fsmpb.Request) {
 	if size(r.GetReserved()) <= r.GetWant() {
 		return
@@ -331,8 +335,8 @@ func (w *entryTxn) deleteRequest(r *fsmpb.Request) {
 	w.record("allocation.withdraw", podName(r.GetPod()), plural(int(r.GetWant()), "key")+w.textIfAudited(", UID %s", r.GetPod().GetUid()))
 }
 
-// free makes keys free, and grants the requests that waited for them. While a restore is unconfirmed it quarantines the keys
-// instead, because they may have been assigned after the backup was made.
+// free marks keys as available, and grants the requests that waited for them. While a restore is unconfirmed it quarantines
+// the keys instead, because they may have been assigned after the backup was made.
 func (w *entryTxn) free(keys []*fsmpb.Key) {
 	if isRestoreOpen(w.meta) {
 		for _, k := range keys {
@@ -368,9 +372,9 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 // dueKeys counts the keys of a pool that are expected to become available without a payment. Requests wait for these keys,
 // and no deposit is planned in their place.
 //
-// From [PoolLevel] on, these are the keys in quarantine that have a proof or a lease, unless the pod's next UID reserves
-// them. From [SafeguardLevel] on, free keys that are paused count too, because a pause can end but a deposit cannot be taken
-// back.
+// From [PoolLevel] on, these are the quarantined keys that have a proof of termination or a lease. Keys that a newer pod
+// with the same name has reserved do not count. From [SafeguardLevel] on, free keys that are paused count too, because a
+// pause can end but a deposit cannot be taken back.
 func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	if meta.GetFeatureLevel() < PoolLevel {
 		return 0
@@ -391,7 +395,8 @@ func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {
 	return countWith(txn, tableKeys, indexPaused, poolKey(pool), math.MaxInt)
 }
 
-// AwaitedPause returns the pause of a free key that the requests of a pool wait for, or nil if other keys will suffice.
+// AwaitedPause returns the pause that keeps a pool's requests waiting, because they need a free key that is paused. It
+// returns nil if the requests can be served without paused keys.
 func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
 	k := firstWith[*fsmpb.Key](v.txn, tableKeys, indexPaused, poolKey(pool))
 	if k == nil || lackingKeys(v.txn, pool) <= dueKeys(v.txn, v.Meta(), pool)-pausedFreeKeys(v.txn, pool) {
@@ -400,13 +405,14 @@ func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
 	return v.Pause(KeyTarget(k.GetPubkey()))
 }
 
-// isDue reports whether the allocation is in quarantine and has a proof or a lease. The expiry of a lease is a proof.
+// isDue reports whether the allocation is in a quarantine that will end without further input. That needs a proof of
+// termination, or a lease, whose expiry counts as such a proof.
 func isDue(a *fsmpb.Allocation) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && (a.GetProof() != nil || isLeased(a))
 }
 
-// dueKeysOf returns the cluster time at which the quarantine of a due allocation ends, and how many of its keys are not
-// reserved by the pod's next UID. Both are 0 if the allocation is not due.
+// dueKeysOf returns the cluster time at which an allocation's quarantine ends, and how many keys then become available. Keys
+// that a newer pod with the same name has reserved do not count. Both results are 0 unless [isDue] is true.
 func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
 	if !isDue(a) {
 		return 0, 0
@@ -428,7 +434,7 @@ func lackingKeys(txn *memdb.Txn, pool uint32) int {
 	return n
 }
 
-// unclaimedDueKeys counts the due keys that remain after all unfilled requests have been served.
+// unclaimedDueKeys returns how many of the [dueKeys] will be left over after all waiting requests have been served.
 func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	due := dueKeys(txn, meta, pool)
 	if due == 0 {
@@ -437,7 +443,7 @@ func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	return max(0, due-lackingKeys(txn, pool))
 }
 
-// reassignAfterCommand runs after every command. It calls assignKeys if the command has changed the due keys or a named
+// reassignAfterCommand runs after every command. It calls assignKeys if the command has changed the [dueKeys] or a named
 // pool, or has stored a generated key that a named pool may need.
 func (w *entryTxn) reassignAfterCommand() {
 	if w.dueChanged && w.atLevel(PoolLevel) && !isRestoreOpen(w.meta) || len(w.changedPools) > 0 || w.storedGeneratedKey && hasPools(w.txn) {
@@ -447,7 +453,8 @@ func (w *entryTxn) reassignAfterCommand() {
 	w.storedGeneratedKey = false
 }
 
-// dropCoveredDeposits drops one unsigned deposit of a request for each unclaimed due key.
+// dropCoveredDeposits drops unsigned deposits that were planned for requests. It drops one for each key that
+// [unclaimedDueKeys] counts, because the request can wait for that key instead.
 func (w *entryTxn) dropCoveredDeposits(pool uint32) {
 	for range unclaimedDueKeys(w.txn, w.meta, pool) {
 		d := w.firstUnpaidDeposit(pool)
@@ -458,15 +465,15 @@ func (w *entryTxn) dropCoveredDeposits(pool uint32) {
 	}
 }
 
-// dropPlanned drops a deposit that was never signed. If a request reserved its key, that request is unfilled again.
+// dropPlanned drops a deposit that was never signed. If a request reserved its key, that request lacks a key again.
 func (w *entryTxn) dropPlanned(d *fsmpb.Deposit) {
 	k := copyKey(w.key(d.GetPubkey()))
 	w.leaveRequest(k)
 	w.unreserve(k)
 }
 
-// DueFor returns the cluster time, in milliseconds, at which the due keys that the request waits for will be free. It takes
-// into account that older requests are served first.
+// DueFor returns the cluster time, in milliseconds, at which the quarantined keys that the request is waiting for will be
+// free. It takes into account that older requests are served first.
 func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	needed := 0
 	for other := range rows[*fsmpb.Request](v.txn, tableRequests, indexUnfilled, poolKey(r.GetPool())...) {

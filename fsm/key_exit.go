@@ -36,8 +36,8 @@ func exitsToday(txn *memdb.Txn, pool uint32) int {
 }
 
 // ExitCommands returns the commands that must be applied before exits are signed. Below [SafeguardLevel], exits can be
-// recorded but not counted. If a limit is set, the result is still an AllowExits, which such a cluster refuses because it
-// cannot enforce the limit.
+// recorded but not counted. If a daily limit is set, ExitCommands returns an AllowExits even below that level. The cluster
+// then refuses the command, because it cannot enforce the limit.
 func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	if v.Meta().GetFeatureLevel() >= SafeguardLevel || c.GetMaxPerDay() > 0 {
 		return []*fsmpb.Command{{Body: &fsmpb.Command_AllowExits{AllowExits: c}}}
@@ -74,7 +74,8 @@ func exitingKeys(c *fsmpb.AllowExits) [][]byte {
 
 func exitsSubject(c *fsmpb.AllowExits) subject { return subject{ExitAction, hexNames(exitingKeys(c))} }
 
-// EndsValidator reports whether a stake change ends the key's validator. A consolidation does, unless the key is its own target.
+// EndsValidator reports whether a stake change ends the key's validator. An exit does, and so does a consolidation into
+// another validator.
 func EndsValidator(op *fsmpb.StakeOperation) bool {
 	merges := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION && string(op.GetTarget()) != string(op.GetPubkey())
 	return merges || op.GetKind() == fsmpb.StakeOperation_KIND_EXIT
@@ -127,8 +128,8 @@ func (w *entryTxn) expireCountedExits() {
 	}
 }
 
-// keepCountedExits copies the counted exits of the discarded state for the rest of their 24 hours, so that a restore does
-// not reset the limit.
+// keepCountedExits runs during a restore. It copies the exits that count toward the daily limit from the discarded state, so
+// that the restore does not reset the limit. Each exit keeps the remainder of its 24 hours.
 func (w *entryTxn) keepCountedExits(old *entryTxn) {
 	for exit := range lowerBound[*fsmpb.CountedExit](old.txn, tableCountedExits, nil) {
 		pool, exists := w.samePool(old, exit.GetPool())

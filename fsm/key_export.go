@@ -63,8 +63,9 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 			return refuseKeyWithSigner(hexName(pubkey), podName(k.GetHolder()))
 		}
 	case fsmpb.KeyState_KEY_STATE_RESTING:
-		// A key can be exported if its quarantine has a proof and the wait is over. It may still wait for its deposit.
-		// From SafeguardLevel it must not wait for the chain, which may have shown that it still signs elsewhere.
+		// A quarantined key can be exported once it has a proof of termination and the waiting period is over, even if its
+		// deposit has not been found. From SafeguardLevel on, any check on the beacon chain must also have passed, because
+		// the key may still be signing elsewhere.
 		mayRunElsewhere := w.atLevel(SafeguardLevel) && WaitsForChain(k)
 		if k.GetProof() == nil || mayRunElsewhere || k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 			return w.refuseInUse(k)
@@ -74,9 +75,9 @@ func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
 	return nil
 }
 
-// checkRepeatedExport decides about a key that is already retired. If it was retired for another reason than an export, it
-// skipped the quarantine, so its last holder may still sign. If it was exported, the caller must repeat that export's ID or
-// confirm that the earlier copy is destroyed.
+// checkRepeatedExport decides whether an already retired key may be exported. A key that was retired for any reason other
+// than an export is refused: it skipped the quarantine, so its last holder may still sign. For a key that was exported
+// before, the caller must repeat that export's ID, or confirm that the earlier copy is destroyed.
 func checkRepeatedExport(c *fsmpb.ExportKeys, k *fsmpb.Key) *Refusal {
 	switch {
 	case k.GetRetiredReason() != RetiredExported:
@@ -87,7 +88,7 @@ func checkRepeatedExport(c *fsmpb.ExportKeys, k *fsmpb.Key) *Refusal {
 	return nil
 }
 
-// keepExports retires the keys of a restored state that the discarded state had exported.
+// keepExports runs during a restore. It retires every key that was exported according to the discarded state.
 func (w *entryTxn) keepExports(old *entryTxn) {
 	g := newRetirement()
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
@@ -108,7 +109,8 @@ func CanReturn(k *fsmpb.Key) bool {
 	return reason == RetiredExported || reason == RetiredForeign || reason == RetiredOperator && IsFromOutside(k)
 }
 
-// returnKey quarantines a retired key like a newly imported one, and reports whether it did.
+// returnKey brings a retired key back when it is imported, and reports whether it did. The key is quarantined like a newly
+// imported one.
 func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 	d := w.deposit(old.GetPubkey())
 	if !w.atLevel(ExportLevel) || !CanReturn(old) || d != nil && isOpen(d) {

@@ -12,16 +12,16 @@ import (
 // the overhead of the cipher.
 const maxSealedKey = 256
 
-// indexKeyFreeAt has the keys for which [quarantineEnds] is true, by the cluster time at which the quarantine ends.
+// indexKeyFreeAt has the keys for which [quarantineEnds] is true, ordered by the cluster time at which the quarantine ends.
 const indexKeyFreeAt = "import_free_at"
 
-// Imported is the value of an ImportKeys command. It says for each key whether the key is new or has returned from
+// Imported is the result of an ImportKeys command. It says for each key whether the key is new or has returned from
 // retirement. The command leaves all other keys unchanged.
 type Imported []bool
 
 // importKeys adds keys that were created outside the cluster. Another validator client may be signing with them, so they are
-// quarantined until an operator confirms that it is stopped. A known key changes only if it [CanReturn], so repeating the
-// command is safe.
+// quarantined until an operator confirms that this client is stopped. A key that already exists changes only if [CanReturn]
+// is true, so repeating the command is safe.
 func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
@@ -72,14 +72,14 @@ func (v *View) QuarantinedWithoutPod() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexWithoutPod)
 }
 
-// IsQuarantinedSinceImport reports whether the key is in quarantine because it [IsFromOutside], and not because of a pod or
-// a restore.
+// IsQuarantinedSinceImport reports whether the key is in quarantine because it may be in use outside the cluster (see
+// [IsFromOutside]). It is false for a quarantine caused by a pod or a restore.
 func IsQuarantinedSinceImport(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && IsFromOutside(k) && !k.GetRestored()
 }
 
-// quarantineEnds reports whether a key without an allocation has a proof, and waits neither for its deposit nor for a pool.
-// Its quarantine then ends at [freeAt].
+// quarantineEnds reports whether a quarantined key without an allocation will become free at [freeAt]. The key must have a
+// proof of termination, and must not be waiting for its deposit to be found or for an admin to choose its pool.
 func quarantineEnds(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !WaitsForDeposit(k) && !IsUnplaced(k)
 }
@@ -124,7 +124,7 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	return Result{}
 }
 
-// endQuarantinesWithoutPod frees the keys outside of allocations whose quarantine has ended.
+// endQuarantinesWithoutPod frees the keys that have no allocation and whose quarantine has ended.
 func (w *entryTxn) endQuarantinesWithoutPod() {
 	var freed []*fsmpb.Key
 	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexKeyFreeAt) {
@@ -169,8 +169,8 @@ func WaitsForDeposit(k *fsmpb.Key) bool {
 	return lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED
 }
 
-// firstDepositCheck returns the initial deposit check of an imported key. The check is pending only if a member has deposit
-// settings, because other members do not read the chain.
+// firstDepositCheck returns the initial state of the search for an imported key's deposit. The search is pending only if
+// some member has deposit settings, because members without them do not read the chain.
 func (w *entryTxn) firstDepositCheck() fsmpb.DepositCheck {
 	for m := range lowerBound[*fsmpb.Member](w.txn, tableMembers, nil) {
 		if m.GetDepositSettings() != "" && w.atLevel(ExportLevel) {

@@ -8,11 +8,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// release takes a pod's keys back, or withdraws its request if the fence is 0. Without a proof that the holder can no longer
-// sign, the keys stay in quarantine until a proof arrives. With a proof they are free after wait_ms of cluster time.
+// release takes a pod's keys back. If the command's fencing token is 0, it withdraws the pod's request instead. Without a
+// proof that the holder can no longer sign, the keys stay in quarantine until a proof arrives. With a proof they are free
+// after wait_ms of cluster time.
 //
-// A repeated release is refused with StaleFence or NotFound, and changes nothing. A release that names a UID never affects
-// another UID of the pod's name, whatever its fence.
+// A repeated release is refused with StaleFence or NotFound, and changes nothing. A release that specifies a UID never
+// affects another pod with the same name, whatever the fencing token.
 func (w *entryTxn) release(c *fsmpb.Release) Result {
 	if c.GetProof() != nil && !isProof(c.GetProof()) {
 		return Result{Refusal: refuseProofInvalid(c.GetProof().GetKind())}
@@ -53,8 +54,8 @@ func filterByUID[T interface {
 	return x
 }
 
-// isProof reports whether a Release may carry this kind of proof. Only the state machine itself creates proofs of the remote
-// signer.
+// isProof reports whether a Release may carry this kind of proof. Only the state machine itself may create a proof of the
+// kind REMOTE_SIGNER.
 func isProof(p *fsmpb.Proof) bool {
 	_, known := fsmpb.Proof_Kind_name[int32(p.GetKind())]
 	return known && p.GetKind() != fsmpb.Proof_KIND_UNSPECIFIED && p.GetKind() != fsmpb.Proof_KIND_REMOTE_SIGNER
@@ -69,9 +70,10 @@ type releaseReason struct {
 	waitMS uint64
 }
 
-// quarantine puts an allocation into quarantine, and frees its keys at once if there is a proof and no wait remains. A pod
-// of the remote signer needs neither a proof from the caller nor a new wait. If why has no code, an allocation that is
-// already in quarantine keeps its code. The pod's pending request is withdrawn, because the pod must not get further keys.
+// quarantine puts an allocation into quarantine. If there is a proof of termination and no waiting time remains, it frees
+// the keys at once. A pod that uses the remote signer needs neither a proof from the caller nor a new waiting period. If
+// why.code is empty, an allocation that is already in quarantine keeps its code. The pod's pending request is withdrawn,
+// because the pod must not get further keys.
 func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	if r := w.request(old.GetPod()); r.GetPod().GetUid() == old.GetPod().GetUid() {
 		w.withdraw(r)
@@ -84,7 +86,7 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	a := copyAllocation(old)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	if held {
-		// The code and detail described the running holder, not the quarantine.
+		// Clear the code and detail. They described the pod while it was running, and do not apply to the quarantine.
 		a.Code = ""
 		a.Detail = ""
 	}
@@ -128,8 +130,8 @@ func reasonSuffix(code string) string {
 	return ", " + truncate(code)
 }
 
-// recordProof stores the proof in the allocation, and sets the end of the quarantine. The leader's wall clock is stored as
-// the latest moment at which the holder can have signed.
+// recordProof stores the proof of termination in the allocation, and sets the end of the quarantine. It also stores the
+// leader's wall-clock time. The holder cannot have signed after that time.
 func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 	a.Proof = &fsmpb.Proof{
 		Kind: why.proof.GetKind(), By: truncate(why.proof.GetBy()), Detail: truncate(why.proof.GetDetail()), WallMs: w.cmd.GetWallMs(),
@@ -142,9 +144,10 @@ func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 	w.record("allocation.proof", podName(a.GetPod()), a.GetProof().GetKind().String()+" by "+a.GetProof().GetBy()+w.holderText(a))
 }
 
-// successorTakesAll reports whether the pod's next UID may skip the wait after a proof. It must take all keys of the
-// allocation at once, so that none of them reaches another pod early. It must also be protected from what the keys have
-// signed: it imports their slashing protection, or it uses the remote signer, which treats their history as unknown.
+// successorTakesAll reports whether a new pod with the same name may take over the allocation's keys without waiting for the
+// quarantine to end. The new pod must take all of the keys at once, so that none of them reaches another pod early. It must
+// also be unable to contradict earlier signatures: it either imports the slashing protection data, or uses the remote
+// signer, which treats the keys' history as unknown.
 func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	r := w.request(a.GetPod())
 	n := size(a.GetKeys())
@@ -162,11 +165,11 @@ func (w *entryTxn) clusterSecond() uint32 {
 	return uint32(min(w.meta.GetClusterTimeMs()/1000+1, math.MaxUint32))
 }
 
-// maxWaitMS keeps sums of cluster time within 64 bits.
+// maxWaitMS caps waiting periods, so that adding one to the cluster time cannot overflow.
 const maxWaitMS = 1 << 50
 
-// endQuarantine frees the keys of an allocation whose holder is proven to have stopped, and unblocks the request of the
-// pod's next UID.
+// endQuarantine frees the keys of an allocation whose holder is proven to have stopped, and unblocks the request of a newer
+// pod with the same name.
 func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 	mustDelete(w.txn, tableAllocations, a)
 	w.markPoolChanged(a.GetPool())
@@ -182,7 +185,8 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 		}
 		k.FreeAtMs = 0
 		if w.atLevel(PoolLevel) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			// The successor takes the key before the wait is over. Other pods must still wait for the rest of it.
+			// A new pod with the same name takes the key before the quarantine is over. Remember its end, because other pods
+			// must still wait until then.
 			k.FreeAtMs = a.GetFreeAtMs()
 		}
 		keys[i] = k
@@ -191,7 +195,7 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 	w.free(keys)
 }
 
-// unblock continues a request that waited for the end of the pod's allocation.
+// unblock resumes a request that waited for the end of the pod's allocation.
 func (w *entryTxn) unblock(p *fsmpb.Pod) {
 	if r := w.request(p); r.GetBlocked() {
 		r = copyRequest(r)
@@ -204,11 +208,11 @@ func (w *entryTxn) unblock(p *fsmpb.Pod) {
 // CodeLeaseExpired is the code of allocations that are quarantined because their lease expired.
 const CodeLeaseExpired = "lease-expired"
 
-// maxLeaseMS keeps sums of cluster time within 64 bits.
+// maxLeaseMS caps the duration of a lease, so that adding it to the cluster time cannot overflow.
 const maxLeaseMS = 1 << 50
 
 // renewLease extends the lease of a pod's allocation to the given duration from now, or starts a lease. It never shortens
-// one. Its value is the cluster time at which the lease expires.
+// one. The result is the cluster time at which the lease expires.
 //
 // The command is refused with StaleFence or NotFound if the keys are in quarantine or if the UID or fence differs. The pod
 // must then stop signing. As an exception, keys that are in quarantine only because the lease expired return to the pod,
@@ -265,7 +269,7 @@ func (w *entryTxn) endLeases() {
 
 const maxObservePods = 1000
 
-// ObservedPods is the value of an ObservePods command. It counts the observations that changed the state. The others were
+// ObservedPods is the result of an ObservePods command. It counts the observations that changed the state. The others were
 // already known, or referred to an earlier allocation.
 type ObservedPods int
 
@@ -345,9 +349,9 @@ func (w *entryTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 	return true
 }
 
-// proofApplies reports whether the proof concerns this pod. An out-of-service taint counts only for the Kubernetes node on
-// which the pod was recorded. The node's name is not enough: another Kubernetes cluster may have a node of that name, and a
-// new machine may have taken the name under another UID.
+// proofApplies reports whether the proof of termination is valid for this pod. An out-of-service taint counts only for the
+// Kubernetes node on which the pod was recorded. Comparing the node's name is not enough. Another Kubernetes cluster may
+// have a node with that name, and a new machine may have reused the name with a different UID.
 func proofApplies(o *fsmpb.PodObservation, a *fsmpb.Allocation, kubernetes string) bool {
 	return o.GetProof().GetKind() != fsmpb.Proof_KIND_OUT_OF_SERVICE ||
 		a.GetNode() != "" && a.GetNode() == o.GetNode() && a.GetKubernetesUid() == kubernetes &&

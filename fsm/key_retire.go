@@ -15,8 +15,8 @@ const (
 	RetiredWithdrawn = "withdrawn"
 	// RetiredForeign means that a third party made the deposit, perhaps with its own withdrawal address.
 	RetiredForeign = "foreign"
-	// RetiredRestored means that the key's deposit came from a backup and is lost. Another deposit may have been signed after
-	// the backup, so repeating it could pay twice.
+	// RetiredRestored means that the key's deposit transaction was restored from a backup and can no longer be included.
+	// Another deposit may have been signed after the backup, so signing a new one could pay twice.
 	RetiredRestored = "restored"
 	// RetiredOperator means that an operator decided to retire the key.
 	RetiredOperator = "operator"
@@ -138,8 +138,8 @@ func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) 
 	w.recordRetirement(was, k)
 }
 
-// recordRetirement writes the audit record of a retirement. The record names the last holder, because the state forgets it
-// and its validator client may still be running.
+// recordRetirement writes the audit record of a retirement. The record includes the key's last holder, because the state no
+// longer stores that pod, and its validator client may still be running.
 func (w *entryTxn) recordRetirement(was, k *fsmpb.Key) {
 	detail := k.GetRetiredReason() + ": " + k.GetRetiredDetail()
 	if h := was.GetHolder(); h != nil {
@@ -171,9 +171,9 @@ func (w *entryTxn) dropReserved(p *fsmpb.Pod, removed map[string]bool) {
 	mustInsert(w.txn, tableRequests, r)
 }
 
-// dropHeld removes keys from an allocation and gives the allocation a new fence. The remaining keys keep their order, and an
-// empty allocation is deleted. If the pod has a pending request, that request grows by the removed keys, so that the pod
-// still gets as many as it asked for.
+// dropHeld removes keys from an allocation and gives the allocation a new fencing token. The remaining keys keep their
+// order, and an empty allocation is deleted. If the pod has a pending request, that request grows by the removed keys, so
+// that the pod still gets as many as it asked for.
 func (w *entryTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
 	a := copyAllocation(w.allocation(p))
 	had := size(a.GetKeys())
@@ -193,8 +193,8 @@ func (w *entryTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-// FrontRun is the prefix of a retirement's detail, and of the reason for stopping an account, after a front-run. In a
-// front-run, a valid deposit with other withdrawal credentials is included before the intended one.
+// FrontRun marks messages about a front-run deposit. It is the prefix of the retired key's detail, and of the reason why the
+// account was stopped. A deposit is front-run when a valid deposit with other withdrawal credentials is included before it.
 const FrontRun = "front-run: "
 
 // RetireFrontRun returns the command that retires a key whose deposit was front-run. Below [PoolLevel] the command cannot
@@ -208,8 +208,9 @@ func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	return &fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: c}}
 }
 
-// stopAfterFrontRun stops the account that paid for the key. The other party knew the key's secret before any pod did, so it
-// probably has the seed. It could then front-run the deposit of every further key.
+// stopAfterFrontRun stops the account that paid for a key whose deposit was front-run. The attacker knew the key's secret
+// before any pod did, and therefore probably has the seed. With the seed, the attacker could front-run every further
+// deposit.
 func (w *entryTxn) stopAfterFrontRun(pubkey []byte, reason string) {
 	d := w.deposit(pubkey)
 	if a := w.account(d.GetChainId(), d.GetAccount()); a != nil && w.key(pubkey).GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
@@ -220,8 +221,8 @@ func (w *entryTxn) stopAfterFrontRun(pubkey []byte, reason string) {
 // maxStatus is the maximum length of a validator's status, in bytes.
 const maxStatus = 64
 
-// observeValidators stores the beacon chain's data about validators, and pauses pools that ask for it after a slashing.
-// Unknown public keys are skipped.
+// observeValidators stores the beacon chain's data about validators, and pauses a pool after a slashing if the pool is
+// configured that way. Unknown public keys are skipped.
 func (w *entryTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 	for _, v := range c.GetValidators() {
 		if len(v.GetStatus()) > maxStatus {

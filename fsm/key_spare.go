@@ -68,9 +68,9 @@ func (w *entryTxn) planSpareKeys() {
 	}
 }
 
-// unreservedDeposits looks at the unfinished deposits of a pool whose key no request reserves. It returns the number of
-// signed ones, and the list of those that were never signed, oldest first. A lost deposit is in neither group (see
-// [entryTxn.isWanted]).
+// unreservedDeposits examines a pool's unfinished deposits whose keys are not reserved. It returns how many of them are
+// signed, and lists the ones that were never signed, oldest first. A deposit whose transactions were lost is in neither
+// group (see [entryTxn.isWanted]).
 func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsmpb.Deposit) {
 	for k := range rows[*fsmpb.Key](txn, tableKeys, indexDepositing, poolKey(pool)...) {
 		d := first[*fsmpb.Deposit](txn, tableDeposits, k.GetPubkey())
@@ -110,7 +110,7 @@ func (v *View) SpareShortfall() int {
 	return max(0, wanted-have-countFree(v.txn, 0, wanted-have))
 }
 
-// checkSpares checks that the right number of spare deposits is planned.
+// checkSpares checks that the right number of deposits is planned for spare keys.
 func (c *checker) checkSpares() {
 	s := c.view.Spares()
 	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned+unclaimedDueKeys(c.view.txn, c.meta, 0) > s.Wanted {

@@ -68,7 +68,8 @@ func (w *entryTxn) anyPaused(pubkeys [][]byte) bool {
 	return slices.ContainsFunc(pubkeys, func(pubkey []byte) bool { return w.key(pubkey).GetPaused() })
 }
 
-// checkKeystoreRequests checks that no request for keystores is in a pool that bans them, or reserves a paused free key.
+// checkKeystoreRequests checks the pending requests for keystores. Such a request must not be in a pool that bans keystores,
+// and must not reserve a free key that is paused.
 func (c *checker) checkKeystoreRequests() {
 	for r := range c.view.Requests() {
 		if r.GetRemote() {

@@ -31,7 +31,7 @@ type StateMachine struct {
 	store atomic.Pointer[store]
 }
 
-// store holds the database. Its channel is closed when a snapshot or a restored backup replaces the database.
+// store wraps the database. The channel replaced is closed when a snapshot or a restored backup replaces the database.
 type store struct {
 	db       *memdb.MemDB
 	replaced chan struct{}
@@ -162,8 +162,9 @@ func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
 	case !row.duringRestore && isRestoreOpen(w.meta):
 		return refuseRestoreUnconfirmed(w.meta.GetRestore().GetNumber())
 	}
-	// The refusal of a later command names the first of these two levels that the cluster lacks, except for ObserveCluster.
-	// Released versions answered that way, and refusals are hashed, so this must not change.
+	// If the command needs a level above one of these two, and the cluster lacks that one too, the refusal reports the
+	// lowest missing one of the two. ObserveCluster is an exception. Released versions behaved this way, and refusals are
+	// hashed, so this must not change.
 	for _, level := range [...]uint32{RestoreLevel, SignerLevel} {
 		if level < row.level && !w.atLevel(level) && c.GetObserveCluster() == nil {
 			return w.requireLevel(level)

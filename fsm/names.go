@@ -34,8 +34,8 @@ func (w *entryTxn) requestOf(k *fsmpb.Key) *fsmpb.Request {
 // 36 bytes.
 const maxName = 253
 
-// checkPod refuses a pod whose namespace, name or UID is empty or too long, or contains a byte that separates the parts of
-// "namespace/name" or of an index key.
+// checkPod refuses a pod whose namespace, name or UID is empty or too long. It also refuses slashes and zero bytes, because
+// they are the separators in "namespace/name" and in index keys.
 func checkPod(p *fsmpb.Pod) *Refusal {
 	for _, s := range []string{p.GetNamespace(), p.GetName(), p.GetUid()} {
 		if s == "" || len(s) > maxName || strings.ContainsAny(s, "/\x00") {

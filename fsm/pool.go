@@ -17,9 +17,10 @@ import (
 
 // These names are reserved, so no named pool can have them.
 const (
-	// DefaultPool has the keys for which no pool was named. Its settings are the servers' flags.
+	// DefaultPool is the pool of keys that belong to no named pool. The servers' flags provide its settings.
 	DefaultPool = "default"
-	// NoPool stands for the pool of adopted keys until an admin names their real pool.
+	// NoPool is a placeholder pool for adopted keys, which are keys of the seed whose deposit was found on the chain. They
+	// stay in it until an admin chooses their real pool.
 	NoPool = "(none)"
 )
 
@@ -29,7 +30,8 @@ const (
 	// MaxCopies is the maximum number of pods that serve one key of a shared pool.
 	MaxCopies = 3
 
-	// A key's origin has the ID of its pool in the upper 16 bits, and the ID of its deposit terms in the lower 16 bits.
+	// A key's Origin field packs two IDs. The upper 16 bits are the ID of its pool. The lower 16 bits are the ID of its
+	// deposit terms (withdrawal credentials and amount).
 	termsBits = 16
 	maxTerms  = 1<<termsBits - 1
 	// unplaced is the pool ID of [NoPool].
@@ -40,13 +42,14 @@ const (
 	tablePools = "pools"
 	tableTerms = "deposit_terms"
 
-	// indexName has the pools and their pods by name, and the deposit terms by content.
+	// indexName exists in three tables. It orders pools and their pods by name, and deposit terms by their content.
 	indexName = "name"
 	// indexShortOfKeys has the shared pools that have fewer keys than their settings ask for.
 	indexShortOfKeys = "hungry"
-	// indexOfPool has the allocations of named pools, the pods of shared pools and the counted exits, by pool.
+	// indexOfPool exists in three tables, and orders their rows by pool. It covers allocations in named pools, pods of
+	// shared pools, and exits that count toward the daily limit.
 	indexOfPool = "pool"
-	// indexSharedOrUnplaced has the keys that are unplaced or shared, by pool.
+	// indexSharedOrUnplaced has the keys that are shared or have no pool yet (see [IsUnplaced]), ordered by pool.
 	indexSharedOrUnplaced = "place"
 )
 
@@ -70,8 +73,9 @@ func PoolID(k *fsmpb.Key) uint32 { return k.GetOrigin() >> termsBits }
 
 func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrigin()&maxTerms }
 
-// IsUnplaced reports whether an admin has yet to name the pool of an adopted key. The key stays in quarantine until then.
-// Even a retired key needs a pool, because the pool would otherwise pay again for a validator that has exited.
+// IsUnplaced reports whether an adopted key is waiting for an admin to choose its pool. The key stays in quarantine until
+// then. Even a retired key must be placed in a pool. Otherwise its pool would not count it, and would pay to replace a
+// validator that has exited.
 func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplaced }
 
 func hasPools(txn *memdb.Txn) bool { return lowest[*fsmpb.Pool](txn, tablePools, indexID) != nil }
@@ -243,8 +247,8 @@ func (w *entryTxn) addToPoolCount(pool uint32, by int) {
 }
 
 // remainingDeposits returns how many more deposits may be planned for a pool. A negative result means that planned deposits
-// must be dropped. While any key is unplaced, no named pool may plan a deposit, because that key could belong to any of
-// them.
+// must be dropped. While any key has no pool yet (see [IsUnplaced]), no named pool may plan a deposit, because that key
+// could belong to any of them.
 func remainingDeposits(txn *memdb.Txn, pool uint32) int {
 	if pool == 0 {
 		return math.MaxInt
@@ -301,8 +305,8 @@ func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 	return nil
 }
 
-// checkPools checks that every key is only with pods of its own pool, that each deposit follows the terms of its key, and
-// that the cluster never pays for an offered key.
+// checkPools checks three things. Pods have only keys from their own pool. Each deposit has the withdrawal credentials and
+// amount that are recorded for its key. The cluster never pays for a key that it offered to another party to pay for.
 func (c *checker) checkPools() {
 	txn := c.view.txn
 	have := map[uint32]uint64{}
@@ -339,7 +343,8 @@ func (c *checker) checkPools() {
 	}
 }
 
-// isWithOtherPool reports whether a pod of another pool holds the key. That is allowed only for a keystore that a restore moved.
+// isWithOtherPool reports whether a pod of another pool holds the key. It ignores the one allowed case: a restore has moved
+// a key whose keystore the pod already had.
 func (c *checker) isWithOtherPool(k *fsmpb.Key) bool {
 	h := k.GetHolder()
 	if h == nil {

@@ -75,9 +75,9 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 	return effects, refusal
 }
 
-// move changes the pool of keys. A pod of the remote signer loses these keys, unless it changes its pool with them (see
-// followsKeys). Only a restore moves a key that a pod may have as a keystore. Such a key stays in the pod's allocation until
-// there is a proof of termination.
+// move puts keys into another pool. A pod that uses these keys through the remote signer loses them, unless the pod moves to
+// the new pool too (see followsKeys). A key whose keystore a pod may have is moved only by a restore. Such a key stays in
+// the pod's allocation until there is a proof of termination.
 func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
 	var freed []*fsmpb.Key
 	for _, old := range keys {
@@ -111,8 +111,8 @@ func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
 	w.endQuarantinesWithoutPod()
 }
 
-// followsKeys reports whether a pod changes its pool together with its keys. It does if all its keys move, the new pool
-// allows its namespace, and it has not joined a shared pool.
+// followsKeys reports whether a pod changes its pool together with its keys. That happens if all of the pod's keys move, the
+// new pool allows the pod's namespace, and the pod has not joined a shared pool.
 func (w *entryTxn) followsKeys(a *fsmpb.Allocation, moving map[string]bool, pool *fsmpb.Pool) bool {
 	someStay := slices.ContainsFunc(a.GetKeys(), func(pubkey []byte) bool { return !moving[string(pubkey)] })
 	allowed := pool == nil || AllowsNamespace(pool, a.GetPod().GetNamespace())
@@ -150,8 +150,8 @@ func (w *entryTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
 	return first[*fsmpb.LastMove](w.txn, tableLastMoves, k.GetPubkey())
 }
 
-// checkNewPool refuses a move that would lift a ban on keystores, or put an offered key into a pool whose
-// withdrawal credentials differ from those in the key's deposit data.
+// checkNewPool refuses a move from a pool that bans keystores to one that allows them. It also refuses to move a key that
+// awaits another party's deposit, if the key's deposit data has different withdrawal credentials than the new pool.
 func (w *entryTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
 	if !w.atLevel(SafeguardLevel) {
 		return nil
@@ -187,8 +187,8 @@ func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 	return w.refuseUnfinishedWait(k)
 }
 
-// refuseUnfinishedWait refuses to pass on a key whose current users were allowed to skip a wait that has not ended yet.
-// Other pods must still wait for its end.
+// refuseUnfinishedWait refuses to reassign a key whose waiting period is still running. The key's current users were allowed
+// to skip that period, but other pods must wait until it ends.
 func (w *entryTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 	if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 		return refuseKeyInQuarantine(hexName(k.GetPubkey()))
@@ -196,7 +196,8 @@ func (w *entryTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 	return nil
 }
 
-// takeBack removes keys from an allocation with the remote signer, and returns them for [entryTxn.free].
+// takeBack removes keys from the allocation of a pod that uses the remote signer. The caller must pass the returned keys to
+// [entryTxn.free].
 func (w *entryTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys []*fsmpb.Key) {
 	for _, pubkey := range a.GetKeys() {
 		if removed[string(pubkey)] {
@@ -213,8 +214,8 @@ func (w *entryTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys 
 	return keys
 }
 
-// shrink reduces a pod to the number of keys that it now asks for. It takes back the last keys of the allocation, or lowers
-// the pending request.
+// shrink handles a pod that now asks for fewer keys. It takes back keys from the end of the pod's allocation, or reduces the
+// pod's pending request.
 func (w *entryTxn) shrink(c keyRequest) *Refusal {
 	a := filterByUID(c.GetPod().GetUid(), w.allocation(c.GetPod()))
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || size(a.GetKeys()) <= c.GetKeys() {

@@ -16,16 +16,17 @@ const (
 	// FirstOfferedIndex is the first seed index of the keys that other parties pay for. The cluster never pays for a key at
 	// this index or above.
 	FirstOfferedIndex = 4_100_000_000
-	// MaxOffer is the maximum number of keys in one batch of offered keys.
+	// MaxOffer is the maximum number of keys in one batch that is offered to another party to pay for.
 	MaxOffer = 10_000
 )
 
-// OffersUnknown means that no keys are offered, because deposit data may exist that the state does not know.
+// OffersUnknown means that the cluster refuses to create deposit data for other parties, because it may have lost track of
+// deposit data that it created earlier.
 const OffersUnknown Code = "offers-unknown"
 
 const (
 	tableOffers = "offers"
-	// indexOffered has the keys whose first deposit is awaited, by pool and index.
+	// indexOffered has the keys that are waiting for another party's first deposit, ordered by pool and seed index.
 	indexOffered = "offered"
 )
 
@@ -34,14 +35,15 @@ func offerKey(pool uint32, id string) []byte { return append(poolKey(pool), id+"
 // IsOfferedIndex reports whether a key has a seed index from the range that other parties pay for.
 func IsOfferedIndex(k *fsmpb.Key) bool { return k.GetIndex() >= FirstOfferedIndex }
 
-// awaitsDeposit reports whether the cluster is waiting for the first deposit of an offered key. That includes a key that an
-// operator has retired, because its deposit data is still valid.
+// awaitsDeposit reports whether the cluster is waiting for another party to make the key's first deposit. That includes a
+// key that an operator has retired, because its deposit data is still valid.
 func awaitsDeposit(k *fsmpb.Key) bool {
 	return IsOfferedIndex(k) && k.GetOrigin()&maxTerms != 0 && k.GetAdopted() == nil &&
 		(k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED || k.GetRetiredReason() == RetiredOperator)
 }
 
-// wasFrontRun reports whether the first deposit of an offered key had other withdrawal credentials than the offered ones.
+// wasFrontRun reports whether a key that another party was to pay for received a first deposit with the wrong withdrawal
+// credentials.
 func wasFrontRun(k *fsmpb.Key) bool {
 	return IsOfferedIndex(k) && k.GetRetiredReason() == RetiredForeign
 }
@@ -51,7 +53,8 @@ func (v *View) AwaitedKeys() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexOffered)
 }
 
-// OfferedKeys iterates over the offered keys of a pool in the order of their seed indexes, starting at from.
+// OfferedKeys iterates over a pool's keys that are waiting for another party's deposit. It goes by seed index, starting at
+// from.
 func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		must(v.txn.Ascend(tableKeys, indexOffered, inPoolOrder(pool, from), func(row any) bool {
@@ -61,13 +64,15 @@ func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 	}
 }
 
-// OfferDiffers reports whether the key was offered with withdrawal credentials that differ from the pool's. Its deposit data
-// would then pay a different owner than the pool's. The pool is nil for [DefaultPool].
+// OfferDiffers reports whether the key awaits another party's deposit, and its deposit data has different withdrawal
+// credentials than the pool. The stake would then go to someone other than the pool's owner. Pass a nil pool for
+// [DefaultPool].
 func (v *View) OfferDiffers(k *fsmpb.Key, pool *fsmpb.Pool) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && !bytes.Equal(v.TermsOf(k).GetCredentials(), CredentialsOf(pool.GetSettings()))
 }
 
-// UnpaidOffers returns the number of keys in the batches of a pool for which no deposit was found. It reads all keys.
+// UnpaidOffers returns how many of the keys that a pool has offered to other parties have no known deposit. It reads all
+// keys.
 func (v *View) UnpaidOffers(pool uint32) int {
 	n := 0
 	for o := range rows[*fsmpb.Offer](v.txn, tableOffers, indexID, poolKey(pool)...) {
@@ -81,7 +86,7 @@ func (v *View) UnpaidOffers(pool uint32) int {
 	return max(0, n)
 }
 
-// HasOffer reports whether the pool has a batch with this ID.
+// HasOffer reports whether the pool has a batch of offered keys with this ID.
 func (v *View) HasOffer(pool uint32, id string) bool {
 	return first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)) != nil
 }
@@ -101,14 +106,15 @@ func (w *entryTxn) changeOffers() *fsmpb.Offers {
 	return o
 }
 
-// useOffered marks all offered indexes up to and including this one as used.
+// useOffered marks seed indexes as used, from [FirstOfferedIndex] up to and including index.
 func (w *entryTxn) useOffered(index uint64) {
 	if index >= nextOffer(w.meta) {
 		w.changeOffers().Used = index + 1 - FirstOfferedIndex
 	}
 }
 
-// offerKeys adds a part of a batch of offered keys. The first part reserves the indexes of the whole batch.
+// offerKeys adds keys that another party will pay for. A batch of such keys can span several commands. The first command
+// reserves the seed indexes for the whole batch.
 func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
@@ -190,8 +196,8 @@ func checkOfferedKeys(list []*fsmpb.FoundKey) *Refusal {
 	return nil
 }
 
-// registerOffers adds the keys of deposit data that was handed out earlier and that the state has lost. Keys that the search
-// has already adopted as unplaced are put into the pool.
+// registerOffers adds keys that are missing from the state although their deposit data was given to another party earlier.
+// If the seed search has already found such a key and it has no pool yet, the key is put into the command's pool.
 func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal == nil && pool == nil {
@@ -206,7 +212,7 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		if k != nil && !IsUnplaced(k) {
 			continue
 		}
-		// This cannot be refused, because checkTermsLimit has allowed new terms for every key.
+		// termsID cannot fail here, because checkTermsLimit has made sure that there is room for one new ID per key.
 		terms, _ := w.termsID(f.GetStake().GetCredentials(), f.GetStake().GetAmountGwei(), true)
 		w.record("key.register", hexName(f.GetPubkey()), pool.GetName())
 		if k == nil {
@@ -232,8 +238,8 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	return Result{}
 }
 
-// observeOffers records the first valid deposit of each offered key. It retires a key whose deposit has other withdrawal
-// credentials, and adopts a key that the state does not know.
+// observeOffers records the first valid deposit of each key that another party pays for. It retires a key whose deposit has
+// other withdrawal credentials, and adopts a key that the state does not know.
 func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	if refusal := checkOfferedKeys(c.GetFound()); refusal != nil {
 		return Result{Refusal: refusal}
@@ -259,8 +265,10 @@ func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	return Result{}
 }
 
-// adoptOffered adopts an unknown key at an offered index. The key must have belonged to a named pool, so it is unplaced.
-// Other keys may have been offered with it, so offers stop until an operator has named all deposit data.
+// adoptOffered adds an unknown key that has a deposit and whose seed index is in the range that other parties pay for. The
+// key must have belonged to a named pool, but the state does not show which, so the key is put into [NoPool]. Deposit data
+// may exist for further unknown keys. New offers are therefore refused until an operator has registered all earlier deposit
+// data.
 func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
 	if !w.adopt(f) {
 		return
@@ -274,9 +282,9 @@ func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
 
 // acceptDeposit records the deposit of an offered key, and returns the key if the caller must pass it to [entryTxn.free].
 //
-// Unless the deposit is newer than a finished seed search, a lost history may have seen it and given the key to a pod. The
-// key is then quarantined like an adopted key. During an unconfirmed restore that is unnecessary, because free quarantines
-// the key itself.
+// The key becomes free only if the seed search has finished and the deposit was made after it. An older deposit may have
+// been seen by a state that has since been lost, and a pod may have received the key then. Such a key is quarantined like an
+// adopted key. During an unconfirmed restore that step is unnecessary, because [entryTxn.free] quarantines the key itself.
 func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
 	k.Adopted = stake
 	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(stake.GetTxHash()))

@@ -1,6 +1,6 @@
 package fsm
 
-// These are the reasons for refusals that concern pools. refusal_reasons.go explains their fields.
+// These are the reasons for refusals related to pools. refusal_reasons.go explains their fields.
 var (
 	refuseCredentialsDiffer   = reason3(WrongState, "credentials-differ", "key recorded asked", "")
 	refuseDepositTermsDiffer  = reason1(Invalid, "deposit-terms-differ", "key", "")

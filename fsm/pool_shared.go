@@ -33,7 +33,8 @@ func (v *View) PoolPod(p *fsmpb.Pod) *fsmpb.PoolPod {
 	return first[*fsmpb.PoolPod](v.txn, tablePoolPods, poolPodKey(p))
 }
 
-// PoolsOfPod returns the names of the pools from which a pod name holds or requests keys, or that it has joined.
+// PoolsOfPod returns the names of the pools that pods with this name use. A pod uses a pool if it holds or requests keys
+// from the pool, or has joined it.
 func (v *View) PoolsOfPod(namespace, name string) (pools []string) {
 	if a := v.Allocation(namespace, name); a != nil {
 		pools = append(pools, v.PoolName(a.GetPool()))
@@ -99,7 +100,8 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		}
 		return Result{}
 	case old == nil:
-		// Only a ready pod can join, so that a late report of silence does not bring back a pod that has left.
+		// Only a ready pod can join. Otherwise a delayed report that a pod has gone silent could add the pod again after it
+		// has left.
 		if refusal := w.checkJoin(p, pool); refusal != nil || asked.GetState() != fsmpb.PoolPod_STATE_READY {
 			return Result{Refusal: refusal}
 		}
@@ -153,7 +155,8 @@ func PoolPodState(m *fsmpb.PoolPod) string {
 	return strings.ToLower(strings.TrimPrefix(m.GetState().String(), "STATE_"))
 }
 
-// updateSharedKeys makes the free keys of a shared pool shared. If the pool is not shared, it makes its shared keys free.
+// updateSharedKeys updates the state of a pool's keys to match the pool's settings. In a shared pool, free keys become
+// shared. In any other pool, shared keys become free.
 func (w *entryTxn) updateSharedKeys(pool uint32) {
 	from := indexFree
 	state := fsmpb.KeyState_KEY_STATE_SHARED
@@ -166,7 +169,7 @@ func (w *entryTxn) updateSharedKeys(pool uint32) {
 		k = copyKey(k)
 		k.State = state
 		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			// The key ran elsewhere, and the wait after that has not ended.
+			// The key was used outside the cluster, and the waiting period that followed has not ended.
 			w.quarantineAfterOtherSigner(k, k.GetFreeAtMs(), false)
 		} else {
 			k.FreeAtMs = 0
@@ -205,7 +208,7 @@ func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	case fsmpb.KeyState_KEY_STATE_SHARED:
 		return true
 	case fsmpb.KeyState_KEY_STATE_FREE:
-		// The pool is no longer shared, but its pods keep signing with the keys that were with the remote signer.
+		// The pool is no longer shared, but its pods keep signing with the keys that have a signing history.
 		return first[*fsmpb.SigningHistory](txn, tableSigningHistory, k.GetPubkey()) != nil
 	case fsmpb.KeyState_KEY_STATE_HELD:
 		return first[*fsmpb.Allocation](txn, tableAllocations, podKey(h.GetNamespace(), h.GetName())).GetRemote()
@@ -214,8 +217,8 @@ func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	}
 }
 
-// explainRace changes the refusal to [LostRace] if the message is a second one for the last signed duty, and the key's pool
-// has pods that share its keys.
+// explainRace changes a [Slashable] refusal to [LostRace] if another pod of the pool probably signed first. That is assumed
+// if the request has the same slot or target epoch as the key's last signature, and pods have joined the key's pool.
 func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
 	if refusal == nil || refusal.Code != Slashable {
 		return refusal

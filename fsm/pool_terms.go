@@ -16,7 +16,8 @@ func termsKey(t *fsmpb.DepositTerms) []byte {
 	return fmt.Appendf(nil, "%x %d %t ", t.GetCredentials(), t.GetAmountGwei(), t.GetExternal())
 }
 
-// TermsOf returns the terms that the key's deposit must have, or nil if the leader's settings apply.
+// TermsOf returns the withdrawal credentials and amount that the key's deposit must have, or nil if the leader's settings
+// apply.
 func (v *View) TermsOf(k *fsmpb.Key) *fsmpb.DepositTerms { return termsOf(v.txn, k.GetOrigin()) }
 
 func termsOf(txn *memdb.Txn, origin uint32) *fsmpb.DepositTerms {
@@ -32,8 +33,8 @@ func CredentialsOf(s *fsmpb.PoolSettings) []byte {
 	return append(prefix[:], s.GetWithdrawalAddress()...)
 }
 
-// termsID returns the ID of the deposit terms, and stores them first if they are new. Because it may write, it must be the
-// last check of a command.
+// termsID returns the ID for a set of deposit terms: withdrawal credentials, amount, and whether another party pays. It
+// stores the terms if they are new. Because it may write, it must be the last check of a command.
 func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool) (uint32, *Refusal) {
 	t := &fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: external}
 	if known := firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
@@ -49,10 +50,12 @@ func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool)
 	return t.GetId(), nil
 }
 
-// maxTermsOfPool limits the deposit terms that one pool can add, so that its owner cannot use up the IDs of all pools.
+// maxTermsOfPool limits how many combinations of withdrawal credentials and amount one pool can add. All pools draw from one
+// range of IDs, and a single pool's owner must not be able to exhaust it.
 const maxTermsOfPool = 1000
 
-// termsOfPool is like termsID for terms that the admin of a pool can choose. It counts new terms toward the pool's limit.
+// termsOfPool is like termsID, but for withdrawal credentials and amounts that a pool's admin can choose. Each new
+// combination counts toward the pool's limit, [maxTermsOfPool].
 func (w *entryTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
 	pool := poolByID(w.txn, id)
 	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})

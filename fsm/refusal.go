@@ -58,7 +58,7 @@ const (
 	WrongState Code = "wrong-state"
 	// Incomplete means that the logical cloud lacks something that it needs to be instantiated.
 	Incomplete Code = "incomplete"
-	// StaleGeneration means that the command refers to an earlier generation, round or request of a logical cloud's certificate.
+	// StaleGeneration means that the command refers to an outdated key or certificate request of a logical cloud.
 	StaleGeneration Code = "stale-generation"
 	// RestoreUnconfirmed means that an operator must first confirm a restore, or that the next nonce of a funding account has
 	// been unknown since a restore.
@@ -91,7 +91,8 @@ type Refusal struct {
 	// Detail is the exact reason with its arguments, such as "fence-outdated fence=3 pod=ns/a current=4". Package refusaltext
 	// turns it into a message for users.
 	Detail string
-	// text is what audit records store instead of Detail below [RefusalCodeLevel].
+	// text is the refusal as a sentence. Audit records store it instead of Detail while the cluster is below
+	// [RefusalCodeLevel].
 	text string
 }
 
@@ -140,7 +141,8 @@ func (why reason) refuse(values ...any) *Refusal {
 	return refusal
 }
 
-// reason0 to reason6 each define a reason as a function, so that the compiler checks the number of its arguments.
+// reason0 to reason6 each register a reason and return a function that builds its refusals. The digit is the number of
+// arguments that this function takes, so the compiler checks every call.
 
 func reason0(code Code, name, arguments, text string) func() *Refusal {
 	why := newReason(code, name, arguments, text, 0)

@@ -282,7 +282,7 @@ var (
 	refuseValidatorStatusInvalid = reason1(Invalid, "validator-status-invalid", "bytes", "a validator's status of %d bytes")
 )
 
-// These reasons concern pauses.
+// These are the reasons for refusals related to pauses.
 var (
 	refuseKeyRunsElsewhere   = reason1(WrongState, "key-runs-elsewhere", "key", "")
 	refusePauseInvalid       = reason2(Invalid, "pause-invalid", "targets max", "")

@@ -103,9 +103,9 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	return Result{}
 }
 
-// endRestored starts the wait for the keys that were quarantined only because of the restore. Keys with a pending deposit
-// stay marked until the deposit is final or lost. A key with a lost deposit is retired, because the lost history may have
-// signed another deposit for it with a later nonce.
+// endRestored starts the final waiting period for keys that were quarantined only because of the restore. Keys with a
+// pending deposit keep their Restored flag until the deposit is finalized or lost. A key with a lost deposit is retired,
+// because the cluster may have signed another deposit for it, with a later nonce, after the backup was made.
 func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
 	proof := &fsmpb.Proof{
 		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
@@ -124,9 +124,9 @@ func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
 	w.endQuarantinesWithoutPod()
 }
 
-// settleAccount records the next nonce of an account after a restore. The nonces that it skips were used by the lost
-// history. While the restore is unconfirmed, the seed search starts again, because those transactions may have been included
-// after the search began.
+// settleAccount records the next nonce of an account after a restore. The nonces that it skips were used after the backup
+// was made. While the restore is unconfirmed, the seed search starts again, because those transactions may have been
+// included after the search began.
 func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	switch next := c.GetNextNonce(); {
@@ -156,7 +156,8 @@ func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	return Result{}
 }
 
-// giveUp records that the nonces from and to, and all between them, belong to no deposit of this state. It keeps the ranges sorted.
+// giveUp records that no deposit in this state uses the nonces in the inclusive range [from, to]. It keeps the account's
+// list of such ranges sorted.
 func giveUp(a *fsmpb.Account, from, to uint64) {
 	at, _ := slices.BinarySearchFunc(a.GetGivenUp(), from, func(r *fsmpb.NonceRange, n uint64) int {
 		if r.GetFirst() < n {
@@ -167,8 +168,7 @@ func giveUp(a *fsmpb.Account, from, to uint64) {
 	a.GivenUp = slices.Insert(a.GetGivenUp(), at, &fsmpb.NonceRange{First: from, Last: to})
 }
 
-// confirmToken reactivates a token that a restore suspended. Its value is the resulting
-// [*fsmpb.Token].
+// confirmToken reactivates a token that a restore suspended. The result is the resulting [*fsmpb.Token].
 func (w *entryTxn) confirmToken(c *fsmpb.ConfirmToken) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
 	switch {

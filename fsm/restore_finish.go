@@ -11,12 +11,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// The files restore_*.go replace the state with a backup, which has the format of a snapshot. Commands in the log do this,
-// and not Raft's own restore: a leader that died during that would leave a node whose log and state disagree.
+// The files restore_*.go replace the state with a backup, which has the format of a snapshot. This is done with commands in
+// the log, and not with Raft's own restore. If the leader died during a Raft restore, it would leave a node whose log and
+// state disagree.
 //
 // The chain, the pods and Kubernetes do not go back in time with the state. Three terms are used below. The restored state
 // comes from the backup. The discarded state is the one that it replaces, and may be empty. The lost history is everything
-// that happened after the backup was made. The discarded state may show all, some or none of it.
+// that happened after the backup was made. The discarded state may reflect all, some or none of the lost history.
 //
 // # States and transitions
 //
@@ -45,14 +46,15 @@ import (
 // One case is not covered. A transaction of the lost history can reappear later and take a nonce. That cannot pay for a key
 // twice, and the account then stops.
 
-// Restored is the value of a FinishRestore command. It is the number of the restore.
+// Restored is the result of a FinishRestore command. It is the number of the restore.
 type Restored uint64
 
 // finishRestore replaces the state with the uploaded backup, after [entryTxn.rewind] has made it safe. It also ends the
 // leadership session. Repeating the last restore changes nothing, and a refusal keeps the upload.
 //
-// All versions of the program must decide alike, so this command does not judge whether the backup is valid. The leader has
-// checked that before ([CheckBackup]). A node that cannot read the backup stops, as it does for an unreadable entry.
+// All versions of the program must reach the same result, so this command does not validate the backup. The leader calls
+// [CheckBackup] before it proposes the command. A node that cannot read the backup stops, as it does for an unreadable
+// entry.
 func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	if r := w.meta.GetRestore(); r.GetId() != "" && r.GetId() == c.GetRestoreId() {
 		return Result{Value: Restored(r.GetNumber())}
@@ -159,11 +161,13 @@ func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) err
 	return nil
 }
 
-// After a restore, the counters skip the numbers that the lost history may have used. Fences and generations also get a
-// lower bound from the wall clock, so that two clusters restored from the same backup do not use the same numbers.
+// After a restore, the counters skip the numbers that may have been used since the backup was made. Fencing tokens and
+// generations also get a lower bound from the wall clock, so that two clusters restored from the same backup do not use the
+// same numbers.
 const (
 	latestWallMS = 1 << 44
-	// fenceShift reserves 2^8 fences for each millisecond of the wall clock. Together with latestWallMS it keeps fences below 2^53.
+	// fenceShift reserves 2^8 fencing tokens for each millisecond of the wall clock. The clock is capped at latestWallMS, so
+	// the tokens stay below 2^53.
 	fenceShift     = 8
 	fenceLeap      = 1 << 32
 	generationLeap = 1 << 20
@@ -172,8 +176,8 @@ const (
 	IndexLeap = 100_000
 )
 
-// skipUsedNumbers moves the counters beyond those of the backup and those of the discarded state. Both matter, because the
-// same backup may be restored twice.
+// skipUsedNumbers advances the counters past their values in both the backup and the discarded state. The discarded state
+// matters because the same backup may be restored twice.
 func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	was := old.meta
 	r := w.meta.GetRestore()
@@ -212,7 +216,8 @@ func (w *entryTxn) keepMembership(old *entryTxn) {
 	w.meta.SessionNode = ""
 }
 
-// recordRestore writes the audit record of the restore. It names the last audit record of the backup and of the discarded state.
+// recordRestore writes the audit record of the restore. The record states where the audit logs of the backup and of the
+// discarded state ended.
 func (w *entryTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	head := auditHead(w.txn, w.meta)
 	lost := auditHead(old.txn, old.meta)
@@ -259,7 +264,7 @@ const (
 // tableStaging has the uploaded parts of a backup, by sequence.
 const tableStaging = "staging"
 
-// stageRestore stores the next part of a backup. The first part discards an earlier upload. Repeating the newest part
+// stageRestore stores the next part of a backup. Storing part 0 discards any earlier upload. Repeating the newest part
 // changes nothing.
 func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	s := w.meta.GetStaging()
@@ -341,7 +346,7 @@ func (c *checker) checkStaging() {
 }
 
 // checkRestore checks that nothing can be assigned, signed or applied while a restore is unconfirmed, and that each key's
-// mark fits its state.
+// Restored flag is consistent with the key's state.
 func (c *checker) checkRestore() {
 	open := isRestoreOpen(c.meta)
 	for k := range c.view.Keys(nil) {
@@ -392,7 +397,7 @@ func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 }
 
 // checkQuarantinedMark checks a key that is in quarantine without an allocation. The key must come from outside the cluster,
-// or be marked by a restore. A marked key has a proof exactly if the restore is confirmed.
+// or have the Restored flag. A key with that flag has a proof of termination if and only if the restore is confirmed.
 func (c *checker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
 	if !k.GetRestored() && !IsFromOutside(k) || k.GetRestored() && open == (k.GetProof() != nil) {
 		c.failf("key %x rests in no allocation, restored: %t, by the proof %v, while a restore is open: %t",

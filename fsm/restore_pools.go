@@ -9,9 +9,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// keepPools removes the pods of shared pools, and stops offers until an operator has named all earlier deposit data. It then
-// copies the pools that the backup lacks from the discarded state, if that has the same seed or cluster ID. With the same
-// seed it copies the offered keys too.
+// keepPools adjusts the pools during a restore. It removes all pods from shared pools. It also blocks new deposit data for
+// other parties until an operator has registered all earlier deposit data. If the discarded state has the same seed or
+// cluster ID as the backup, keepPools copies the pools that the backup lacks. If the seed is the same, it also copies the
+// keys that were offered to other parties to pay for.
 //
 // A copied pool has lost the keys that were imported or moved into it. Its number of shared keys is therefore set to 0,
 // because the cluster would otherwise pay to replace them.
@@ -57,8 +58,9 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 	}
 }
 
-// keepOffered copies an offered key of the discarded state. The key is offered again, so that its deposit is checked again.
-// A retired key stays retired, because no deposit data may be written for a key whose validator belongs to another party.
+// keepOffered copies a key that another party pays for from the discarded state. The key returns to the "offered" state, so
+// that its deposit is verified again. A retired key stays retired, because the cluster must not create deposit data for a
+// key whose validator belongs to another party.
 func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	pool := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName())
 	t := termsOf(old.txn, was.GetOrigin())
@@ -73,7 +75,7 @@ func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	}
 }
 
-// samePool returns the ID that a pool of the discarded state has in the restored one.
+// samePool translates a pool's ID in the discarded state to its ID in the restored state.
 func (w *entryTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 	if id == 0 || id == unplaced {
 		return id, true
@@ -100,9 +102,9 @@ func (w *entryTxn) keepKeystoreBans(old *entryTxn) {
 	}
 }
 
-// keepMoves repeats the moves that were made after the backup, so that no key returns to its former owner. The discarded
-// state is not always the newer one, because it may itself come from an older backup. The fences of the moves show which
-// move is later.
+// keepMoves repeats the moves of keys between pools that were made after the backup, so that no key returns to its former
+// owner. The discarded state is not always the newer one, because it may itself come from an older backup. Each move records
+// a fencing token, and the higher token marks the later move.
 func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 	moved := make(map[uint32][]*fsmpb.Key)
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
@@ -112,7 +114,7 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 			continue
 		}
 		if IsUnplaced(k) && IsOfferedIndex(k) {
-			// Only the key's deposit data can show whether its deposit has the right owner, so the key stays unplaced.
+			// Only the key's deposit data can show whether its deposit has the right owner, so the key stays without a pool.
 			continue
 		}
 		lastMove := old.lastMove(was)
@@ -120,7 +122,8 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		if movedLater {
 			mustInsert(w.txn, tableLastMoves, lastMove)
 		}
-		// A move below SafeguardLevel recorded no fence. It is repeated only if no other restore lies between the two states.
+		// Moves made below SafeguardLevel recorded no fencing token. Such a move is repeated only if no other restore
+		// happened between the backup and the discarded state.
 		movedUnnoted := noRestoreSince && lastMove == nil && w.lastMove(k) == nil
 		if pool != PoolID(k) && (movedLater || movedUnnoted) {
 			moved[pool] = append(moved[pool], k)

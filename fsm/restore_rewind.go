@@ -9,8 +9,8 @@ import (
 // CodeRestored is the code of allocations that a restore has quarantined.
 const CodeRestored = "restored"
 
-// rewind makes the restored state w safe to use in place of the discarded state old. The lost history is unknown, so
-// everything that may have changed hands since the backup is blocked until the restore is confirmed.
+// rewind makes the restored state (w) safe to use in place of the discarded state (old). What happened after the backup is
+// unknown, so everything that may have been reassigned since then is blocked until the restore is confirmed.
 //
 //   - The counters skip ahead ([entryTxn.skipUsedNumbers]). The members are those of the running cluster.
 //   - Requests are dropped. So are generated keys and keys whose deposit was never signed, because the lost history may
@@ -67,13 +67,13 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	return nil
 }
 
-// rewindKey quarantines or marks a key of the backup. It deletes a key that is only generated or has an unsigned deposit.
-// The key's allocation is handled by rewindAllocation.
+// rewindKey quarantines a key from the backup, or sets its Restored flag. It deletes a key that has no deposit yet or only
+// an unsigned one, unless another party pays for it. The key's allocation is handled by rewindAllocation.
 func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	k := copyKey(old)
 	k.ReservedBy = ""
 	if k.GetHolder() != nil {
-		// The restore brings its own wait, which replaces any earlier one.
+		// The restore imposes its own waiting period, which replaces any earlier one.
 		k.FreeAtMs = 0
 	}
 	switch k.GetState() {
@@ -94,7 +94,7 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 		k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	case fsmpb.KeyState_KEY_STATE_RESTING:
 		if WaitsForChain(k) && k.GetProof().GetRanElsewhere() {
-			// The new pause requires another confirmation and another check of the chain.
+			// Pause the key, so that an operator must confirm again that it has stopped, and the chain is checked again.
 			w.quarantineWithoutPod(k)
 			mustInsert(w.txn, tablePauses, &fsmpb.Pause{
 				Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
@@ -103,13 +103,15 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 			return
 		}
 		if WaitsForChain(k) {
-			// The key needs its own confirmation again. Confirming the restore would free it without a check of the chain.
+			// Require a new confirmation for this key. Otherwise confirming the restore would free the key without checking
+			// the beacon chain for activity.
 			k.Fence = w.nextFence()
 			k.Proof = nil
 			k.FreeAtMs = 0
 		}
 		if k.GetHolder() == nil && k.GetProof() != nil {
-			// The key was confirmed before the backup, so the lost history may have assigned it.
+			// The key's quarantine was already running out when the backup was made, so a pod may have received the key
+			// since.
 			w.quarantineWithoutPod(k)
 			return
 		}
@@ -125,7 +127,7 @@ func (w *entryTxn) dropKey(k *fsmpb.Key) {
 	mustDelete(w.txn, tableKeys, k)
 }
 
-// quarantineWithoutPod gives a key a new fence and quarantines it until the restore is confirmed.
+// quarantineWithoutPod gives a key a new fencing token and quarantines it until the restore is confirmed.
 func (w *entryTxn) quarantineWithoutPod(k *fsmpb.Key) {
 	k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	k.Holder = nil
@@ -136,7 +138,8 @@ func (w *entryTxn) quarantineWithoutPod(k *fsmpb.Key) {
 	w.putKey(k)
 }
 
-// rewindAllocation quarantines an allocation. An earlier proof is void, because another pod may have had the keys since the backup.
+// rewindAllocation quarantines an allocation. An earlier proof of termination no longer counts, because another pod may have
+// had the keys since the backup.
 func (w *entryTxn) rewindAllocation(old *fsmpb.Allocation) {
 	a := copyAllocation(old)
 	a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
@@ -151,8 +154,8 @@ func (w *entryTxn) rewindAllocation(old *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-// rewindClouds gives every cloud that is up a new generation, which has no key yet. The drift check later removes what the
-// generations of the lost history left in Kubernetes.
+// rewindClouds gives every cloud that is up a new generation, which has no key yet. Generations that began after the backup
+// may have left objects in Kubernetes. The drift check removes those later.
 func (w *entryTxn) rewindClouds() {
 	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
 		if !IsUp(o.GetCloud()) {

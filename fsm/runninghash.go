@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// ErrDiverged means that the state of this replica differs from that of most others at the same index. Either its log had a
-// different entry, or it decided an entry differently.
+// ErrDiverged means that the state of this replica differs from the majority's state at the same log index. Either this
+// replica's log had a different entry, or applying an entry gave a different result.
 var ErrDiverged = errors.New("this node differs from the others")
 
 // resetRunningHash restarts the running hash with the entry that is being applied.
@@ -75,14 +75,16 @@ func numbers(h hash.Hash, list ...uint64) {
 	_, _ = h.Write(b)
 }
 
-// checkpoint stores the current running hash as the new mark. [entryTxn.checkDivergence] has already checked the previous mark.
+// checkpoint saves the current running hash and log index, so that a later checkpoint can verify them.
+// [entryTxn.checkDivergence] has already checked the previously saved hash.
 func (w *entryTxn) checkpoint(*fsmpb.Checkpoint) Result {
 	w.meta.Mark = &fsmpb.Mark{Index: w.index, Hash: w.meta.GetRunningHash()}
 	return Result{}
 }
 
-// checkDivergence returns an error that wraps [ErrDiverged] if a checkpoint confirms a different hash than this replica had
-// at the same mark. It is an error and not a refusal, because the node must stop answering.
+// checkDivergence compares the hash that this replica saved at the last checkpoint with the majority's hash, which a
+// Checkpoint command carries. If they differ, it returns an error that wraps [ErrDiverged]. This is an error and not a
+// refusal, because the node must stop answering.
 func (w *entryTxn) checkDivergence(c *fsmpb.Command) error {
 	confirmed := c.GetCheckpoint().GetConfirmed()
 	mark := w.meta.GetMark()

@@ -38,19 +38,19 @@ const (
 	indexUnpaid = "unpaid"
 	// indexDepositing has the unreserved keys whose deposit is not final, by pool, oldest first.
 	indexDepositing = "loose"
-	// indexGenerated has the keys in the state generated, oldest first.
+	// indexGenerated has the keys whose state is "generated", oldest first.
 	indexGenerated = "spare"
 	// indexWithoutPod has the keys that are in quarantine without an allocation, oldest first.
 	indexWithoutPod = "alone"
-	// indexRestored has the keys that a restore has marked, oldest first.
+	// indexRestored has the keys whose Restored flag is set, oldest first.
 	indexRestored = "restored"
 	// indexSealed has the keys and objects that contain a ciphertext, by data key version.
 	indexSealed = "sealed"
 	// indexUnfilled has the requests that are not blocked and have yet to reserve keys, by pool, oldest first.
 	indexUnfilled = "unfilled"
-	// indexFreeAt has the quarantined allocations with a proof, by the cluster time at which the quarantine ends.
+	// indexFreeAt has the quarantined allocations that have a proof of termination, ordered by when the quarantine ends.
 	indexFreeAt = "free_at"
-	// indexLease has the allocations with a lease and without a proof, by the cluster time at which the lease expires.
+	// indexLease has the allocations that have a lease and no proof of termination, ordered by when the lease expires.
 	indexLease = "lease"
 	// indexState has the deposits that are not final, by state, oldest first.
 	indexState = "state"
@@ -58,9 +58,9 @@ const (
 	indexHash = "hash"
 	// indexUID has the allocations and requests that use the remote signer, by the pod's UID.
 	indexUID = "uid"
-	// indexOrder has the signing refusals, remote pods and counted exits, oldest first.
+	// indexOrder orders rows from oldest to newest. The tables of signing refusals, remote pods and counted exits have it.
 	indexOrder = "order"
-	// indexDue has the allocations and keys whose quarantine needs only time to end, by pool.
+	// indexDue has the quarantined allocations and keys that are expected to become free (see [dueKeys]), ordered by pool.
 	indexDue = "due"
 )
 

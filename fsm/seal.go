@@ -35,10 +35,10 @@ func DataKeyVersion(sealed []byte) uint32 {
 
 func hasSealed(k *fsmpb.Key) bool { return len(k.GetSealed()) > 0 }
 
-// checkCiphertext refuses a ciphertext that the cluster could not decrypt, or that a removed key-encryption key could. Its
-// data key must be in the keyring, and must not predate the last removal of a key-encryption key. A ciphertext from before a
-// restore is refused too, because the restored keyring may have a different data key with the same version. While the
-// cluster has no keyring, every version is accepted.
+// checkCiphertext refuses a ciphertext that the cluster could not decrypt. It also refuses one that could be decrypted with
+// a key-encryption key that has been removed. So the ciphertext's data key must be in the keyring, and must not predate the
+// last such removal. A ciphertext from before a restore is refused too, because the restored keyring may have a different
+// data key with the same version. While the cluster has no keyring, every version is accepted.
 func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
 	if refusal := w.checkKeyringRestore(StaleSeal); refusal != nil {
 		return refusal
@@ -72,7 +72,8 @@ func (w *entryTxn) seal() *fsmpb.SealState {
 	return w.meta.GetSeal()
 }
 
-// countCiphertext updates the counts of the data key versions when the ciphertext sealed replaces old. Either may be nil.
+// countCiphertext updates the number of ciphertexts per data key version when one ciphertext (old) is replaced by another
+// (sealed). Either may be nil.
 func (w *entryTxn) countCiphertext(old, sealed []byte) {
 	if bytes.Equal(old, sealed) {
 		return
@@ -98,7 +99,8 @@ func versionUse(s *fsmpb.SealState, version uint32) *fsmpb.DataKeyUse {
 	return s.GetVersions()[i]
 }
 
-// countAllCiphertexts computes the counters of the data keys for a snapshot from a version that did not have them.
+// countAllCiphertexts counts the ciphertexts per data key version. It is needed for snapshots from older program versions,
+// which did not store these counts.
 func countAllCiphertexts(txn *memdb.Txn) {
 	meta := first[*fsmpb.Meta](txn, tableMeta, []byte{0})
 	if meta.GetSeal() != nil || first[*fsmpb.Secret](txn, tableSecrets, []byte(SecretKeyring)) == nil {
@@ -133,7 +135,7 @@ func allCiphertexts(txn *memdb.Txn) iter.Seq[[]byte] {
 	}
 }
 
-// useDataKey makes this version the one that encrypts from now on.
+// useDataKey makes this data key version the current one, which encrypts all new secrets.
 func (w *entryTxn) useDataKey(version uint32) {
 	s := w.seal()
 	s.Revision++
@@ -152,7 +154,7 @@ var keyringChanges = map[fsmpb.UpdateKeyring_Change]string{
 }
 
 // updateKeyring replaces the keyring. The new keyring must be derived from the current one, and versions can only grow. A
-// data key cannot be dropped while it is in use, because nothing else can decrypt its secrets.
+// data key cannot be dropped while it is in use, because the secrets that it encrypts would become unreadable.
 func (w *entryTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 	if refusal := w.checkKeyringRestore(StaleKeyring); refusal != nil {
 		return Result{Refusal: refusal}
@@ -200,7 +202,7 @@ func (w *entryTxn) oldestInUse() uint32 {
 	return w.meta.GetSeal().GetCurrentVersion()
 }
 
-// Resealed is the value of a Reseal command. It counts the ciphertexts that were replaced.
+// Resealed is the result of a Reseal command. It counts the ciphertexts that were replaced.
 type Resealed int
 
 // reseal replaces ciphertexts with ones that the current data key encrypts. It skips a ciphertext that has changed since the
@@ -334,7 +336,7 @@ func (w *entryTxn) secret(name string) *fsmpb.Secret {
 	return first[*fsmpb.Secret](w.txn, tableSecrets, []byte(name))
 }
 
-// putSecret stores an encrypted secret, and counts its ciphertext.
+// putSecret stores an encrypted secret, and updates the count of ciphertexts per data key version.
 func (w *entryTxn) putSecret(s *fsmpb.Secret) {
 	w.countCiphertext(w.secret(s.GetName()).GetSealed(), s.GetSealed())
 	mustInsert(w.txn, tableSecrets, s)
@@ -361,8 +363,8 @@ func (w *entryTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 	return Result{}
 }
 
-// installSeed stores the seed. Repeating it with the same fingerprint changes nothing. Another
-// seed is refused, because keys were derived from the first.
+// installSeed stores the seed. Repeating it with the same fingerprint changes nothing. A different seed is refused, because
+// keys were derived from the existing one.
 func (w *entryTxn) installSeed(c *fsmpb.InstallSeed) Result {
 	if len(c.GetSealed()) == 0 || c.GetFingerprint() == "" {
 		return Result{Refusal: refuseSeedInvalid()}

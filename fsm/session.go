@@ -8,11 +8,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// MaxTickMS is the maximum cluster time, in milliseconds, that one [fsmpb.Tick] adds. It limits how early a leader whose
-// clock has jumped can end a quarantine or a lease.
+// MaxTickMS is the maximum cluster time, in milliseconds, that one [fsmpb.Tick] adds. If the leader's clock jumps forward,
+// this limits how much too early a quarantine or a lease can end.
 const MaxTickMS = 60_000
 
-// beginSession starts the leadership session of the entry's Raft term. Its value is that term.
+// beginSession starts the leadership session of the entry's Raft term. The result is that term.
 func (w *entryTxn) beginSession(b *fsmpb.BeginSession) Result {
 	w.meta.Session = w.term
 	w.meta.SessionNode = b.GetNodeId()
@@ -25,7 +25,8 @@ func (w *entryTxn) beginSession(b *fsmpb.BeginSession) Result {
 	return Result{Value: w.term}
 }
 
-// tick advances cluster time, and ends the leases, quarantines and counted exits whose time has come.
+// tick advances cluster time. It then ends the leases and quarantines that have run out, and forgets exits that no longer
+// count toward the daily limit.
 func (w *entryTxn) tick(t *fsmpb.Tick) Result {
 	w.meta.ClusterTimeMs += min(t.GetElapsedMs(), MaxTickMS)
 	w.expireCountedExits()

@@ -67,11 +67,12 @@ const (
 	maxSlot = 1 << 48
 	// maxSlotsPerEpoch is far above the epoch length of any network.
 	maxSlotsPerEpoch = 1 << 16
-	// maxSigningRefusals is the number of audited pairs of pod and refusal code that the state remembers.
+	// maxSigningRefusals is how many pairs of pod and refusal code the state remembers. A remembered pair is not audited
+	// again.
 	maxSigningRefusals = 10_000
 )
 
-// SignatureDecisions is the value of a DecideSignatures command. It has one element for each key, in the order of the
+// SignatureDecisions is the result of a DecideSignatures command. It has one element for each key, in the order of the
 // command. The element is nil if the key may sign.
 type SignatureDecisions []*Refusal
 
@@ -184,12 +185,13 @@ func decideMessage(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest) (*fsmpb.Sig
 	return decideBlock(h, r.GetBlock())
 }
 
-// decideAfterOthers decides the first message of a key whose history is unknown. It first raises the history to the end of
-// the epoch in which the other party was proven to have stopped.
+// decideAfterOthers decides whether a key with an unknown signing history may sign a message. Another party may have signed
+// with the key. So the history is raised beforehand, to the end of the epoch in which that party was proven to have stopped.
 //
-// That epoch is not computed from the wall clock of the proof, which may have been wrong. It is counted back from the
-// current slot by the time that has passed since the proof. The current slot is the later of the request's and the leader's,
-// plus a margin. If those two differ by more than an epoch, one clock is wrong, and nothing is stored.
+// That epoch is not computed from the proof's timestamp, because the clock may have been wrong. Instead, the time that has
+// passed since the proof is subtracted from the current slot. The current slot is the request's slot or the leader's slot,
+// whichever is later, plus a margin. If those two slots differ by more than an epoch, one clock is wrong, and nothing is
+// stored.
 func (w *entryTxn) decideAfterOthers(
 	h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, c *fsmpb.DecideSignatures,
 ) (*fsmpb.SigningHistory, *Refusal) {
@@ -209,9 +211,9 @@ func (w *entryTxn) decideAfterOthers(
 	return cmp.Or(next, raised), explainWatermark(raised, r, refusal)
 }
 
-// sinceOthersStopped returns how many milliseconds ago every other party was proven to have stopped using the key, or 0 if
-// that is unknown. It takes the shorter of wall time and cluster time, because wall clocks can be wrong and cluster time
-// advances in steps.
+// sinceOthersStopped returns the milliseconds that have passed since the proof that no other party uses the key, or 0 if
+// that is unknown. It measures both wall time and cluster time and returns the shorter, because wall clocks can be wrong and
+// cluster time advances in steps.
 func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 	restore := w.meta.GetRestore()
 	second := max(k.GetProvenSecond(), restore.GetConfirmedSecond())
@@ -222,8 +224,8 @@ func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 	return min(uint64(w.clusterSecond()-second)*1000, uint64(byWall))
 }
 
-// explainWatermark changes the refusal to [LowWatermark] if the stored block or attestation has no signing root. Such a
-// value comes from a watermark or an import, so no conflicting message is known to exist.
+// explainWatermark changes the refusal to [LowWatermark] if the stored block or attestation has no signing root. Such an
+// entry was imported, or was set as a precaution, so no conflicting message is known to exist.
 func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
 	asked := r.GetAttestation()
 	last := h.GetAttestation()
@@ -238,9 +240,10 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal 
 	return refusal
 }
 
-// decideUnknown takes the place of decideAfterOthers below [PoolLevel]. It refuses every message. An attestation also makes
-// the history known, by raising it to the end of the current epoch. The current slot is the later of the request's and the
-// leader's, plus a margin. If those two differ by more than an epoch, one clock is wrong, and nothing is stored.
+// decideUnknown replaces decideAfterOthers while the cluster is below [PoolLevel]. It refuses every message. For an
+// attestation it also raises the history to the end of the current epoch, which makes the history known. The current slot is
+// the request's slot or the leader's slot, whichever is later, plus a margin. If those two slots differ by more than an
+// epoch, one clock is wrong, and nothing is stored.
 func decideUnknown(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) (*fsmpb.SigningHistory, *Refusal) {
 	slot := r.GetAttestationSlot()
 	switch {
@@ -261,8 +264,8 @@ func (w *entryTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 	return &fsmpb.SigningHistory{Pubkey: pubkey, Unknown: true}
 }
 
-// recordSigningRefusal writes an audit record for the first refusal with each code that a pod gets, subject to the rate
-// limit for refusals. Allowed signatures are not audited.
+// recordSigningRefusal writes an audit record the first time that a pod is refused with a given code. The rate limit for
+// refusals applies. Allowed signatures are not audited.
 func (w *entryTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *Refusal) {
 	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)}
 	if first[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, signingRefusalKey(row)) != nil {
@@ -290,8 +293,8 @@ func signingRefusalKey(r *fsmpb.SigningRefusal) []byte {
 }
 
 // importHistory merges what other validator clients have signed into the histories. The cluster cannot know whether a file
-// is complete, so these histories are unknown afterwards. A key that is with the remote signer is refused, because an
-// unknown history would interrupt its duties.
+// is complete, so these histories are unknown afterwards. A key that pods use through the remote signer is refused, because
+// an unknown history would interrupt its duties.
 func (w *entryTxn) importHistory(c *fsmpb.ImportHistory) Result {
 	for _, h := range c.GetHistories() {
 		if refusal := w.checkImportedHistory(h); refusal != nil {
@@ -342,9 +345,9 @@ func (v *View) SigningHistory(pubkey []byte) *fsmpb.SigningHistory {
 	return first[*fsmpb.SigningHistory](v.txn, tableSigningHistory, pubkey)
 }
 
-// HistoryForOthers returns a history for a signer outside the cluster. It covers everything that the key can have signed up
-// to the present slot. A retired key may be signing elsewhere, so its history counts as unknown, unless exportID names the
-// export that retired it.
+// HistoryForOthers returns a history for a signer outside the cluster. It covers everything that the key could have signed
+// up to the current slot. A retired key may be signing elsewhere, so its history counts as unknown, unless exportID names
+// the export that retired it.
 func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, present, slotsPerEpoch uint64) *fsmpb.SigningHistory {
 	h := v.SigningHistory(k.GetPubkey())
 	if h == nil {
@@ -362,9 +365,10 @@ func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
 	return refuseSigner(v.txn, v.Allocation(p.GetNamespace(), p.GetName()), p, v.Key(pubkey), pubkey)
 }
 
-// ForeseeSignature tries to decide a block or an attestation without a log entry. It sets final in two cases: a repeated
-// message is allowed, and a slashable message stays refused because histories never decrease. If final is false, the leader
-// must propose a DecideSignatures. That includes a pod's first refusal with each code, which must be audited.
+// ForeseeSignature tries to decide a block or an attestation without a log entry. The answer is final in two cases. A repeat
+// of the last message is allowed. A slashable message is refused, and stays refused because histories never decrease. If
+// final is false, the leader must propose a DecideSignatures. A pod's first refusal with a given code is usually not final
+// either, because it must be audited.
 func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest) (refusal *Refusal, final bool) {
 	h := v.SigningHistory(pubkey)
 	if holds := v.RefuseSigner(p, pubkey) == nil; h == nil || !holds || pauseOf(v.txn, p, pubkey) != nil {
@@ -395,8 +399,8 @@ func (v *View) RemotePods(uid string) (pods []*fsmpb.Pod) {
 	return pods
 }
 
-// RefuseSlot returns the refusal for a message beyond the next epoch. The leader never proposes such a message, because the
-// key could sign nothing else until that epoch.
+// RefuseSlot returns the refusal for a message beyond the next epoch. The leader never proposes such a message, because
+// after signing it the key could sign nothing else until that epoch.
 func RefuseSlot(slot, present uint64) *Refusal {
 	return refuseSigningClocksDiffer(slot, present)
 }

@@ -37,7 +37,8 @@ func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 }
 
 // RefuseSharedUID refuses a pod that is new to the remote signer if another pod uses the signer under the same UID. Callers
-// that name only the UID could not tell the two apart. Only pods for which selected returns true are considered.
+// that identify a pod only by its UID could not tell the two pods apart. Only pods for which selected returns true are
+// considered.
 func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (refusal *Refusal) {
 	pods := v.RemotePods(p.GetUid())
 	for r := range rows[*fsmpb.Request](v.txn, tableRequests, indexUID, []byte(p.GetUid()+"\x00")...) {
@@ -73,9 +74,10 @@ func uidKey(p *fsmpb.Pod) []byte {
 	return []byte(p.GetUid() + "\x00" + p.GetNamespace() + "\x00" + p.GetName())
 }
 
-// beginCustody updates the history of a key that is about to be assigned or shared. The remote signer needs a history, which
-// is unknown if another party may have signed before. A keystore makes an existing history unknown. The argument k is the
-// key before the assignment.
+// beginCustody updates the signing history of a key that is about to be assigned or shared. For the remote signer it creates
+// the history if there is none, and marks it unknown if another party may have signed before. If the pod gets a keystore, an
+// existing history is marked unknown, because the cluster will not see what the pod signs. The argument k is the key before
+// the assignment.
 func (w *entryTxn) beginCustody(k *fsmpb.Key, remote bool) {
 	h := first[*fsmpb.SigningHistory](w.txn, tableSigningHistory, k.GetPubkey())
 	switch {
@@ -96,14 +98,15 @@ func neverSigned(m *fsmpb.Meta, k *fsmpb.Key) bool {
 	return k.GetFence() == 0 && !IsImportedOrAdopted(k) && !k.GetRestored() && k.GetIndex() >= m.GetRestore().GetNextIndex()
 }
 
-// remoteProof returns the proof of termination for a pod of the remote signer. The pod never had the secrets, and every
-// decision after this entry refuses it, so its keys need no wait.
+// remoteProof returns the proof of termination for a pod of the remote signer. The pod never had the secret keys, and the
+// signer refuses all its requests after this log entry. The keys therefore need no waiting period.
 func remoteProof() *fsmpb.Proof {
 	return &fsmpb.Proof{Kind: fsmpb.Proof_KIND_REMOTE_SIGNER, By: "remote signer"}
 }
 
-// resumeRemote returns the keys of the remote signer to their holders when a restore is confirmed. That is safe because
-// their histories are unknown. Other pods can get these keys only after the wait.
+// resumeRemote runs when a restore is confirmed. It gives pods that use the remote signer their keys back. That is safe
+// because the restore marked the signing histories as unknown, so the signer refuses anything that could conflict. Other
+// pods can get these keys only after waitMS has passed.
 func (w *entryTxn) resumeRemote(waitMS uint64) {
 	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if !a.GetRemote() || a.GetProof() != nil {

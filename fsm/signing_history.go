@@ -6,7 +6,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// unknownMarginSlots is the number of slots by which the clock of an earlier signer may be ahead of the leader's.
+// unknownMarginSlots is the tolerance for clock skew, in slots. A previous signer's clock may be this far ahead of the
+// leader's clock.
 const unknownMarginSlots = 2
 
 // decideBlock returns the history after the key signs a block, or a refusal. Both are nil if the block is a repeat of the last one.
@@ -45,7 +46,8 @@ func decideAttestation(h *fsmpb.SigningHistory, a *fsmpb.SignedAttestation) (*fs
 // isSameRoot reports whether both roots are known and equal.
 func isSameRoot(a, b []byte) bool { return len(a) > 0 && bytes.Equal(a, b) }
 
-// endUnknownHistory returns a known history that covers everything another party can have signed until the end of the epoch.
+// endUnknownHistory returns a copy of h that is no longer marked unknown. The copy is raised to cover everything that
+// another party could have signed up to the end of the epoch.
 func endUnknownHistory(h *fsmpb.SigningHistory, epoch, slotsPerEpoch uint64) *fsmpb.SigningHistory {
 	next := mergeHistory(h, &fsmpb.SigningHistory{
 		Block: &fsmpb.SignedBlock{Slot: (epoch+1)*slotsPerEpoch - 1},

@@ -18,10 +18,10 @@ const MaxPauseTargets = 1000
 // Paused means that signing with the key is paused.
 const Paused Code = "paused"
 
-// AllTarget returns the target that covers every key.
+// AllTarget returns the pause target that covers every key.
 func AllTarget() *fsmpb.PauseTarget { return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_ALL} }
 
-// PodTarget returns the target that covers every UID of a pod's name.
+// PodTarget returns the pause target that covers every pod with this name, whatever its UID.
 func PodTarget(p *fsmpb.Pod) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p)}
 }
@@ -41,17 +41,17 @@ func KeyTarget(pubkey []byte) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_KEY, Name: hexName(pubkey)}
 }
 
-// TargetsOf returns the targets whose pause would stop the pod from using the key, the narrowest first.
+// TargetsOf returns the pause targets that cover this pod's use of this key, from narrowest to widest.
 func (v *View) TargetsOf(p *fsmpb.Pod, k *fsmpb.Key) []*fsmpb.PauseTarget {
 	return append([]*fsmpb.PauseTarget{KeyTarget(k.GetPubkey())}, TargetsOfPod(p, v.PoolOf(k))...)
 }
 
-// TargetsOfPod returns the targets whose pause would stop the pod from using any key of the pool, the narrowest first.
+// TargetsOfPod returns the pause targets that cover this pod's use of all keys in the pool, from narrowest to widest.
 func TargetsOfPod(p *fsmpb.Pod, pool string) []*fsmpb.PauseTarget {
 	return []*fsmpb.PauseTarget{PodInPoolTarget(p, pool), PodTarget(p), PoolTarget(pool), AllTarget()}
 }
 
-// FirstPause returns the pause of the first target that has one, or nil.
+// FirstPause checks the targets in order, and returns the first pause that it finds. It returns nil if no target is paused.
 func (v *View) FirstPause(targets []*fsmpb.PauseTarget) *fsmpb.Pause {
 	for _, t := range targets {
 		if found := v.Pause(t); found != nil {
@@ -154,8 +154,8 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 	}
 }
 
-// pause stores a pause. An operator's pause never replaces an existing one. A pause with an automatic cause replaces one
-// with a different cause, because ending it may need a confirmation.
+// pause stores a pause. An operator's pause never replaces an existing one. An automatic pause replaces an existing pause
+// that has a different cause, because ending the automatic pause may need an operator's confirmation.
 func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
 	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
 		return
@@ -167,7 +167,8 @@ func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason s
 	w.markPausedKey(t)
 }
 
-// hasOwnPause reports whether a pause names this very key. [entryTxn.putKey] stores the answer in the key's field Paused.
+// hasOwnPause reports whether this key is paused individually, and not just through its pod or pool. [entryTxn.putKey]
+// stores the answer in the key's field Paused.
 func (w *entryTxn) hasOwnPause(k *fsmpb.Key) bool {
 	return w.atLevel(SafeguardLevel) && w.hasRows(tablePauses) && w.view().Pause(KeyTarget(k.GetPubkey())) != nil
 }
@@ -187,8 +188,8 @@ func (w *entryTxn) markPausedKey(t *fsmpb.PauseTarget) {
 	w.putKey(k)
 }
 
-// markPausedKeys updates the field Paused for all pauses. That is needed for pauses from below [SafeguardLevel], and after a
-// restore.
+// markPausedKeys updates the Paused field of every key that is paused individually. That is needed after a restore, and for
+// pauses that were created below [SafeguardLevel].
 func (w *entryTxn) markPausedKeys() {
 	for _, p := range gather(w.view().Pauses()) {
 		w.markPausedKey(p.GetTarget())

@@ -206,8 +206,8 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 	return "", nil
 }
 
-// The reading goroutine passes decoded rows on in parts. It can run far ahead, so that it decodes the deposits while the
-// indexes of the keys are being built.
+// The reading goroutine sends decoded rows in batches. It may run far ahead of the inserting goroutine, so that it can
+// decode the deposits while the indexes of the keys are being built.
 const (
 	rowsInPart = 1024
 	partsAhead = 1024
@@ -266,7 +266,7 @@ func (r *recordReader) nextPart() ([]tableRow, error) {
 	return part, nil
 }
 
-// recordReader reads records and hashes all but the last one.
+// recordReader reads snapshot records. Its hash covers every record except the one that was read last.
 type recordReader struct {
 	in  *bufio.Reader
 	sum hash.Hash

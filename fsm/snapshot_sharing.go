@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// sharing saves memory by letting decoded rows share equal values, as the rows that commands create do. Keys share their
-// holder, and other rows share the public keys in the keys' rows.
+// sharing saves memory when a snapshot is loaded, by making decoded rows point to one copy of equal values. Rows that
+// commands create do the same. Keys with the same holder share one Pod message, and other rows reuse the public key bytes of
+// the key's row.
 type sharing struct {
 	txn  *memdb.Txn
 	pods map[podIdentity]*fsmpb.Pod
@@ -69,10 +70,10 @@ func (s *sharing) pubkey(pubkey []byte) []byte {
 	return pubkey
 }
 
-// field is a part of an encoded message.
+// field is one field of an encoded protobuf message.
 type field struct {
 	number protowire.Number
-	// value is set for a number.
+	// value is set if the field is an integer.
 	value uint64
 	// bytes is set for a byte string or a message.
 	bytes []byte

@@ -157,7 +157,7 @@ type recordWriter struct {
 	err     error
 }
 
-// writeAtOnce is the minimum number of bytes per write.
+// writeAtOnce is how many bytes are buffered before they are written.
 const writeAtOnce = 64 << 10
 
 func (s *recordWriter) put(r *fsmpb.Record) {

@@ -65,8 +65,8 @@ func tokenID(t *fsmpb.Token) string {
 	return hex.EncodeToString(t.GetSha256()[:min(part, len(t.GetSha256()))])
 }
 
-// createToken stores an access token. Its value is the stored [*fsmpb.Token]. Repeating it
-// with the same content changes nothing.
+// createToken stores an access token. The result is the stored [*fsmpb.Token]. Repeating it with the same content changes
+// nothing.
 func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 	asked := c.GetToken()
 	if c.GetBind() {
@@ -223,8 +223,8 @@ const (
 	// MaxUserTokens is the maximum number of tokens for one user of a cloud. Scripts create a token with every kubeconfig, so a
 	// further token replaces the oldest one instead of being refused.
 	MaxUserTokens = 32
-	// reservedTokens is the part of MaxTokens that tokens with the role user cannot take. Operators can create those too, and
-	// must not be able to use up all tokens.
+	// reservedTokens is the part of MaxTokens that is not available to tokens with the role "user". Operators can create
+	// such tokens, and must not be able to exhaust the limit with them.
 	reservedTokens = 1000
 
 	roleUser = "user"
@@ -243,8 +243,8 @@ func namesUser(cloud *fsmpb.LogicalCloud, user string) bool {
 	return user != "" && cloud.GetUser() == user || slices.Contains(cloud.GetUsers(), user)
 }
 
-// setTokenUser binds a token to a user of a cloud. An empty user means the cloud's default user. That name is stored too,
-// because the default can change.
+// setTokenUser binds a token to a user of a cloud. An empty user means the cloud's default user. The token stores that
+// user's actual name, because the default can change.
 func (w *entryTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 	o := w.cloud(t.GetProjects()[0], cloud)
 	user = cmp.Or(user, o.GetCloud().GetUser())
@@ -259,8 +259,8 @@ func (w *entryTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 	return nil
 }
 
-// bindToken limits a token that has no cloud to the default user of the given cloud. Its value is the stored [*fsmpb.Token],
-// which names a different cloud if an earlier command has bound it.
+// bindToken binds a token that has no cloud yet to the default user of the given cloud. The result is the stored
+// [*fsmpb.Token]. If an earlier command has already bound the token, it stays unchanged and may refer to a different cloud.
 func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(asked.GetId()))
 	switch {
@@ -278,8 +278,9 @@ func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
 	return Result{Value: t}
 }
 
-// revokingFormerUsers wraps a handler that changes or deletes an object, and revokes the tokens of the users that it
-// removes. A token that outlived its user or cloud would be valid for the next one of that name.
+// revokingFormerUsers wraps a handler that changes or deletes an object. If the handler removes users from a cloud or
+// deletes the cloud, the wrapper revokes those users' tokens. Otherwise an old token would be valid for a later user or
+// cloud with the same name.
 func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](handle func(*entryTxn, T) Result) func(*entryTxn, T) Result {
 	return func(w *entryTxn, c T) Result {
 		result := handle(w, c)

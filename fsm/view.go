@@ -78,14 +78,15 @@ func (v *View) Deposits(from []byte) iter.Seq[*fsmpb.Deposit] {
 	return lowerBound[*fsmpb.Deposit](v.txn, tableDeposits, from)
 }
 
-// DepositsIn iterates over the deposits in one state, oldest first. It yields nothing for the state final, which is not indexed.
+// DepositsIn iterates over the deposits in one state, oldest first. It yields nothing for finalized deposits, because they
+// are not indexed by state.
 func (v *View) DepositsIn(state fsmpb.DepositState) iter.Seq[*fsmpb.Deposit] {
 	return rows[*fsmpb.Deposit](v.txn, tableDeposits, indexState, stateKey(state)...)
 }
 
 // ToSign iterates over the planned deposits that may be signed, in the order in which to sign them. Pools take turns,
-// starting with the pool after the one that was paid for last. Within a pool the oldest deposit comes first, except that the
-// deposits of spare keys come after those of requests.
+// starting with the pool after the one that was paid for last. Within a pool the oldest deposit comes first, except that
+// deposits for spare keys come after deposits for requests.
 func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 	return func(yield func(*fsmpb.Deposit) bool) {
 		named := hasPools(v.txn)
@@ -174,8 +175,7 @@ func lowerBound[T any](txn *memdb.Txn, table string, from []byte) iter.Seq[T] {
 	}
 }
 
-// Changes watches a set of tables or rows for changes made after a [View] was taken. It may also report a change that does
-// not concern them.
+// Changes watches a set of tables or rows for changes made after a [View] was taken. It may also report unrelated changes.
 type Changes struct {
 	chans []<-chan struct{}
 }
@@ -193,15 +193,16 @@ func (v *View) WatchPod(namespace, name string) Changes {
 	return c
 }
 
-// WatchWaiting watches what concerns a pod that waits for keys: its allocation, its request, the deposit status, the seed
-// and the pauses.
+// WatchWaiting watches everything that affects a pod that is waiting for keys: its allocation, its request, the deposit
+// status, the seed and the pauses.
 func (v *View) WatchWaiting(namespace, name string) Changes {
 	c := v.watch(tableStatus, tableSecrets, tablePauses)
 	c.chans = append(c.chans, v.WatchPod(namespace, name).chans...)
 	return c
 }
 
-// WatchWork watches what concerns the deposit controller: requests, deposits, stake changes, keys, secrets and pools.
+// WatchWork watches the tables that the deposit controller depends on: requests, deposits, stake changes, keys, secrets and
+// pools.
 func (v *View) WatchWork() Changes {
 	return v.watch(tableRequests, tableDeposits, tableStakeChanges, tableKeys, tableSecrets, tablePools)
 }

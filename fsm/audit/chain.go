@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// BrokenError names the first record that is missing or was changed.
+// BrokenError identifies the first record that is missing or was changed.
 type BrokenError struct {
 	// Seq is the sequence number of the record that was expected.
 	Seq uint64
@@ -23,27 +23,28 @@ func (e *BrokenError) Error() string {
 // Unwrap returns the reason.
 func (e *BrokenError) Unwrap() error { return e.Err }
 
-// Chain verifies that each record follows from the one before.
+// Chain verifies a sequence of audit records. Each record's hash must match its fields and the previous record's hash.
 type Chain struct {
 	head Head
-	// anchorUnknown is set while the hash before the next record is unknown, so that this record cannot be verified.
+	// anchorUnknown is set while the hash of the previous record is unknown. The next record's hash cannot be verified then.
 	anchorUnknown bool
-	// waiting has the expected heads that the chain has not reached yet.
+	// waiting lists the heads that were passed to Expect and that the chain has not reached yet.
 	waiting []Head
 }
 
-// NewChain returns a chain that begins with the record after the anchor. If the anchor has no hash, the first record cannot
-// be verified.
+// NewChain returns a chain that starts after anchor, which identifies the record before the first one to verify. If anchor
+// has no hash, the first record cannot be verified.
 func NewChain(anchor Head) *Chain {
 	c := &Chain{}
 	c.skip(anchor)
 	return c
 }
 
-// Expect adds heads that were noted earlier. The record with the number of such a head must have the same hash.
+// Expect registers heads (sequence number and hash of a record) that the caller saved earlier. When the chain reaches the
+// record with such a number, that record must have the saved hash.
 func (c *Chain) Expect(heads ...Head) { c.waiting = append(c.waiting, heads...) }
 
-// Unseen lists the expected heads that lie after the last record or anchor.
+// Unseen returns the heads that were passed to [Chain.Expect] and that the chain has not reached yet.
 func (c *Chain) Unseen() []Head { return slices.Clone(c.waiting) }
 
 // Next verifies one record. The error is a [BrokenError].
@@ -63,7 +64,7 @@ func (c *Chain) Next(r Record) error {
 	return c.compare()
 }
 
-// compare compares the head with the expected ones.
+// compare checks the current record's hash against any head that was passed to Expect for the same sequence number.
 func (c *Chain) compare() error {
 	if c.anchorUnknown {
 		return nil
@@ -77,8 +78,8 @@ func (c *Chain) compare() error {
 	return nil
 }
 
-// Skip continues after another anchor, because the records in between were dropped. The error
-// is a [BrokenError] if the anchor goes back, or has another hash than expected.
+// Skip makes the chain continue after the record that anchor identifies, because the records in between were dropped. It
+// returns a [BrokenError] if anchor lies before the chain's current position, or if its hash differs from an expected one.
 func (c *Chain) Skip(anchor Head) error {
 	if anchor.Seq < c.head.Seq {
 		return &BrokenError{Seq: c.head.Seq, Why: fmt.Sprintf("record %d comes after it", anchor.Seq+1)}

@@ -14,8 +14,8 @@ import (
 // MaxLine is the maximum length of a line, in bytes. Records are much shorter.
 const MaxLine = 1 << 20
 
-// Gap says that a file lacks the records from First to Last, both included. If First is after
-// Last, no record is missing, but the next one belongs to another history.
+// Gap says that a file lacks the records from First to Last, both included. If First is after Last, no record is missing,
+// but the next record does not continue the hash chain of the previous ones.
 type Gap struct {
 	First  uint64 `json:"first"`
 	Last   uint64 `json:"last"`
@@ -44,7 +44,7 @@ type gapLine struct {
 // Encode returns the line as JSON, with its line break.
 func (l Line) Encode() ([]byte, error) { return l.Append(nil) }
 
-// Append appends what [Line.Encode] returns.
+// Append appends the result of [Line.Encode] to the slice.
 func (l Line) Append(to []byte) ([]byte, error) {
 	text, err := json.Marshal(l.value())
 	if err != nil {
@@ -54,8 +54,8 @@ func (l Line) Append(to []byte) ([]byte, error) {
 	return append(to, '\n'), nil
 }
 
-// value returns what is written as JSON. A record without a caller has an empty object instead of
-// null, because [ParseLine] accepts only one spelling of each record.
+// value returns what is written as JSON. A missing caller is written as {} and not as null, because [ParseLine] accepts only
+// one encoding of each record.
 func (l Line) value() any {
 	if l.Gap != nil {
 		return gapLine{l.Gap}
@@ -67,8 +67,8 @@ func (l Line) value() any {
 	return r
 }
 
-// ParseLine reads a line without its line break. Its JSON must be exactly what [Line.Encode]
-// writes, so that a line contains nothing that no hash covers.
+// ParseLine reads a line without its line break. Its JSON must be exactly what [Line.Encode] writes, so that nobody can add
+// content that the record's hash does not cover.
 func ParseLine(text []byte) (Line, error) {
 	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return Line{}, fmt.Errorf("%w: it is not text in UTF-8", ErrLine)

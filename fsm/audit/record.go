@@ -19,18 +19,19 @@ import (
 	"strings"
 )
 
-// These are the versions of the definition of a record's hash.
+// A record's version determines how its hash is computed.
 const (
-	// VersionPlain covers neither term nor outcome, and only three fields of a caller.
+	// VersionPlain is the original format. Its hash omits the term and the outcome, and covers only three fields of the
+	// caller.
 	VersionPlain = 0
 	// Version is the version of new records.
 	Version = 1
 )
 
-// OutcomeDone is the outcome of a record about a change. All other outcomes come from [Refused].
+// OutcomeDone is the outcome of an operation that was not refused. All other outcomes come from [Refused].
 const OutcomeDone = "done"
 
-// Refused returns the outcome of a record about a command that was refused with the code.
+// Refused returns the Outcome to record for a command that was refused with the given code.
 func Refused(code string) string { return "refused: " + code }
 
 // ErrVersion means that a newer version of Keysteward made the record.
@@ -101,8 +102,8 @@ const (
 	CallerCredential = "credential"
 )
 
-// Sum computes the record's hash from its fields and the hash of the record before it. The
-// error is [ErrVersion], or says that the record has fields which its version does not cover.
+// Sum computes the record's hash from its fields and the hash of the record before it. It returns [ErrVersion] for an
+// unknown version. It also fails if the record sets a field that its version does not hash.
 func (r Record) Sum(before Hash) (Hash, error) {
 	switch r.Version {
 	case VersionPlain:
@@ -121,7 +122,8 @@ func (r Record) sum(before Hash) Hash {
 	return EncodedCaller(hashInput(buffer[:0]).caller(r.Caller)).Sum(r, before)
 }
 
-// EncodedCaller is a caller in the encoding that [Version] hashes. Reusing it speeds up hashing many records of one caller.
+// EncodedCaller is a caller's fields, encoded as input for the hash of a [Version] record. Reusing it speeds up hashing many
+// records that have the same caller.
 type EncodedCaller []byte
 
 // EncodeCaller encodes the fields of a caller.
@@ -209,8 +211,8 @@ func (s hashInput) end() Hash {
 	return sum[:]
 }
 
-// Head is the number and hash of a record. If it is noted outside the cluster, it reveals later changes of the history. The
-// zero Head stands for the position before the first record.
+// Head identifies a record by its sequence number and hash. Anyone who saves a Head outside the cluster can later detect
+// whether the log was rewritten up to that record. The zero Head stands for the position before the first record.
 type Head struct {
 	Seq  uint64 `json:"seq"`
 	Hash Hash   `json:"hash"`

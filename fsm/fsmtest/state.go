@@ -12,10 +12,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// ErrOutcomeUnknown is the error of a proposal that a hook of its [Session] has interrupted.
+// ErrOutcomeUnknown is returned when a [Session] hook interrupts a proposal.
 var ErrOutcomeUnknown = errors.New("outcome unknown")
 
-// State applies each command at once, as a log entry of its own. Its fields may be set before others use it.
+// State applies each command at once, as a log entry of its own. Set its fields before other goroutines use it.
 type State struct {
 	Machine *fsm.StateMachine
 	// Index is the Raft index of the last entry. Term is the Raft term of the newest session.
@@ -24,7 +24,7 @@ type State struct {
 	Clock func() int64
 	// Caller is used for commands that have no caller.
 	Caller *fsmpb.Caller
-	// Applied gets each log entry after it was applied.
+	// Applied, if set, is called with each log entry after the entry has been applied.
 	Applied func(entry []byte)
 
 	mu sync.Mutex
@@ -37,7 +37,7 @@ func New(clusterID string) *State {
 	return s
 }
 
-// Begin starts the leadership session of a new leader, which ends all earlier ones.
+// Begin starts a leadership session for a new leader. All earlier sessions end.
 func (s *State) Begin() *Session { return s.BeginAs("n", "c") }
 
 // BeginAs is like [State.Begin], but sets the leader's node ID, and the cluster ID if the cluster has none yet.

@@ -12,13 +12,13 @@ type pending struct {
 	unsorted []bool
 }
 
-// appendList is a list of entries that grows in pieces, so that growing never copies it.
+// appendList is a list of entries that grows in chunks, so that existing entries are never copied.
 type appendList struct {
 	full [][]entry
 	list []entry
 }
 
-// appendListEntries is the maximum number of entries in one piece.
+// appendListEntries is the maximum number of entries in one chunk.
 const appendListEntries = 4096
 
 func (p *appendList) add(e entry) {
@@ -84,7 +84,7 @@ func (t *Txn) Append(tableName string, row any) error {
 	return nil
 }
 
-// add adds one entry to each index. It skips entries without a row, which stand for indexes that omit the row.
+// add adds one entry to each index. An entry with a nil row means that this index omits the row, so it is skipped.
 func (p *pending) add(all []entry) {
 	for n := range all {
 		if all[n].row == nil {

@@ -25,7 +25,7 @@ type table struct {
 	rows *[buckets]chan struct{}
 }
 
-// buckets is the number of hash values by which rows are watched.
+// buckets is the number of hash buckets that rows are divided into for watching.
 const buckets = 256
 
 // NewMemDB creates empty tables.

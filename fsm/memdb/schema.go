@@ -11,7 +11,7 @@ type DBSchema struct {
 	Tables map[string]*TableSchema
 }
 
-// TableSchema describes one table. It needs an index [IDIndex] that every row is in.
+// TableSchema describes one table. The table must have an index named [IDIndex] that contains every row.
 type TableSchema struct {
 	Name    string
 	Indexes map[string]*IndexSchema

@@ -50,17 +50,17 @@ type tree struct {
 	own  *owner
 }
 
-// owner identifies the tree that may change a node in place. It is not empty, so that pointers to two owners
-// differ.
+// owner identifies the tree that may change a node in place. The struct has a field because pointers to distinct zero-size
+// values may compare equal.
 type owner struct{ _ byte }
 
-// node has sorted entries. In an inner node, child n has the entries before entry n, and the last child those after
-// all of them.
+// node is a B-tree node with sorted entries. In an inner node, child n has the entries that sort before entry n. The last
+// child has the entries that sort after the node's last entry.
 type node struct {
 	own      *owner
 	entries  []entry
 	children []*node
-	// shared is set while the entries belong to another node too (see [node.ownEntries]).
+	// shared is set while another node uses the same slice of entries (see [node.ownEntries]).
 	shared bool
 }
 

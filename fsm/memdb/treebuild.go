@@ -16,7 +16,8 @@ func buildTree(entries []entry) *tree {
 	return t
 }
 
-// buildNode builds a subtree whose height allows at most capacity entries.
+// buildNode builds a subtree from sorted entries. The argument capacity is the maximum number of entries in a subtree of the
+// desired height.
 func buildNode(own *owner, entries []entry, capacity int) *node {
 	n := &node{own: own}
 	if capacity == maxEntries {

@@ -15,7 +15,7 @@ type Txn struct {
 	write []*change
 }
 
-// change is a transaction's change of one table.
+// change collects a transaction's modifications to one table.
 type change struct {
 	table *table
 	// own says for each index whether the transaction has already copied it.
@@ -170,7 +170,7 @@ func (t *Txn) Delete(tableName string, row any) error {
 	return nil
 }
 
-// changeOf returns the change of the row's table, and the row's ID.
+// changeOf returns the transaction's pending changes to the row's table, and the row's ID.
 func (t *Txn) changeOf(tableName string, row any) (c *change, id []byte, err error) {
 	c, err = t.change(tableName)
 	if err != nil {
@@ -180,7 +180,7 @@ func (t *Txn) changeOf(tableName string, row any) (c *change, id []byte, err err
 	return c, id, err
 }
 
-// change returns the transaction's change of a table, which it begins if necessary.
+// change returns the transaction's pending changes to a table. It creates that record on first use.
 func (t *Txn) change(tableName string) (*change, error) {
 	c, err := t.changeUnindexed(tableName)
 	if err == nil {
@@ -273,8 +273,8 @@ func (t *Txn) Watch(tableName string) (<-chan struct{}, error) {
 	return tab.changed, nil
 }
 
-// WatchRow is like [Txn.Watch] for the row with the ID, even if there is none yet. The channel can
-// also be closed by the change of another row. The table's schema must allow it.
+// WatchRow is like [Txn.Watch] for the row with the ID, even if there is none yet. The channel can also be closed by the
+// change of another row. The table's schema must set WatchRows.
 func (t *Txn) WatchRow(tableName string, id []byte) (<-chan struct{}, error) {
 	tab, _, err := t.table(tableName)
 	if err != nil {

@@ -39,8 +39,8 @@ func Of(detail string) string {
 
 var placeholder = regexp.MustCompile(`\{[a-z-]+\}`)
 
-// arguments parses a list of name=value pairs, in which a value with spaces is quoted. It can fail for a list that was
-// truncated, as the details of long records are.
+// arguments parses a list of name=value pairs, in which a value with spaces is quoted. Long audit details are truncated, and
+// parsing such a list can fail.
 func arguments(list string) (values map[string]string, ok bool) {
 	values = make(map[string]string)
 	for list != "" {
