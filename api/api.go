@@ -22,7 +22,7 @@ import (
 	"github.com/keysteward/keysteward/api/validators"
 )
 
-// Document is openapi.yaml.
+// Document is the content of openapi.yaml, the OpenAPI description of this API.
 //
 //go:embed openapi.yaml
 var Document []byte

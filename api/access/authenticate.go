@@ -42,9 +42,9 @@ func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string)
 	return caller, nil
 }
 
-// authenticateToken identifies the caller of an access token or a pod token. Access tokens are looked up before any limit
-// applies, so callers with wrong tokens cannot lock out those with valid ones. That lookup is cheap, unlike a token review
-// by Kubernetes.
+// authenticateToken identifies the caller of an access token or a pod token. Access tokens are looked up before any rate
+// limit applies, so that callers with wrong tokens cannot lock out callers with valid tokens. That lookup is cheap, unlike a
+// token review by Kubernetes.
 func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
 	caller, expires, suspended, known := g.ownerOf(token)
 	switch {
@@ -91,8 +91,8 @@ func (g *Gate) ownerOfHash(hash [sha256.Size]byte) (caller Caller, expires time.
 	return callerOf(t), expires, t.GetSuspended(), true
 }
 
-// wrongToken rejects a token that failed a local check. If too many such tokens have arrived, it tells the caller to wait
-// instead.
+// wrongToken rejects a token that this node found invalid without asking Kubernetes. If too many invalid tokens have
+// arrived, it tells the caller to wait instead.
 func (g *Gate) wrongToken(remote, reason, detail string) error {
 	if wait := g.logins.wrong.count(remote); wait > 0 {
 		return g.tooManyLogins(remote, wait)
@@ -135,7 +135,7 @@ func certificateOf(r *http.Request) *x509.Certificate {
 	return r.TLS.VerifiedChains[0][0]
 }
 
-// tokenIDOf returns the token's ID, which the state machine computes in the same way.
+// tokenIDOf derives a token's ID from its hash. The state machine derives the ID in the same way.
 func tokenIDOf(hash [sha256.Size]byte) string { return hex.EncodeToString(hash[:8]) }
 
 func challenge(more, detail string) *problem.Problem {

@@ -8,11 +8,11 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// BroadGrant describes credentials that name no pool, and can therefore take keys from several pools. They are either one
-// rule of --pods or the access tokens of one namespace. Every namespace may use the default pool, so a grant is broad as
-// soon as one named pool allows its namespace.
+// BroadGrant describes credentials that are not limited to any pool, and can therefore take keys from several pools. A grant
+// is either one rule of the --pods flag, or the access tokens of one namespace. Every namespace may use the default pool. So
+// a grant is broad as soon as one other pool allows its namespace.
 type BroadGrant struct {
-	// Rule is the rule of --pods as NAMESPACE/SERVICEACCOUNT. It is empty if the grant is about access tokens.
+	// Rule is the entry of the --pods flag, as NAMESPACE/SERVICEACCOUNT. It is empty if the grant consists of access tokens.
 	Rule      string
 	Namespace string
 	// Tokens lists the names of the access tokens, sorted.
@@ -42,8 +42,8 @@ func (g *Gate) BroadGrants(view *fsm.View, now time.Time) (grants []BroadGrant) 
 	return grants
 }
 
-// tokensWithoutPool returns the names of the unexpired tokens that may request keys and are not limited to pools. They are
-// grouped by the namespaces to which they are limited.
+// tokensWithoutPool returns the names of the unexpired tokens that may request keys and are not limited to pools. Each token
+// is listed under every namespace that it is limited to.
 func (g *Gate) tokensWithoutPool(view *fsm.View, now time.Time) map[string][]string {
 	tokens := make(map[string][]string)
 	add := func(c Caller) {
@@ -67,7 +67,8 @@ func (g *Gate) tokensWithoutPool(view *fsm.View, now time.Time) map[string][]str
 	return tokens
 }
 
-// namespacePools maps a namespace to the named pools that allow it. Pools that allow all namespaces are under [anyName].
+// namespacePools maps a namespace to the pools that its pods may use, apart from the default pool. Pools that allow all
+// namespaces are stored under the key [anyName].
 type namespacePools map[string][]string
 
 func poolsByNamespace(view *fsm.View) namespacePools {

@@ -28,7 +28,7 @@ const (
 // assignableRoles are the roles that a client certificate or an entry of the token file can have.
 var assignableRoles = []Role{RoleAdmin, RoleOperator, RoleViewer}
 
-// These are the authentication methods, as audit records name them.
+// These are the authentication methods. The values appear in audit records.
 const (
 	byToken       = "token"
 	byTokenFile   = "token-file"
@@ -61,9 +61,9 @@ type Caller struct {
 	state func() *fsm.View // state is used to look up the pools of pods and keys.
 }
 
-// forPod limits an access token with the role pod to the named pod in the token's only namespace. It leaves other roles
-// unchanged. Such a caller gets no keystores: the token is not tied to a UID, so the caller could use another UID to switch
-// its keys between keystores and the remote signer.
+// forPod restricts a caller whose access token has the role "pod" to one pod: the pod with the given name in the token's
+// only namespace. Callers with other roles are returned unchanged. The restricted caller gets no keystores. Its token is not
+// tied to a pod UID, so it could otherwise claim another UID to switch its keys between keystores and the remote signer.
 func (c Caller) forPod(name string, maxKeys int) Caller {
 	if c.Role == RolePod {
 		c.Pod = &podtoken.Pod{Namespace: c.Namespaces[0], Name: name}
@@ -92,7 +92,7 @@ func (c Caller) Key() string {
 	return c.Method + " " + c.Credential + " " + c.Name
 }
 
-// Sees reports whether the caller can read about a pod.
+// Sees reports whether the caller may read information about a pod.
 func (c Caller) Sees(namespace, pod string) bool {
 	if len(c.Pools) == 0 || c.Pod != nil {
 		return c.hasName(namespace, pod)
@@ -101,13 +101,13 @@ func (c Caller) Sees(namespace, pod string) bool {
 }
 
 // mayUse reports whether the caller may act for a pod. Unlike [Caller.Sees], it also accepts a pod that belongs to no pool
-// yet. A caller that is limited to pools must have every pool that the pod belongs to.
+// yet. A caller that is limited to pools must have access to every pool that the pod belongs to.
 func (c Caller) mayUse(namespace, pod string) bool {
 	return c.hasName(namespace, pod) && (len(c.Pools) == 0 || c.Pod != nil ||
 		!slices.ContainsFunc(c.state().PoolsOfPod(namespace, pod), func(pool string) bool { return !c.InPool(pool) }))
 }
 
-// SeesInPool reports whether the caller has access to what a pod does with the keys of a pool.
+// SeesInPool reports whether the caller's limits allow both the pod and the pool.
 func (c Caller) SeesInPool(namespace, pod, pool string) bool {
 	return c.hasName(namespace, pod) && c.InPool(pool)
 }
@@ -117,8 +117,8 @@ func (c Caller) InPool(name string) bool {
 	return len(c.Pools) == 0 || slices.Contains(c.Pools, cmp.Or(name, fsm.DefaultPool))
 }
 
-// HasPool reports whether the caller has access to a whole pool. A caller that is limited to namespaces or to one pod does
-// not.
+// HasPool reports whether the caller has access to a whole pool. It returns false for a caller that is limited to namespaces
+// or to one pod.
 func (c Caller) HasPool(name string) bool {
 	return !c.Limited() || c.Pod == nil && len(c.Namespaces) == 0 && len(c.Pools) > 0 && c.InPool(name)
 }
@@ -134,7 +134,7 @@ func (c Caller) hasName(namespace, pod string) bool {
 	return slices.Contains(c.Namespaces, namespace) || len(c.Namespaces) == 0 && len(c.Pools) > 0
 }
 
-// seesClouds reports whether the caller can read anything under /v2.
+// seesClouds reports whether the caller may read any part of the API under /v2.
 func (c Caller) seesClouds() bool { return !c.Limited() || c.Pod == nil && len(c.Projects) > 0 }
 
 // SeesProject reports whether the caller has access to a project.
@@ -142,10 +142,10 @@ func (c Caller) SeesProject(project string) bool {
 	return !c.Limited() || c.Pod == nil && slices.Contains(c.Projects, project)
 }
 
-// SeesKey reports whether the caller can read about a key. A caller that is limited to pools never sees the keys of other
-// pools, and sees all keys of a pool that it has as a whole. Apart from that, a limited caller sees the keys that its pods
-// hold, have reserved, or held before a quarantine. It also sees retired keys, because a key's last holder must be able to
-// learn of the retirement.
+// SeesKey reports whether the caller may read information about a key. A caller that is limited to pools never sees the keys
+// of other pools. If it has access to a whole pool, it sees all keys of that pool. Otherwise a limited caller sees a key if
+// one of its pods holds the key, has reserved it, or held it before the key's quarantine. It also sees retired keys, because
+// a key's last holder must be able to find out that the key was retired.
 func (c Caller) SeesKey(k *fsmpb.Key) bool {
 	if len(c.Pools) > 0 {
 		if pool := c.state().PoolOf(k); c.HasPool(pool) || !c.InPool(pool) {

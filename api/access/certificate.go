@@ -18,8 +18,8 @@ import (
 // ErrCertificateRoles is wrapped by every error about a certificate roles file.
 var ErrCertificateRoles = errors.New("invalid certificate roles file")
 
-// certificateRolePrefix begins an organization that names a role, such as keysteward:admin. Organizations name roles only if
-// there is no certificate roles file.
+// certificateRolePrefix marks an organization in a client certificate as a role, as in keysteward:admin. Roles are taken
+// from the organization only if there is no certificate roles file.
 const certificateRolePrefix = "keysteward:"
 
 // CertificateRoles maps client certificates to callers:
@@ -83,8 +83,8 @@ func parseCertificateRoles(data []byte) ([]certificateEntry, error) {
 	return file.Certificates, nil
 }
 
-// Lookup returns the caller of a certificate that the TLS handshake has verified. It checks the
-// expiry again, because connections can outlast the certificate.
+// Lookup returns the caller for a certificate that the TLS handshake has verified. It checks the expiry again, because
+// connections can outlast the certificate.
 func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, error) {
 	if now.After(c.NotAfter) {
 		return Caller{}, fmt.Errorf("the client certificate of %s expired at %s", subject(c), c.NotAfter.UTC().Format(time.RFC3339))
@@ -144,7 +144,7 @@ func byOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 	return named(c, caller)
 }
 
-// named rejects a certificate whose name cannot be used in logs and audit records.
+// named returns the caller unchanged, or an error if the caller's name is not safe to use in logs and audit records.
 func named(c *x509.Certificate, caller Caller) (Caller, error) {
 	if !TokenName.MatchString(caller.Name) {
 		return Caller{}, fmt.Errorf("the client certificate of %s has an invalid common name: expected A-Z a-z 0-9 . _ : @ / -", subject(c))

@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// Cookies encrypts values that browsers keep (AES-256-GCM). All unsealed members have the same key,
-// so a cookie needs no replicated state and works without a leader.
+// Cookies encrypts the values of browser cookies with AES-256-GCM. All unsealed cluster members use the same key, so a
+// cookie needs no replicated state and works without a leader.
 type Cookies struct {
 	shared func() ([]byte, error) // shared returns the key that all members have. It can be nil.
 	// own is a random key of this process. It is used while the shared key is unavailable, so that an operator can sign in to a
@@ -111,7 +111,8 @@ func (c *Cookies) New(r *http.Request, name string, value any, life time.Duratio
 	return cookie, nil
 }
 
-// Read decrypts the named cookie into the given value. It reports whether the request has such a cookie from [Cookies.New].
+// Read decrypts the named cookie into the given value. It reports whether the request has that cookie and the cookie was
+// created by [Cookies.New].
 func (c *Cookies) Read(r *http.Request, name string, into any) bool {
 	cookie, err := r.Cookie(ExpiredCookie(r, name).Name)
 	return err == nil && c.decrypt(name, cookie.Value, into)

@@ -20,7 +20,8 @@ const (
 	delegationLife = 5 * time.Minute
 )
 
-// delegation tells the leader who sent a request that a follower forwards. It is encrypted like a cookie.
+// delegation accompanies a request that a follower forwards to the leader, and tells the leader who the original caller is.
+// It is encrypted like a cookie.
 type delegation struct {
 	Session session `json:"session"`
 	Remote  string  `json:"remote"`
@@ -28,8 +29,8 @@ type delegation struct {
 
 type delegationKey struct{}
 
-// Delegate returns an encrypted description of the credential of an admitted request. Another member passes that text to
-// [Gate.Delegated].
+// Delegate returns an encrypted text that describes the credential of a request. The request must have passed [Gate.Admit].
+// The member that receives the forwarded request passes the text to [Gate.Delegated].
 func (g *Gate) Delegate(r *http.Request) (string, error) {
 	s, valid := g.sessionOf(r)
 	if !valid {

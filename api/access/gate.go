@@ -34,18 +34,19 @@ const (
 
 // Config configures a [Gate].
 type Config struct {
-	// Tokens are the access tokens from the file of --token-hashes. It is nil if there is no such file.
+	// Tokens are the access tokens from the file that --token-hashes specifies. It is nil if there is no such file.
 	Tokens *Tokens
-	// Certificates maps client certificates to callers. If it is nil, a certificate's organization names its role.
+	// Certificates maps client certificates to callers. If it is nil, a certificate's organization field determines the
+	// caller's role.
 	Certificates *CertificateRoles
 	// PodTokens verifies the service-account tokens of pods. If it is nil, such tokens are rejected.
 	PodTokens PodTokens
 	// Pods lists the pods that may request keys. It is required if PodTokens is set.
 	Pods PodRules
-	// AllowedNamespaces restricts the pods in Pods to these namespaces. If it is empty, it restricts nothing.
+	// AllowedNamespaces is an additional restriction: a pod that matches Pods must also be in one of these namespaces. An
+	// empty list allows all namespaces.
 	AllowedNamespaces []string
-	// PodRefused is called for authenticated pods that may not request keys. It must not block. It
-	// can be nil.
+	// PodRefused is called when a pod has authenticated but may not request keys. It must not block. It can be nil.
 	PodRefused func(pod podtoken.Pod, why string)
 	// RateLimit is the number of requests per second that one caller may send. A caller may send four seconds' worth at once. 0
 	// disables the limit.
@@ -104,8 +105,8 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 	return g, registry.Register(g.denied)
 }
 
-// Admit authenticates the caller, and checks its rate limit and its role. If the rule lets the request in without
-// authentication, skipRateLimit exempts it from the rate limit. That is meant for health probes and metrics scrapers.
+// Admit authenticates the caller, and checks its rate limit and its role. skipRateLimit turns off the rate limit, but only
+// for requests that the rule allows without authentication. It is meant for health probes and metrics scrapers.
 func (g *Gate) Admit(r *http.Request, rule Rule, skipRateLimit bool) (Caller, error) {
 	remote := remoteOf(r)
 	if err := g.checkOrigin(r, remote); err != nil {
@@ -169,7 +170,8 @@ func (g *Gate) checkRateLimit(c Caller) error {
 	return g.denyTemporarily(c.Remote, "too-many-requests", wait, "%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
 }
 
-// deniedRequest is the error for a denied request. It adds what [Gate.LogDenied] logs to the problem that the caller gets.
+// deniedRequest is the error for a denied request. It wraps the problem that is sent to the caller, and adds the address and
+// the reason that [Gate.LogDenied] logs.
 type deniedRequest struct {
 	*problem.Problem
 	remote, reason string
@@ -180,8 +182,8 @@ func (r *deniedRequest) Unwrap() error { return r.Problem }
 
 const unknownToken = "unknown-token"
 
-// ErrUnknownToken matches the error for a token that this node does not know. It does not match once the sender has tried so
-// many wrong tokens that it must wait.
+// ErrUnknownToken matches the error for a token that this node does not know. After too many wrong tokens the sender gets a
+// rate limit error instead, which does not match.
 var ErrUnknownToken = errors.New("unknown token")
 
 // Is implements the interface of errors.Is.
@@ -202,7 +204,7 @@ func (g *Gate) denyTemporarily(remote, reason string, wait time.Duration, format
 	return g.Deny(remote, reason, p)
 }
 
-// LogDenied logs the error if it is the denial of a request. It omits messages that exceed a rate limit.
+// LogDenied logs err if it comes from a denied request, and ignores other errors. The log messages are rate-limited.
 func (g *Gate) LogDenied(err error, requestID string, log *slog.Logger) {
 	var r *deniedRequest
 	if !errors.As(err, &r) {

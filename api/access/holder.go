@@ -19,7 +19,7 @@ import (
 
 // These are the errors of [Holder.PodFor].
 var (
-	// ErrNoHolder means that the caller's pod uses no keys through the remote signer.
+	// ErrNoHolder means that the caller's pod holds no keys that it may use through the remote signer.
 	ErrNoHolder = errors.New("no keys with the remote signer")
 	// ErrNotVisible means that the key does not exist, or that the caller has no access to it.
 	ErrNotVisible = errors.New("unknown key")
@@ -30,10 +30,11 @@ var (
 // Holders authenticates the callers of the remote signer. Validator clients use HTTP Basic authentication.
 //
 // A pod sends its service-account token as the password or as a bearer token. Other callers send an access token or a client
-// certificate, and name the pod that holds the keys in the user name, as UID or as NAMESPACE/POD/UID. An access token with
-// the role pod already names its pod, so it needs no user name.
+// certificate, and use the user name to say which pod holds the keys: either UID or NAMESPACE/POD/UID. An access token with
+// the role "pod" already identifies its pod, so it needs no user name.
 //
-// A caller that names no pod is called a tool. Examples are a monitoring program and the software of a staking protocol.
+// A caller that does not specify a pod is called a tool. Examples are a monitoring program and the software of a staking
+// protocol.
 type Holders struct {
 	gate  *Gate
 	state func() *fsm.View
@@ -52,7 +53,8 @@ const noPodText = "give the UID of the pod that holds the keys, or NAMESPACE/POD
 // Holder is an authenticated caller of the remote signer.
 type Holder struct {
 	caller Caller
-	// named is the pod that the credential or the user name identifies. It can lack its name or its UID. It is nil for a tool.
+	// named is the pod that the credential or the user name identifies. The pod's name or UID can be missing. named is nil
+	// if the caller specified no pod.
 	named *fsmpb.Pod
 	gate  *Gate
 	state func() *fsm.View
@@ -93,7 +95,7 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	return Holder{caller: caller, named: named, gate: h.gate, state: h.state}, nil
 }
 
-// RequirePod denies a tool, which is a caller that names no pod.
+// RequirePod returns an error unless the caller has specified a pod.
 func (h Holder) RequirePod() error {
 	if h.named != nil {
 		return nil
@@ -104,13 +106,14 @@ func (h Holder) RequirePod() error {
 	return h.gate.Deny(h.caller.Remote, "no-holder", challenge("", noPodText))
 }
 
-// IsTool reports whether the caller names no pod.
+// IsTool reports whether the caller is a tool, which means that it has not specified a pod.
 func (h Holder) IsTool() bool { return h.named == nil }
 
 // Caller returns the authenticated caller.
 func (h Holder) Caller() Caller { return h.caller }
 
-// VisibleKeys iterates over the keys in use that the caller can read about.
+// VisibleKeys iterates over the keys that the caller may see. It skips retired keys, and keys that have only been generated
+// so far.
 func (h Holder) VisibleKeys() iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range h.state().Keys(nil) {
@@ -122,8 +125,8 @@ func (h Holder) VisibleKeys() iter.Seq[*fsmpb.Key] {
 	}
 }
 
-// MayOperate checks whether the caller may have an exit or a deposit signed with a key. The caller needs access to the key's
-// whole pool, and one of the rule's roles.
+// MayOperate checks whether the caller may ask the signer to sign an exit or a deposit with a key. The caller needs access
+// to the key's whole pool, and one of the rule's roles.
 func (h Holder) MayOperate(rule Rule, pubkey []byte) error {
 	view := h.state()
 	if k := view.Key(pubkey); k == nil || !h.caller.HasPool(view.PoolOf(k)) {
@@ -172,8 +175,8 @@ func (h *Holders) LogDenied(err error, requestID string, log *slog.Logger) {
 // Key identifies the caller and its pod, for limits that apply to each caller.
 func (h Holder) Key() string { return h.caller.Key() + " " + h.named.GetUid() }
 
-// Named returns what is known about the caller's pod, for reports of failures. The result has a namespace and a name only if
-// the caller has access to that pod. It is nil if the caller names no pod.
+// Named returns the caller's pod for use in failure reports. The result includes the pod's namespace and name only if the
+// caller has access to that pod. It is nil if the caller has not specified a pod.
 func (h Holder) Named() *fsmpb.Pod {
 	if h.named == nil {
 		return nil
@@ -184,7 +187,8 @@ func (h Holder) Named() *fsmpb.Pod {
 	return &fsmpb.Pod{Uid: h.named.GetUid()}
 }
 
-// pods returns the pods that match what the caller has named, and to which the caller has access.
+// pods returns the pods that match the UID or name that the caller has specified. It leaves out pods that the caller has no
+// access to.
 func (h Holder) pods() []*fsmpb.Pod {
 	pods := []*fsmpb.Pod{h.named}
 	namespace := h.named.GetNamespace()
@@ -215,7 +219,7 @@ func (h Holder) Pod() (*fsmpb.Pod, error) {
 }
 
 // PodFor is like [Holder.Pod] for a request about one key. If several pods have the caller's UID, it chooses the one that
-// holds the key. Its error names the key's present holder only if the caller has access to that pod.
+// holds the key. An error mentions the pod that currently holds the key only if the caller has access to that pod.
 func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 	pods := h.pods()
 	if len(pods) == 1 {

@@ -11,7 +11,8 @@ import (
 
 // These limits protect a node from faulty callers. Callers that work correctly stay far below them.
 const (
-	// These are the rates per second and the bursts of wrong tokens, for one address and for all addresses together.
+	// These constants limit how many wrong tokens are tolerated per second and in one burst, both for one address and for
+	// all addresses together.
 	failuresPerAddress   = 5
 	failuresBurst        = 50
 	failuresInTotal      = 100
@@ -19,19 +20,19 @@ const (
 
 	// maxVerified is the maximum number of valid pod tokens that are remembered.
 	maxVerified = 20_000
-	// verifiedFor is how long a valid pod token bypasses the limits.
+	// verifiedFor is how long a pod token is exempt from these rate limits after it was found to be valid.
 	verifiedFor = 10 * time.Minute
 )
 
 // logins limits the work that wrong tokens cause. It does not affect valid access tokens, because those are looked up before
-// any limit applies.
+// any rate limit applies.
 type logins struct {
 	// wrong counts the tokens that were rejected without a request to Kubernetes, and reviews counts those that Kubernetes
-	// rejected. They are separate so that cheap rejections do not block pods.
+	// rejected. The two are counted separately, so that the cheap local rejections do not delay the token reviews of pods.
 	wrong, reviews failures
 
-	// verified maps the hash of each valid pod token to the time until which it bypasses the limits. Without it, a faulty
-	// caller could lock out the pods that share its address.
+	// verified remembers valid pod tokens by their hash. Each token is exempt from the rate limits until the stored time.
+	// Otherwise a faulty caller could lock out the pods that share its address.
 	seed     maphash.Seed
 	mu       sync.Mutex
 	verified map[uint64]time.Time
@@ -61,7 +62,8 @@ func newLogins() *logins {
 }
 
 // reviewWait returns how long an address must wait before Kubernetes reviews another of its tokens, or 0 if it need not
-// wait. The total limit applies only to addresses with recent failures.
+// wait. The limit for all addresses together is enforced only if this address has recently sent a token that Kubernetes
+// rejected.
 func (l *logins) reviewWait(remote, token string) time.Duration {
 	now := time.Now()
 	wait := l.reviews.addresses.Empty(network(remote), now)
@@ -79,7 +81,7 @@ func (l *logins) reviewWait(remote, token string) time.Duration {
 	return wait
 }
 
-// remember lets a valid pod token bypass the limits for a while.
+// remember exempts a valid pod token from the rate limits for a while.
 func (l *logins) remember(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

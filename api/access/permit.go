@@ -11,23 +11,23 @@ type Rule struct {
 	Roles []Role
 	// Open reports whether a request needs no authentication. If it is nil, all requests need it.
 	Open func(*http.Request) bool
-	// RecallPods accepts a pod token that was verified earlier if Kubernetes is unreachable now. It is meant for routes on
-	// which a pod can only keep what it already has, such as the renewal of a lease.
+	// RecallPods lets a pod authenticate while Kubernetes is unreachable, provided that its token was verified earlier. It
+	// is meant for routes that only let a pod keep what it already has, such as the renewal of a lease.
 	RecallPods bool
-	// signing marks the rule of the remote signer. A pod token that was verified earlier is accepted at once and reviewed again
-	// in the background, because a validator's duty cannot wait for Kubernetes. Session cookies are ignored, because browsers
-	// send them to every port of a host.
+	// signing is set in the rule for the remote signer, and has two effects. A pod token that was verified earlier is
+	// accepted at once and reviewed again in the background, because a validator's duty cannot wait for Kubernetes. Session
+	// cookies are ignored, because browsers send them to every port of a host.
 	signing bool
 }
 
-// These are the common rules. Each admits one role and the roles above it.
+// These are the common rules. Each one admits a role and all more privileged roles.
 var (
 	Admins   = Rule{Roles: []Role{RoleAdmin}}
 	Changers = Rule{Roles: []Role{RoleAdmin, RoleOperator}}
 	Readers  = Rule{Roles: []Role{RoleAdmin, RoleOperator, RoleViewer}}
 )
 
-// Object is what a request is about; the zero value is the whole cluster.
+// Object is the resource that a request accesses. The zero value stands for the whole cluster.
 type Object struct {
 	// Filtered means that the handler itself limits the answer to what the caller can read.
 	Filtered bool
@@ -43,7 +43,8 @@ type Object struct {
 	Project string
 }
 
-// Permit checks a request against the limits of its caller. It does not check the role, which [Gate.Admit] has done.
+// Permit checks a request against the limits of its caller. It does not check the role, because [Gate.Admit] has already
+// done that.
 func (g *Gate) Permit(c Caller, o Object) error {
 	if o.Filtered || !c.Limited() {
 		return nil

@@ -18,15 +18,15 @@ var ErrPodRules = errors.New("invalid pod rule")
 // anyName matches all namespaces or service accounts.
 const anyName = "*"
 
-// PodRules lists the pods that may request keys, and how many. Authentication by Kubernetes is not
-// enough, because each key costs a deposit.
+// PodRules lists the pods that may request keys, and how many keys each may request. Being authenticated by Kubernetes is
+// not enough to get keys, because each key costs a deposit.
 type PodRules []podRule
 
 type podRule struct {
 	namespace, account string // Either name can be anyName.
 	keys               int
 	remoteOnly         bool     // The pods get no keystores.
-	pools              []string // The pods may use only these; empty allows every pool that lists their namespace.
+	pools              []string // If set, the pods may use only these pools. Otherwise any pool that allows their namespace.
 }
 
 // podRuleSyntax describes the form of a rule in error messages.
@@ -91,7 +91,7 @@ func (r PodRules) ruleFor(p podtoken.Pod) (podRule, bool) {
 	return podRule{}, false
 }
 
-// podCaller returns the caller for a pod, if it may request keys.
+// podCaller returns the caller for a pod, or a problem if no rule lets the pod request keys.
 func (r PodRules) podCaller(p podtoken.Pod) (Caller, *problem.Problem) {
 	rule, allowed := r.ruleFor(p)
 	if !allowed {

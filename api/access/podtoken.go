@@ -15,15 +15,17 @@ import (
 type PodTokens interface {
 	// CheckClaims rejects a token whose claims show that it is not a valid pod token. It sends no request to Kubernetes.
 	CheckClaims(token string) error
-	// Review has Kubernetes verify a token, and returns the token's pod.
+	// Review asks Kubernetes to verify a token, and returns the pod that the token belongs to.
 	Review(ctx context.Context, token string) (podtoken.Pod, error)
 	// Recall returns the pod of a token that was reviewed before and has not expired.
 	Recall(token string) (podtoken.Pod, bool)
-	// Refresh starts another review of a recalled token if one is due. It does not wait for the result.
+	// Refresh asks Kubernetes to verify a remembered token again, if it is time for another review. It does not wait for the
+	// result.
 	Refresh(ctx context.Context, token string)
 }
 
-// authenticatePod has Kubernetes verify a pod token, unless too many reviews have failed for the caller's address.
+// authenticatePod asks Kubernetes to verify a pod token. It refuses to ask if too many tokens from the caller's address have
+// been rejected.
 func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
 	if rule.signing {
 		if pod, known := g.cfg.PodTokens.Recall(token); known {

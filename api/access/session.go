@@ -17,8 +17,8 @@ const DefaultSessionDuration = 4 * time.Hour
 // SessionCookie is the name of the session's cookie.
 const SessionCookie = "keysteward-session"
 
-// session is the content of a session cookie. It names exactly one credential. It contains no role: the role is looked up
-// for each request, so a session ends when its credential is revoked.
+// session is the content of a session cookie. It refers to exactly one credential: a token, a certificate or an OIDC user.
+// It contains no role: the role is looked up for each request, so a session ends when its credential is revoked.
 type session struct {
 	Expires     time.Time         `json:"expires"`
 	TokenHash   []byte            `json:"token,omitempty"`
@@ -30,7 +30,7 @@ type session struct {
 func (g *Gate) Cookies() *Cookies { return g.cookies }
 
 // SignIn starts a session for an access token, and returns the session's cookie. If token is empty, it uses the request's
-// bearer token or client certificate. A session cannot start another session.
+// bearer token or client certificate. An existing session cookie is not accepted as a credential here.
 func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, error) {
 	token = strings.TrimSpace(token)
 	if token == "" {
@@ -81,8 +81,8 @@ func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, e
 	return caller, cookie, err
 }
 
-// sessionOf returns the session of a request, and whether it is valid. A forwarded request has the session of its
-// delegation. A request with a bearer token has no session.
+// sessionOf returns the session of a request, and whether it is valid. For a forwarded request it returns the session that
+// the forwarding member sent along. A request with a bearer token has no session.
 func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
 	if d, forwarded := r.Context().Value(delegationKey{}).(delegation); forwarded {
 		return d.Session, true
@@ -99,14 +99,15 @@ func (g *Gate) sessionOfCookie(r *http.Request) (s session, valid bool) {
 	if !g.cookies.Read(r, SessionCookie, &s) || !failpoint.Now().Before(s.Expires) {
 		return session{}, false
 	}
-	// The browser must still present the session's certificate, because its CA may no longer be trusted.
+	// If the session was started with a client certificate, the browser must present that certificate on every request. This
+	// way the TLS handshake checks that its CA is still trusted.
 	if s.Certificate != nil && !s.Certificate.describes(certificateOf(r)) {
 		return session{}, false
 	}
 	return s, true
 }
 
-// HasSession reports whether the request has a session's cookie, valid or not.
+// HasSession reports whether the request has a session cookie, valid or not.
 func HasSession(r *http.Request) bool {
 	_, err := r.Cookie(ExpiredCookie(r, SessionCookie).Name)
 	return err == nil
@@ -118,8 +119,8 @@ func (g *Gate) SessionEnd(r *http.Request) time.Time {
 	return s.Expires
 }
 
-// callerOfSession looks up the caller of a session's credential. It also returns when the credential expires, or the zero
-// time if it never does.
+// callerOfSession returns the caller for the credential that a session was started with. It also returns when the credential
+// expires, or the zero time if it never does.
 func (g *Gate) callerOfSession(s session, remote string) (caller Caller, expires time.Time, err error) {
 	switch {
 	case s.Certificate != nil:
@@ -140,8 +141,8 @@ func (g *Gate) callerOfSession(s session, remote string) (caller Caller, expires
 	return caller, expires, g.checkToken(remote, expires, suspended)
 }
 
-// checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates to the requests of
-// other sites automatically. They never add a bearer token, so requests with one need no check.
+// checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates automatically, even
+// to requests that another site triggers. They never add a bearer token, so requests with one need no check.
 func (g *Gate) checkOrigin(r *http.Request, remote string) error {
 	if _, given := bearer(r); given || g.origins.Check(r) == nil {
 		return nil

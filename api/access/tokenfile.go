@@ -20,10 +20,10 @@ import (
 // ErrTokens is wrapped by every error about a token file.
 var ErrTokens = errors.New("invalid token file")
 
-// TokenName matches names of tokens and of callers with a certificate.
+// TokenName matches valid names for tokens and for callers that use a client certificate.
 var TokenName = regexp.MustCompile(`^[A-Za-z0-9._:@/-]{1,128}$`)
 
-// Tokens are the bearer tokens in the file of --token-hashes:
+// Tokens are the bearer tokens in the file that --token-hashes specifies:
 //
 //	{"tokens":[{"name":"ci","role":"operator","sha256":"<64 hex digits>",
 //	            "namespaces":["staging"],"projects":[],"expires":"2027-01-31T00:00:00Z"}]}
@@ -32,8 +32,8 @@ var TokenName = regexp.MustCompile(`^[A-Za-z0-9._:@/-]{1,128}$`)
 // reloaded when it changes. If it becomes invalid, the previous version stays in use. If it is removed, its tokens are
 // rejected. A nil Tokens contains no tokens.
 //
-// The file may be readable by all users, because the hash of 32 random bytes reveals nothing. Only its owner may be able to
-// write it.
+// The file may be readable by all users, because the hash of 32 random bytes reveals nothing. It must not be writable by
+// anyone but its owner.
 type Tokens struct {
 	file *watched[map[[sha256.Size]byte]fileToken]
 }
@@ -67,7 +67,7 @@ func OpenTokens(path string, log *slog.Logger) (*Tokens, error) {
 	return &Tokens{file: file}, nil
 }
 
-// Lookup returns the caller of a token, unless it has expired.
+// Lookup returns the caller for a token. It reports false if the token is unknown or has expired.
 func (t *Tokens) Lookup(token string) (Caller, bool) {
 	caller, expires, found := t.lookup(sha256.Sum256([]byte(token)))
 	if !found || !expires.IsZero() && !failpoint.Now().Before(expires) {
@@ -76,7 +76,7 @@ func (t *Tokens) Lookup(token string) (Caller, bool) {
 	return caller, true
 }
 
-// lookup returns the caller by the hash of its token.
+// lookup returns the caller for the token with the given hash.
 func (t *Tokens) lookup(hash [sha256.Size]byte) (c Caller, expires time.Time, found bool) {
 	entry, found := t.all()[hash]
 	return entry.caller, entry.expires, found

@@ -52,7 +52,7 @@ type userEntry struct {
 	Pools      []string `json:"pools"`
 }
 
-// OpenUserRoles reads the file.
+// OpenUserRoles reads the OIDC roles file at path, and reloads it when it changes.
 func OpenUserRoles(path string, log *slog.Logger) (*UserRoles, error) {
 	file, err := watch("OIDC roles file", path, log, parseUserRoles)
 	if err != nil {
@@ -105,7 +105,7 @@ func (r *UserRoles) lookup(u User) (_ Caller, found bool) {
 	return Caller{}, false
 }
 
-// knownGroups returns those of the given groups that appear in the file.
+// knownGroups filters the given groups, and keeps only the ones that the roles file mentions.
 func (r *UserRoles) knownGroups(groups []string) []string {
 	entries := r.entries()
 	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {

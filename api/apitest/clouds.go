@@ -24,7 +24,7 @@ type CloudSecrets struct {
 	Propose func(context.Context, *fsmpb.Command) (any, error)
 }
 
-// PutCluster proposes a Kubernetes cluster with its kubeconfig.
+// PutCluster masks the kubeconfig and proposes the command that stores the Kubernetes cluster.
 func (s CloudSecrets) PutCluster(
 	ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {
@@ -34,7 +34,7 @@ func (s CloudSecrets) PutCluster(
 	return o, err
 }
 
-// PutProvider proposes a cluster provider with its connection to rsync.
+// PutProvider masks the settings for EMCO's rsync service and proposes the command that stores the cluster provider.
 func (s CloudSecrets) PutProvider(
 	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {
@@ -76,8 +76,8 @@ func (s *State) RequestCertificate(project, cloud, reference string) {
 	}}})
 }
 
-// ObserveCertificate reports the state of a certificate, or of a cloud's objects, in the cluster of
-// a reference.
+// ObserveCertificate simulates the leader's report about a cloud's certificate or objects. reference selects the Kubernetes
+// cluster that the report is about.
 func (s *State) ObserveCertificate(
 	project, cloud, reference string, kind fsmpb.CertificateObservation_Kind, change ...func(*fsmpb.CertificateObservation),
 ) {

@@ -19,7 +19,7 @@ var Account = common.HexToAddress("0xA3F44F18aEf570D8270a92c6aC6352973201486e")
 // ForkVersion is the genesis fork version for which deposits are signed.
 var ForkVersion = [4]byte{0x10, 0, 0, 0x38}
 
-// BlockHash is the hash of the block with a number.
+// BlockHash returns the fake hash of the block with the given number.
 func BlockHash(number uint64) common.Hash {
 	return sha256.Sum256(binary.BigEndian.AppendUint64([]byte("block"), number))
 }
@@ -79,7 +79,8 @@ func (s *State) ObserveDeposits(kind fsmpb.Observation_Kind, deposits ...*fsmpb.
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{ObserveDeposits: c}})
 }
 
-// AdoptKey reports that the chain has a deposit for a key of the seed, made before the cluster got the seed.
+// AdoptKey simulates finding an existing deposit on the chain for the key with the given index. Such a deposit was made
+// before the cluster got the seed.
 func (s *State) AdoptKey(seed *validator.Seed, index uint64) {
 	public := signingKey(seed, index).PublicKey()
 	s.Must(&fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: &fsmpb.AdoptKeys{

@@ -34,7 +34,7 @@ func (s Sealer) Secrets(_ context.Context, keys []*fsmpb.Key) (secrets []*valida
 	return secrets, nil
 }
 
-// ImportKeys proposes secret keys for the caller.
+// ImportKeys masks the secret keys and proposes their import on behalf of the caller.
 func (s Sealer) ImportKeys(
 	ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
 ) (fsm.Imported, error) {

@@ -7,13 +7,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// whatProjectsShare is the object of the access check for names that all projects can use, and for lists that contain only
-// the caller's projects.
+// whatProjectsShare is the Access.Object of routes that do not belong to one project. These routes either read objects that
+// all projects share, or return a list that contains only the caller's projects.
 func whatProjectsShare(*httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true}, nil
 }
 
-// projectOfPath returns the project in the path as the object of the access check.
+// projectOfPath is the Access.Object of routes that have a project in their path. The caller needs access to that project.
 func projectOfPath(c *httpserver.Call) (access.Object, error) {
 	names, err := pathNames(c, projectParam)
 	if err != nil {
@@ -22,7 +22,8 @@ func projectOfPath(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true, Project: names[0]}, nil
 }
 
-// projectOfBody returns the project that the body creates as the object of the access check.
+// projectOfBody is the Access.Object of the route that creates a project. The caller needs access to the project that is
+// named in the request body.
 func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	body, err := httpserver.JSONBody(c)
 	if err != nil {
@@ -32,14 +33,15 @@ func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true, Project: name}, body.Finish(false)
 }
 
-// kubeconfigReaders may get kubeconfigs. Besides admins and operators, these are callers with the role "user".
+// kubeconfigReaders is the access rule for getting kubeconfigs. It admits admins, operators and callers with the role
+// "user".
 var kubeconfigReaders = httpserver.Access{
 	Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleUser}},
 	Object: ownKubeconfig,
 }
 
-// ownKubeconfig limits a caller with the role "user" to the cloud and the user that its access token names. A token that
-// names no cloud yet is bound to the cloud of its first request.
+// ownKubeconfig restricts a caller with the role "user" to the cloud and the user that are stored in its access token. If
+// the token has no cloud yet, its first request binds it to the requested cloud.
 func ownKubeconfig(c *httpserver.Call) (access.Object, error) {
 	o, err := projectOfPath(c)
 	if err != nil || c.Caller.Role != access.RoleUser || !c.Caller.SeesProject(o.Project) {

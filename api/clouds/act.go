@@ -33,14 +33,16 @@ func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
 	}
 }
 
-// nothingToDo lists, for each action, the states in which EMCO accepts the action without an effect.
+// nothingToDo lists, for each action, the cloud states in which the action succeeds but does nothing. This matches the
+// behavior of EMCO.
 var nothingToDo = map[fsmpb.ActOnCloud_Action][]wire.CloudState{
 	fsmpb.ActOnCloud_ACTION_TERMINATE: {wire.CloudStateCreated},
 	fsmpb.ActOnCloud_ACTION_UPDATE:    {wire.CloudStateCreated, wire.CloudStateTerminated},
 }
 
-// cloudIf returns the cloud in the path if the condition holds for it, and nil otherwise. Before it returns a cloud, it
-// confirms the leadership and checks again, because a former leader may have old state.
+// cloudIf returns the cloud that the request path refers to if it meets the condition, and nil otherwise. Before it returns
+// a cloud, it confirms that this node is still the leader and tests the condition again, because a former leader may have
+// outdated state.
 func cloudIf(c *httpserver.Call, holds func(*fsmpb.LogicalCloud) bool) (*fsmpb.LogicalCloud, error) {
 	find := func() *fsmpb.LogicalCloud {
 		if k := c.Node().View().Cloud(c.Param(projectParam), c.Param(cloudParam)); holds(k) {

@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// readAdminCloud reads a cloud of level 0, which only names the clusters that a project uses. Like EMCO, it ignores the
-// namespace, the user and the labels.
+// readAdminCloud reads the spec of an admin cloud, which EMCO calls level 0. Such a cloud is only a list of the clusters
+// that a project uses. As in EMCO, the namespace, the user and the labels are ignored.
 func readAdminCloud(spec *jsonbody.Object, k *fsmpb.LogicalCloud) error {
 	k.Admin = true
 	spec.Text("namespace")
@@ -26,7 +26,7 @@ func adminCloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
 	return w
 }
 
-// notAtLevel0 wraps a handler so that it refuses clouds of level 0, which have no credentials.
+// notAtLevel0 wraps a handler so that it refuses admin clouds (EMCO's level 0), because they have no credentials.
 func notAtLevel0(handle handler) handler {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		k, err := cloudIf(c, (*fsmpb.LogicalCloud).GetAdmin)

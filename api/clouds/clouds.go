@@ -23,30 +23,31 @@ import (
 
 // Secrets encrypts and decrypts the secrets of logical clouds. On a sealed node, its errors wrap [node.ErrSealed].
 type Secrets interface {
-	// PutCluster encrypts a kubeconfig into the Kubernetes cluster of put, proposes it for the
-	// caller, and returns the stored object. It does not clear the kubeconfig.
+	// PutCluster encrypts the kubeconfig and adds it to the Kubernetes cluster in put. It then proposes put on behalf of the
+	// caller, and returns the stored object. It does not zero the kubeconfig.
 	PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
 	// PutProvider is like PutCluster, for a cluster provider and the settings of its connection to EMCO's rsync.
 	PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
-	// NextKey generates the key for the generation that an action begins, so that one log entry holds both the action and the
-	// key. If it returns nil, the leader's controller generates the key later.
+	// NextKey generates the cloud's next private key if the action starts a new generation of the cloud. This lets one log
+	// entry contain both the action and the key. If NextKey returns nil, the leader's controller generates the key later.
 	NextKey(project, cloud string, action fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey
-	// CloudKey decrypts the private key of a cloud (PKCS#8, DER). The caller clears it.
+	// CloudKey decrypts the private key of a cloud (PKCS#8, DER). The caller must zero the key after use.
 	CloudKey(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error)
 }
 
 // Clusters are the leader's connections to Kubernetes clusters; see [controller.Controller].
 type Clusters interface {
-	// Check tests the connection, the permissions and the signer.
+	// Check tests the connection to a cluster, Keysteward's permissions there, and the cluster's certificate signer.
 	Check(ctx context.Context, provider, cluster string) controller.Report
 	// Catalog returns the API resources and ClusterRoles of a cluster, or nil if the cluster does not answer.
 	Catalog(ctx context.Context, provider, cluster string, fresh bool) *apiresources.Catalog
-	// Token requests a token for the service account of the user to whom the row belongs.
+	// Token requests a service-account token for a user of a cloud. row is the record that identifies the user and the
+	// Kubernetes cluster.
 	Token(ctx context.Context, row *fsmpb.Certificate) (string, error)
 }
 
-// A certificate's lifetime is limited in seconds: Kubernetes requires at least 600, and the maximum is ten years. maxLabels
-// limits the labels of a cloud's namespace.
+// minExpiration and maxExpiration bound the lifetime of a certificate, in seconds. Kubernetes requires at least 600 seconds,
+// and the maximum is ten years. maxLabels is the maximum number of labels on a cloud's namespace.
 const (
 	minExpiration = 600
 	maxExpiration = 10 * 365 * 24 * 60 * 60

@@ -16,17 +16,19 @@ import (
 )
 
 const (
-	// maxKubeconfig limits an uploaded kubeconfig in bytes. It allows for base64 and line breaks.
+	// maxKubeconfig is the maximum size of an uploaded kubeconfig in bytes. It leaves room for base64 encoding and line
+	// breaks.
 	maxKubeconfig = kubeconfig.MaxSize * 3 / 2
-	// maxFormMetadata limits the part "metadata" in bytes. It allows for the longest metadata with JSON escapes.
+	// maxFormMetadata is the maximum size of the form part "metadata" in bytes. The longest valid metadata fits even with
+	// JSON escapes.
 	maxFormMetadata = 32 << 10
 )
 
 // clusterForm is the body that registers a Kubernetes cluster.
 type clusterForm struct {
-	// metadata is an object with the member "metadata".
+	// metadata is a JSON object that has the field "metadata".
 	metadata *jsonbody.Object
-	// file is the kubeconfig, which is secret. The caller of readClusterForm must clear it.
+	// file is the kubeconfig, which is secret. The caller of readClusterForm must zero it after use.
 	file []byte
 }
 

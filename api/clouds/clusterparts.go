@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// ofCluster are the path parameters of objects below a Kubernetes cluster.
+// ofCluster lists the path parameters that identify a Kubernetes cluster.
 var ofCluster = []string{providerParam, clusterParam}
 
 var clusterLabels = objects[*fsmpb.ClusterLabel, wire.ClusterLabel]{

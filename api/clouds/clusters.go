@@ -30,7 +30,7 @@ var kubernetesClusters = objects[*fsmpb.KubernetesCluster, wire.KubernetesCluste
 		return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: above[0], Metadata: m}}}
 	},
 	show: func(c *httpserver.Call, k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
-		// Limited callers see only the metadata. They need the name for cluster references.
+		// Limited callers see only the metadata. They need the cluster's name to refer to it from their clouds.
 		if c.Caller.Limited() {
 			return wire.KubernetesCluster{Metadata: metadataOf(k.GetMetadata())}
 		}
@@ -70,7 +70,8 @@ func healthReason(k *fsmpb.KubernetesCluster) wire.WaitReason {
 	return wire.WaitReason{Code: h.GetCode(), Message: h.GetDetail(), Since: httpserver.Time(h.GetSinceWallMs())}
 }
 
-// readClusterSpec reads the spec of a Kubernetes cluster. If the spec has no user endpoint, the registered one is kept.
+// readClusterSpec reads the spec of a Kubernetes cluster. If the spec has no user endpoint, the endpoint that is already
+// stored for the cluster is kept.
 func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.KubernetesCluster) {
 	const maxURL = 2048
 	k.UserEndpoint = c.Node().View().KubernetesCluster(k.GetProvider(), k.GetMetadata().GetName()).GetUserEndpoint()
@@ -88,7 +89,8 @@ func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.Kuberne
 	_ = spec.Finish(true)
 }
 
-// checkGitOps rejects GitOps settings. It accepts empty fields, which EMCO has for a cluster with a kubeconfig.
+// checkGitOps rejects GitOps settings. Empty GitOps fields are accepted, because EMCO includes them for clusters that use a
+// kubeconfig.
 func checkGitOps(o *jsonbody.Object) {
 	for _, field := range []string{"gitOpsType", "gitOpsReferenceObject", "gitOpsResourceObject"} {
 		if o.Text(field) != "" {
@@ -162,7 +164,7 @@ func (s *Service) putCluster(c *httpserver.Call, replace bool) (httpserver.Answe
 	return kubernetesClusters.kept(kept, replace), nil
 }
 
-// badKubeconfig returns the problem of a rejected kubeconfig, without quoting secrets.
+// badKubeconfig converts a kubeconfig error to a problem for the caller. The problem does not quote any secrets.
 func badKubeconfig(err error) error {
 	var refused *kubeconfig.Refused
 	if !errors.As(err, &refused) {

@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// controllers returns the handlers for a collection of EMCO controllers, which EMCO's setup files register first.
-// Keysteward stores them but never connects to them.
+// controllers returns the handlers for a collection of EMCO controllers. EMCO's setup files begin by registering such
+// controllers. Keysteward stores them but never connects to them.
 func controllers(collection string) objects[*fsmpb.Controller, wire.Controller] {
 	return objects[*fsmpb.Controller, wire.Controller]{
 		what: "controller", own: "controller", putCreates: true,

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// readDefaults reads the default resource requests and limits, which apply to containers that state none.
+// readDefaults reads the default resource requests and limits, which apply to containers that do not specify their own.
 func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 	read := func(field string) map[string]string {
 		o := spec.Object(field)
@@ -23,7 +23,8 @@ func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 			if !slices.Contains([]string{"cpu", "memory", "ephemeral-storage"}, name) {
 				o.Fail(problem.QuoteName(name), "expected cpu, memory or ephemeral-storage")
 			}
-			// Kubernetes would round a smaller unit up, which would look like drift.
+			// Kubernetes rounds amounts up to a multiple of 1m. The rounded value would differ from the stored one and look
+			// like drift.
 			if amount := readQuantity(o, name, all[name]); !amount.RoundUp(resource.Milli) {
 				o.Fail(name, "%s is more precise than 1m", problem.Quote(all[name]))
 			}
@@ -59,7 +60,8 @@ func exceeds(amount, limit string) bool {
 	return badAmount == nil && badLimit == nil && a.Cmp(l) > 0
 }
 
-// defaultsRemarks returns remarks about the planned quotas that would reject a pod that states no requests and limits.
+// defaultsRemarks warns about quotas in the cloud's plan that would make Kubernetes reject a pod without its own resource
+// requests and limits.
 func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
 	s := fsm.PlannedSettings(k)
 	for _, q := range k.GetPlan().GetQuotas() {

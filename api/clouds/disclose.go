@@ -19,8 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// These constants limit how often a caller can get the same kubeconfig. Each disclosure creates an audit record, so a
-// client in a loop would displace all other records.
+// These constants limit how often a caller can get the same kubeconfig. Each disclosure creates an audit record, so a client
+// in a loop would push all other records out of the audit log.
 const (
 	disclosuresPerSecond = 1
 	disclosuresBurst     = 300
@@ -29,7 +29,8 @@ const (
 // tokenTimeout limits the total time to request the tokens of one kubeconfig.
 const tokenTimeout = 10 * time.Second
 
-// answerKubeconfig answers with the kubeconfig. If the request had to wait (held), the caller's access is checked again.
+// answerKubeconfig answers with the kubeconfig. held means that the request had to wait. In that case the caller's access is
+// checked again.
 func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState, held bool) (httpserver.Answer, error) {
 	if held {
 		if err := c.AdmitAgain(); err != nil {
@@ -42,7 +43,8 @@ func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, g
 	return s.discloseKubeconfig(c, want, got)
 }
 
-// discloseKubeconfig records the disclosure, then decrypts the key. If the cloud has changed meanwhile, it tries once more.
+// discloseKubeconfig writes an audit record that the kubeconfig is being disclosed, and then decrypts the cloud's key. If
+// the cloud has changed in the meantime, it tries once more.
 func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
 	// A sealed node must fail before the disclosure is recorded.
 	if err := c.RequireUnsealed(); err != nil {
@@ -72,8 +74,8 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 	return yamlAnswer(text), err
 }
 
-// recordKubeconfig records the disclosure in the log. It then reads the state again and returns it, because the key may
-// have been re-encrypted meanwhile.
+// recordKubeconfig records the disclosure in the Raft log. It then looks the kubeconfig up again and returns the new result,
+// because the key may have been re-encrypted meanwhile.
 func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (kubeconfigState, error) {
 	d := &fsmpb.DiscloseKubeconfig{Project: want.project, Cloud: want.cloud, Generation: got.cloud.GetGeneration()}
 	for _, row := range got.rows {
@@ -89,7 +91,7 @@ func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 	return now, nil
 }
 
-// renderKubeconfig builds the kubeconfig from the decrypted key or from new tokens. It clears the key afterwards.
+// renderKubeconfig builds the kubeconfig from the decrypted key or from new tokens. It zeroes the key afterwards.
 func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
@@ -134,7 +136,8 @@ func pendingToken(reference string, err error) error {
 	}}
 }
 
-// keyPEM returns the decrypted key of the cloud's user in PEM, or nil for a user who has only tokens.
+// keyPEM returns the decrypted key of the cloud's user in PEM, or nil if the user authenticates with tokens instead of a
+// certificate.
 func (s *Service) keyPEM(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error) {
 	if cloud.GetKey() == nil {
 		return nil, nil
@@ -191,7 +194,7 @@ func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState)
 	return yamlAnswer(text), nil
 }
 
-// yamlAnswer returns an answer that sends the text and then clears it.
+// yamlAnswer returns an answer that sends the text and then zeroes it in memory.
 func yamlAnswer(text []byte) httpserver.Answer {
 	a := httpserver.Stream("application/yaml", func(w io.Writer) error {
 		defer clear(text)

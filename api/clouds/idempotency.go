@@ -29,8 +29,8 @@ func printableKey(r *http.Request) (string, error) {
 	return key, nil
 }
 
-// createdWith returns a hash of the caller's name and the Idempotency-Key, by which a repeated creation is recognized. It
-// returns "" if the request has no such header.
+// createdWith returns a hash of the caller's name and the Idempotency-Key header. The hash is used to recognize a retry of a
+// create request. It returns "" if the request has no such header.
 func createdWith(c *httpserver.Call) (string, error) {
 	key, err := printableKey(c.Request())
 	if key == "" || err != nil {

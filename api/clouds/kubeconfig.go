@@ -15,12 +15,12 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// kubeconfigRequest is what the caller asks for.
+// kubeconfigRequest describes which kubeconfig the caller asks for.
 type kubeconfigRequest struct {
 	project, cloud string
-	// reference is empty for all references of the cloud.
+	// reference selects one of the cloud's cluster references. If it is empty, the kubeconfig covers all of them.
 	reference string
-	// user is empty for the default user.
+	// user selects a user of the cloud. If it is empty, the default user is meant.
 	user string
 	// exec is set if the kubeconfig uses the exec plugin instead of a key.
 	exec bool
@@ -28,21 +28,24 @@ type kubeconfigRequest struct {
 	discloses bool
 }
 
-// kubeconfigState is what the replicated state has for a kubeconfigRequest. The kubeconfig is ready if pending is nil.
+// kubeconfigState is the data from the replicated state that is needed to answer a kubeconfigRequest. The kubeconfig is
+// ready if pending is nil.
 type kubeconfigState struct {
-	// cloud is the cloud as it is planned for the requested user.
+	// cloud is the planned version of the logical cloud, as it applies to the requested user.
 	cloud    *fsmpb.LogicalCloud
 	rows     []*fsmpb.Certificate
 	clusters []*fsmpb.KubernetesCluster
 	pending  *wire.PendingKubeconfig
 }
 
-// getKubeconfig returns the handler for a kubeconfig path with these parameters, which may include a cluster reference.
+// getKubeconfig returns the handler for a kubeconfig route. params lists the route's path parameters: the project, the cloud
+// and optionally a cluster reference.
 func (s *Service) getKubeconfig(params ...string) func(*httpserver.Call) (httpserver.Answer, error) {
 	return func(c *httpserver.Call) (httpserver.Answer, error) { return s.kubeconfig(c, params) }
 }
 
-// kubeconfig answers with a kubeconfig. If that is not ready within the requested wait, it reports what is still pending.
+// kubeconfig answers with a kubeconfig. If the kubeconfig is not ready within the time that the caller is willing to wait,
+// the answer says what is still pending.
 func (s *Service) kubeconfig(c *httpserver.Call, params []string) (httpserver.Answer, error) {
 	wait, err := c.Wait()
 	if err != nil {
@@ -90,12 +93,13 @@ func readKubeconfigRequest(c *httpserver.Call, params []string) (want kubeconfig
 	return want, err
 }
 
-// requestedUser returns the requested user, or "" for the default user. It must read c.Query, because ownKubeconfig sets
-// the user there.
+// requestedUser returns the requested user, or "" for the default user. It must read c.Query, because ownKubeconfig writes
+// the token's user into c.Query.
 func requestedUser(c *httpserver.Call) string { return c.Query.Get("user") }
 
-// findKubeconfig looks the kubeconfig up in this node's state. A former leader may have old state, so the lookup is
-// repeated after a Barrier. A disclosure needs no Barrier, because the command that records it proves the leadership.
+// findKubeconfig looks the kubeconfig up in this node's state. A former leader may have old state, so the lookup is repeated
+// after a Barrier. The Barrier is skipped if the answer will contain a secret. Such an answer needs a committed audit
+// record, and that commit proves that this node is the leader.
 func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kubeconfigState, error) {
 	view := c.Node().View()
 	got, err := decideKubeconfig(view, want, failpoint.Now())
@@ -110,8 +114,8 @@ func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kube
 	return view, got, err
 }
 
-// decideKubeconfig returns an error if waiting cannot produce a kubeconfig. It sets pending in the result if the kubeconfig
-// is not ready yet.
+// decideKubeconfig collects the data for a kubeconfig. If the kubeconfig is not ready yet, it sets pending in the result. If
+// waiting would not help, it returns an error.
 func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubeconfigState, error) {
 	k := v.Cloud(want.project, want.cloud)
 	switch {
@@ -146,7 +150,8 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	return got, nil
 }
 
-// add adds the row and the cluster of one planned reference, and updates pending if the credential is not ready.
+// add appends the certificate record and the Kubernetes cluster for one of the cloud's cluster references. It updates
+// got.pending if the credential for that cluster is not ready.
 func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference string, now time.Time) error {
 	row := v.CertificateFor(want.project, want.cloud, reference, got.cloud.GetGeneration())
 	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())
@@ -169,7 +174,7 @@ func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference s
 	return nil
 }
 
-// pendingKubeconfig describes what the certificate of a reference waits for.
+// pendingKubeconfig explains why the certificate for a cluster reference is not ready yet.
 func pendingKubeconfig(user wire.CloudUserStatus, row *fsmpb.Certificate) *wire.PendingKubeconfig {
 	step := user.Step
 	reason := user.Reason
@@ -181,7 +186,7 @@ func pendingKubeconfig(user wire.CloudUserStatus, row *fsmpb.Certificate) *wire.
 	}
 }
 
-// stillPending answers 202. Retry-After is longer if the reason is a problem and not just the next regular step.
+// stillPending answers 202. Retry-After is short if the cloud is making normal progress, and longer if a problem blocks it.
 func stillPending(p *wire.PendingKubeconfig) httpserver.Answer {
 	retry := time.Second
 	if p.Reason != string(p.Step) {
@@ -192,5 +197,5 @@ func stillPending(p *wire.PendingKubeconfig) httpserver.Answer {
 	return a
 }
 
-// isStale reports whether the cloud has changed since the command was created.
+// isStale reports whether err means that the cloud changed after the command was created.
 func isStale(err error) bool { return errors.Is(err, fsm.Refused(fsm.StaleGeneration)) }

@@ -71,8 +71,8 @@ func checkPodSecurity(mode, value string) error {
 	return nil
 }
 
-// maySetPodSecurity lets limited callers change the enforced Pod Security level only to the strictest one. Any other level
-// may be weaker than the cluster's default, and a privileged pod controls its Kubernetes node.
+// maySetPodSecurity lets limited callers change the enforced Pod Security level, but only to the strictest level. Any other
+// level may be weaker than the cluster's default, and a privileged pod can take over its Kubernetes node.
 func maySetPodSecurity(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	if !c.Caller.Limited() {
 		return nil

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// matchTimeout is how long a change waits for the catalogs of the clusters. Without an answer the change is accepted, and
-	// a mismatch appears later as a remark in the cloud's status.
+	// matchTimeout is how long a request waits for the Kubernetes clusters to list their API resources. If they do not
+	// answer in time, the change is accepted. A mismatch then appears later as a remark in the cloud's status.
 	matchTimeout = 2 * time.Second
-	// samples is the number of registered clusters that are checked for a cloud that has no cluster references.
+	// samples is how many of the registered Kubernetes clusters are checked if a cloud does not refer to any cluster yet.
 	samples = 3
 )
 
@@ -57,8 +57,8 @@ func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) e
 	})
 }
 
-// match refuses a name that can never match anything in any of the cloud's reachable clusters. A mismatch in the cached
-// catalogs is confirmed with fresh ones first.
+// match rejects a resource or role name that can never be valid in any of the cloud's reachable clusters. It uses the cached
+// catalogs of the clusters. Before it rejects a name, it fetches fresh catalogs and checks again.
 func (s *Service) match(c *httpserver.Call, project, cloud, field string, find matcher) error {
 	ctx, cancel := context.WithTimeout(c.Context(), matchTimeout)
 	defer cancel()
@@ -88,7 +88,8 @@ func referencedClusters(v *fsm.View, project, cloud string) []*fsmpb.KubernetesC
 	return list
 }
 
-// mismatches returns the permanent mismatches that all answering clusters have.
+// mismatches returns the names that are invalid in every cluster that answers. It leaves out names that could become valid
+// when something is installed later.
 func (s *Service) mismatches(ctx context.Context, clusters []*fsmpb.KubernetesCluster, find matcher, fresh bool) []apiresources.Mismatch {
 	var common []apiresources.Mismatch
 	for _, k := range clusters {

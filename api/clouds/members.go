@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// maxMembers limits each of three lists of a cloud: its additional users, its groups and its ClusterRoles.
+// maxMembers is the maximum length of a cloud's lists of additional users, groups and ClusterRoles. It applies to each list
+// separately.
 const maxMembers = 64
 
 // readMembers reads a cloud's additional users, its groups, and the ClusterRoles that are granted to them.
@@ -51,8 +52,8 @@ func memberNames(o *jsonbody.Object, field string) []string {
 	return names
 }
 
-// readSubjects reads the users and groups to which a permission or a ClusterRole is granted. They must belong to the cloud
-// k, unless k is nil.
+// readSubjects reads the users and groups to which a permission or a ClusterRole is granted. If k is not nil, they must be
+// users and groups of the cloud k.
 func readSubjects(o *jsonbody.Object, k *fsmpb.LogicalCloud) (users, groups []string) {
 	read := func(field string, members []string) []string {
 		names := memberNames(o, field)

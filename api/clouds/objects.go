@@ -20,7 +20,7 @@ type described interface {
 
 // objects has the handlers for one kind of object under /v2.
 type objects[P described, W any] struct {
-	// what is the name of the kind, as the state machine spells it.
+	// what is the name of this kind of object, such as "logical cloud". The state machine uses the same name.
 	what string
 	// above lists the path parameters of the parent objects, outermost first. own is the path parameter of the object itself.
 	above []string
@@ -29,24 +29,26 @@ type objects[P described, W any] struct {
 	// not exist.
 	all func(v *fsm.View, above []string) iter.Seq[P]
 	one func(v *fsm.View, above []string, name string) P
-	// of extracts the message of this kind from a stored object. row creates an object that has only its parents' names and
-	// its metadata.
+	// of unwraps a stored object and returns its message of type P. row creates a new object in which only the names of the
+	// parents and the metadata are set.
 	of  func(*fsmpb.Object) P
 	row func(above []string, m *fsmpb.Metadata) *fsmpb.Object
-	// spec reads the body except for the metadata.
+	// spec reads all fields of the request body except the metadata.
 	spec func(c *httpserver.Call, body *jsonbody.Object, o P) error
 	// check compares a valid object with what the Kubernetes clusters offer. It may be nil.
 	check func(c *httpserver.Call, o P) error
-	// show converts an object for the answer to a read, and echo converts it for the answer to a change.
+	// show converts an object to its API form when it is read. echo does the same after the object was created or replaced.
 	show func(c *httpserver.Call, o P) W
 	echo func(o P) W
-	// guarded is set if what a limited caller may change depends on the state. Such changes are serialized by Call.Guard.
+	// guarded is set if the permission check for a limited caller depends on the current state. Call.Guard then makes the
+	// changes of such callers run one at a time.
 	guarded bool
 	// awaitsTermination is set if the object cannot be deleted while its cloud is Terminating.
 	awaitsTermination bool
 	// putCreates is set if a PUT also creates the object. Such a PUT always answers 201, as in EMCO.
 	putCreates bool
-	// metadata reads the name of an object whose body has it outside of "metadata". It may be nil.
+	// metadata reads the object's name, for kinds whose request body does not put the name in the field "metadata". It may
+	// be nil.
 	metadata func(body *jsonbody.Object) *fsmpb.Metadata
 }
 
@@ -55,8 +57,8 @@ func (k objects[P, W]) checkedBy(check func(*httpserver.Call, P) error) objects[
 	return k
 }
 
-// names returns the names of the parents from the path and, if own is set, the name of the object. An invalid name yields
-// 404, because no object can have it.
+// names reads the names of the parent objects from the request path. If own is true, it also reads the name of the object
+// itself. An invalid name yields 404, because no object can have such a name.
 func (k objects[P, W]) names(c *httpserver.Call, own bool) (above []string, name string, err error) {
 	above, err = pathNames(c, k.above...)
 	if err != nil || !own {
@@ -109,7 +111,7 @@ func (k objects[P, W]) shown(c *httpserver.Call) ([]W, error) {
 	return list, nil
 }
 
-// requireParent answers 404 for lists below an object that does not exist.
+// requireParent returns a 404 error if the parent of the listed objects does not exist.
 func requireParent(v *fsm.View, params, names []string) error {
 	exists := true
 	switch len(names) {
@@ -188,7 +190,7 @@ func (k objects[P, W]) exists(c *httpserver.Call) bool {
 	return err == nil && k.one(c.Node().View(), above, name) != none
 }
 
-// kept returns the answer to a change, which contains the object as it was stored.
+// kept returns the answer to a create or replace request. The answer contains the object as it was stored.
 func (k objects[P, W]) kept(o *fsmpb.Object, replace bool) httpserver.Answer {
 	a := httpserver.OK(k.echo(k.of(o)))
 	if !replace || k.putCreates {

@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/apiresources"
 )
 
-// ofCloud are the path parameters of objects below a logical cloud.
+// ofCloud lists the path parameters that identify a logical cloud.
 var ofCloud = []string{projectParam, cloudParam}
 
 var references = objects[*fsmpb.ClusterReference, wire.ClusterReference]{

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/apiresources"
 )
 
-// These constants limit the number of entries in each list of a permission, and the bytes of one entry.
+// These constants limit the number of entries in each list of a permission, and the length of one entry in bytes.
 const (
 	maxRuleEntries = 64
 	maxRuleEntry   = 253
@@ -77,7 +77,7 @@ func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPerm
 	return mayPermit(c, p)
 }
 
-// checkRule rejects names that Kubernetes accepts, but that match nothing in any cluster.
+// checkRule rejects names that Kubernetes would accept in an RBAC rule, but that can never match anything.
 func checkRule(spec *jsonbody.Object, p *fsmpb.UserPermission) {
 	each := func(field string, names []string, check func(string) error) {
 		for _, name := range names {
@@ -107,7 +107,7 @@ func checkEntries(o *jsonbody.Object, field string, entries []string, empty bool
 	}
 }
 
-// mayPermit lets limited callers give permissions only in the namespace of the cloud.
+// mayPermit checks that a limited caller grants a permission only within the cloud's own namespace.
 func mayPermit(c *httpserver.Call, p *fsmpb.UserPermission) error {
 	if !c.Caller.Limited() {
 		return nil

@@ -55,8 +55,8 @@ func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, er
 	return w, nil
 }
 
-// clusterStatuses returns the status of each cluster reference. A deleted reference is included while its removal is
-// pending, or if the removal left remarks.
+// clusterStatuses returns the status of each cluster reference. A deleted reference is still listed while the cloud is being
+// removed from that cluster. It stays listed afterward if there are remarks about objects that were left behind.
 func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStatus {
 	project := k.GetProject()
 	name := k.GetMetadata().GetName()
@@ -118,7 +118,8 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 	return w
 }
 
-// locksOutUsers lists the health codes of a cluster that also affect its users. Other codes affect only Keysteward's access.
+// locksOutUsers lists the cluster problems that also prevent the cloud's users from using the cluster. Other problems affect
+// only Keysteward's own access.
 var locksOutUsers = []string{controller.CodeUnreachable, controller.CodeAuthority, controller.CodeOtherCluster}
 
 func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUserStatus {
@@ -153,7 +154,8 @@ func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []stri
 	return nil
 }
 
-// hasAccount reports whether the service account of a row's user has been applied to the cluster.
+// hasAccount reports whether the user's service account has been created in the Kubernetes cluster. row identifies the user
+// and the cluster.
 func hasAccount(v *fsm.View, row *fsmpb.Certificate) bool {
 	return row.GetAccountRevision() != 0 &&
 		v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference()).GetApplied() >= row.GetAccountRevision()

@@ -57,7 +57,7 @@ func (q statusQuery) complete(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	switch {
 	case !slices.ContainsFunc(w.States.Actions, func(a wire.CloudStateChange) bool { return a.Instance == q.instance }):
 		return problem.BadField("instance", "%s is not an instance in states.actions", problem.Quote(q.instance))
-	// Nothing is kept of earlier generations, so they are reported as terminated.
+	// The state keeps no details about earlier generations of a cloud, so they are reported as terminated.
 	case q.instance != "" && q.instance != w.States.Statusctxid:
 		w.DeployedStatus = wire.CloudStateTerminated
 		w.Clusters = nil
@@ -72,7 +72,8 @@ func (q statusQuery) complete(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	return nil
 }
 
-// emcoApp is the only application in EMCO's status of a logical cloud.
+// emcoApp is the application name in a cloud's status. EMCO groups the status by application, and a logical cloud has only
+// this one.
 const emcoApp = "logical-cloud"
 
 func (q statusQuery) addLists(w *wire.LogicalCloudStatus) {

@@ -13,7 +13,8 @@ import (
 	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
-// progress is the state of an object in a cluster, as EMCO's deployed status and ready status.
+// progress is the state of an object in a cluster, expressed as the two values that EMCO reports: the deployed status and
+// the ready status.
 type progress struct{ deployed, ready string }
 
 var (
@@ -44,8 +45,8 @@ func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
 	}
 }
 
-// readyStatus summarizes the readiness of a cloud. It ignores the clusters that the cloud is leaving or has left, and those
-// that it enters only with the next update.
+// readyStatus summarizes the readiness of a cloud. It ignores the clusters that the cloud is leaving or has left, and the
+// clusters that will not be used before the cloud's next update.
 func readyStatus(w *wire.LogicalCloudStatus) string {
 	waits := func(c wire.CloudClusterStatus) bool {
 		return !c.Ready && c.Step != wire.CloudStepUpdate && c.Step != wire.CloudStepRemove && c.Step != wire.CloudStepRemoved
@@ -59,8 +60,8 @@ func readyStatus(w *wire.LogicalCloudStatus) string {
 	return objectApplied.ready
 }
 
-// resourcesIn returns the cloud's objects in one cluster, and the CSRs of its users. row is the main row of the cluster
-// reference, or nil if there is none yet.
+// resourcesIn returns the cloud's objects in one cluster, and the CSRs of its users. row is the record of the cloud's
+// progress in that cluster, or nil if there is no record yet.
 func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.CloudClusterStatus) []wire.CloudResource {
 	list := []wire.CloudResource{}
 	add := func(kind schema.GroupVersionKind, name string, p progress) {
@@ -90,7 +91,8 @@ func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.Clo
 	return list
 }
 
-// objectProgress returns one state for all objects of a row, because the leader reports them together.
+// objectProgress returns the state of a cloud's objects in one cluster. All objects share one state, because the leader does
+// not report them individually.
 func objectProgress(row *fsmpb.Certificate) progress {
 	switch {
 	case row.GetRemoved():

@@ -19,13 +19,15 @@ func isValid(row *fsmpb.Certificate, now time.Time) bool {
 	return row.GetPem() != "" && now.Before(time.UnixMilli(row.GetNotAfterWallMs()))
 }
 
-// isRefused reports whether an operator must act before there can be a certificate.
+// isRefused reports whether the certificate request was denied or has failed. No certificate is issued until an operator
+// acts.
 func isRefused(row *fsmpb.Certificate) bool {
 	return row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED ||
 		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
-// reasonOf returns why a row waits or has failed, or the zero value if there is no reason.
+// reasonOf returns why the work on a certificate record is waiting or has failed. It returns the zero value if nothing is
+// wrong.
 func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
 	w := wire.WaitReason{Code: row.GetCode(), Message: row.GetDetail(), Since: httpserver.Time(row.GetSinceWallMs())}
 	expired := row.GetPem() != "" && !isValid(row, now)
@@ -48,7 +50,8 @@ func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
 	return w
 }
 
-// nextStep returns the pending step in a cluster. row is nil for a reference that was never applied.
+// nextStep returns the next step that a cloud has to complete in one cluster. row is nil if the cloud was never applied to
+// that cluster.
 func nextStep(k *fsmpb.LogicalCloud, row *fsmpb.Certificate) wire.CloudStep {
 	switch {
 	case k.GetAdmin() && fsm.IsUp(k):

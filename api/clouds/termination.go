@@ -10,15 +10,16 @@ import (
 	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
-// terminationWait is longer than Kubernetes usually takes to delete a namespace with pods, and
-// shorter than the minute that proxies wait.
+// terminationWait is how long a delete request waits for a cloud's termination. It is longer than Kubernetes usually takes
+// to delete a namespace with pods, and shorter than the usual proxy timeout of one minute.
 const terminationWait = 45 * time.Second
 
 // awaitTermination delays a deletion while the cloud in the path is being removed from healthy clusters. This is needed
 // because `emcoctl delete` sends the deletion right after the termination.
 func awaitTermination(c *httpserver.Call) error {
 	if strings.HasPrefix(c.Request().UserAgent(), "keysteward") {
-		// Released Keysteward clients give up after 10 seconds and would report an unknown outcome.
+		// Keysteward's own clients must not be delayed. Their released versions time out after 10 seconds and would report
+		// an unknown outcome.
 		return nil
 	}
 	slot := c.HoldSlot()

@@ -1,4 +1,5 @@
-// Package events shows audit records to all roles, as a list and as server-sent events.
+// Package events turns audit records into events that all roles can read. It serves them as a list and as a stream of
+// server-sent events.
 //
 // Audit records are replicated, so every node has the same events with the same IDs. A stream only remembers its position in
 // the records, and needs no queue.
@@ -18,8 +19,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 )
 
-// audience says which callers see an event. Admins without limits see all events. Every audience except admins includes all
-// callers without limits.
+// audience says which callers see an event. Admins without limits see all events. Other callers without limits see all
+// events except those with the audience admins.
 type audience int
 
 const (
@@ -27,7 +28,7 @@ const (
 	unlimited                 // No limited caller sees it.
 	ofPod                     // The object is a pod. Callers that see the pod see the event.
 	ofKey                     // The object is a key. Callers that see the key now see the event.
-	ofPool                    // The object is a pool. Callers that have the pool see the event.
+	ofPool                    // The object is a pool. Callers with access to the pool see the event.
 	ofProject                 // The object is in a project. Callers that see the project see the event.
 	everybody
 )
@@ -84,8 +85,8 @@ func sees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
 	}
 }
 
-// hidesDetail reports whether the record's author and detail must be hidden from the caller. They can name something outside
-// the caller's limits, such as an earlier holder of a key.
+// hidesDetail reports whether the record's author and detail must be hidden from the caller. These fields can mention
+// something outside the caller's limits, such as an earlier holder of a key.
 func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 	if !c.Limited() {
 		return false

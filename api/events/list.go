@@ -14,14 +14,14 @@ import (
 
 const defaultLimit = 100
 
-// Filter selects events; zero fields select all.
+// Filter selects events. A field with its zero value does not restrict the selection.
 type Filter struct {
 	// Before selects the events with a lower sequence number.
 	Before uint64
 	Area   wire.Area
 	// Search is a text that must occur in the title, action, object, detail or caller. Letter case is ignored.
 	Search string
-	// Limit is 100 by default.
+	// Limit is the maximum number of events to return. 0 means 100.
 	Limit int
 }
 

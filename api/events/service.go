@@ -22,7 +22,7 @@ type Service struct {
 	attention func(access.Caller) (leader string, items int)
 	nodeID    func() string
 	streams   atomic.Int64
-	// recent has the newest events, so that each is encoded once for all streams.
+	// recent caches the newest events in encoded form, so that all streams share one encoding of each event.
 	recent [1024]atomic.Pointer[encoded]
 }
 

@@ -18,7 +18,8 @@ const (
 	// writeInterval is the interval at which new events are sent. Sending them in batches saves system calls in a busy cluster.
 	writeInterval = 300 * time.Millisecond
 	writeTimeout  = 10 * time.Second
-	// writeBytes is the size at which pending events are written, so that a long history is not encoded all at once.
+	// writeBytes is how much output a stream buffers before it writes. This way a long backlog of events is not encoded all
+	// at once.
 	writeBytes = 32 << 10
 )
 
@@ -35,8 +36,8 @@ func (s *stream) run(ctx context.Context, follow bool) {
 	s.pending = []byte("retry: 1000\n") // A browser reconnects after this many milliseconds.
 	var heartbeat time.Time
 	for ctx.Err() == nil {
-		// The state is read before the caller is checked, so that it contains nothing from after a revocation of the caller's
-		// token.
+		// Read the state first and check the caller afterward. This way the caller never gets an event that happened after
+		// its token was revoked.
 		view := s.call.Node().View()
 		if err := s.call.AdmitAgain(); err != nil {
 			s.end(err)
@@ -69,7 +70,8 @@ func wait(ctx context.Context, changes fsm.Changes, until time.Time) {
 }
 
 // addChanges adds the events after the stream's position to the pending output, and reports whether it reached the newest
-// record. A position beyond the newest record came from a node that is ahead of this one, and is left unchanged.
+// record. The position can be beyond the newest record if the client got it from a node that is ahead of this one. Such a
+// position is left unchanged.
 func (s *stream) addChanges(view *fsm.View) (complete bool) {
 	head := headOf(view)
 	oldest := view.AuditAnchor().Seq

@@ -26,10 +26,10 @@ type Answer struct {
 	Header http.Header
 	// Body is sent as JSON; nil sends none.
 	Body any
-	// stream, if set, writes the body instead.
+	// stream, if set, writes the response body, and Body is ignored.
 	stream      func(io.Writer) error
 	ContentType string
-	// Handler, if set, answers instead.
+	// Handler, if set, takes over and writes the response itself.
 	Handler http.Handler
 }
 

@@ -27,7 +27,7 @@ func WithBody[T any](handle func(*Call, T) (Answer, error)) func(*Call) (Answer,
 	}
 }
 
-// Body reads the JSON body of the call; further calls return the same value.
+// Body decodes the JSON body of the request. Calling it again for the same request returns the same value.
 func Body[T any](c *Call) (*T, error) {
 	if c.body != nil {
 		body, isT := c.body.(*T)
@@ -62,8 +62,9 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 func readAll(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
 	if err == nil {
-		// The read deadline that connections.watch has set is removed, because it would end a held request. After an error it must
-		// stay, because net/http reads the rest of the body before it answers.
+		// Remove the read deadline that connections.watch has set, because it would cut off a request that waits for a state
+		// change. After a read error the deadline must stay, because net/http then reads the rest of the body before it
+		// answers.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {

@@ -22,7 +22,7 @@ import (
 // proposeTimeout limits the wait for the outcome of a command.
 const proposeTimeout = 30 * time.Second
 
-// Call is one request.
+// Call represents one HTTP request while it is being handled.
 type Call struct {
 	server *Server
 	echo   echo.Context
@@ -32,16 +32,17 @@ type Call struct {
 	admitted string
 	Caller   access.Caller
 	Query    url.Values
-	// Object is what the caller was permitted to access. The zero value means the whole cluster.
+	// Object is the resource that the caller's access was checked against. The zero value means the whole cluster.
 	Object access.Object
 	// body caches the request body once [Body] or [JSONBody] has read it.
 	body any
-	// View is the state from which a read is answered, and AgeMs is its maximum age. View is nil on routes that are not reads.
+	// View is the state from which a read is answered, and AgeMs is an upper bound on the age of that state in milliseconds.
+	// View is nil on routes that are not reads.
 	View  *fsm.View
 	AgeMs int64
 }
 
-// Context ends when the client disconnects.
+// Context returns the request's context, which is canceled when the client disconnects.
 func (c *Call) Context() context.Context { return c.echo.Request().Context() }
 
 // UntilShutdown is like [Call.Context], but also ends when the server stops. It is meant for endless answers, such as event
@@ -52,7 +53,7 @@ func (c *Call) UntilShutdown() (context.Context, context.CancelFunc) {
 	return ctx, func() { forget(); cancel() }
 }
 
-// Request is the HTTP request.
+// Request returns the HTTP request.
 func (c *Call) Request() *http.Request { return c.echo.Request() }
 
 // Response returns the response writer. Use it only to set deadlines and limits: handlers return an [Answer] instead of
@@ -62,13 +63,14 @@ func (c *Call) Response() http.ResponseWriter { return c.echo.Response().Writer 
 // RequestID returns the request ID that the client sent, or a generated one.
 func (c *Call) RequestID() string { return c.id }
 
-// Param is a path parameter.
+// Param returns the value of a path parameter.
 func (c *Call) Param(name string) string { return c.echo.Param(name) }
 
-// Node is the member that answers.
+// Node returns the cluster member that handles the request.
 func (c *Call) Node() Node { return c.server.cfg.Node }
 
-// Shares returns the assignment of the keys of shared pools to pods. It is nil without the remote signer.
+// Shares returns the component that distributes the keys of shared pools among pods. It is nil if the remote signer is
+// disabled.
 func (c *Call) Shares() *shares.Shares { return c.server.cfg.Shares }
 
 // Log returns a logger that adds the request and its caller to every message.
@@ -91,7 +93,8 @@ func (c *Call) permit(a Access) (err error) {
 	return c.server.gate.Permit(c.Caller, o)
 }
 
-// AdmitAgain checks the caller of a held request again.
+// AdmitAgain authenticates and authorizes the caller again. Use it after a request has waited, because the caller may have
+// lost its access in the meantime.
 func (c *Call) AdmitAgain() (err error) {
 	a := c.route.access
 	c.Caller, err = c.server.gate.AdmitAgain(c.Request(), a.Rule, c.Caller)
@@ -131,8 +134,7 @@ func (c *Call) Propose(cmd *fsmpb.Command) (any, error) {
 	return Await(c, func(ctx context.Context) (any, error) { return c.Node().Propose(ctx, cmd) })
 }
 
-// Await limits the wait for the outcome of a command. After the timeout the outcome is unknown: the
-// command may still be applied.
+// Await calls propose with a timeout. After the timeout the outcome is unknown: the command may still be applied.
 func Await[T any](c *Call, propose func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), proposeTimeout)
 	defer cancel()
@@ -163,9 +165,9 @@ func (c *Call) Change(cmd *fsmpb.Command) (Answer, error) {
 	return Answer{Status: http.StatusNoContent}, err
 }
 
-// Guard serializes the changes of limited callers. It is for changes whose permission check depends on the state, so that no
-// check reads state that another such change is about to modify. It also confirms that this node is the leader. For a caller
-// without limits it does nothing.
+// Guard takes a lock so that the changes of limited callers run one at a time. Use it if a permission check reads the state:
+// the lock keeps other limited callers from modifying that state between the check and the change. Guard also confirms that
+// this node is the leader. It does nothing for a caller without limits.
 func (c *Call) Guard() (release func(), err error) {
 	if !c.Caller.Limited() {
 		return func() {}, nil

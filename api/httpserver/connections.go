@@ -17,7 +17,8 @@ const DefaultMaxConnections = 4096
 
 // connections limits the number of open connections. At the limit, an idle connection is closed to make room for a new one.
 // A connection is busy only while a completely received request waits for its answer. It counts as idle during the
-// handshake, the headers and the body, so clients that merely occupy a connection cannot lock out those that send requests.
+// handshake, the headers and the body, so clients that merely occupy a connection cannot lock out clients that send
+// requests.
 type connections struct {
 	limit  int
 	closed *prometheus.CounterVec // closed counts closed connections by reason.
@@ -113,7 +114,7 @@ type conn struct {
 
 	// The fields below are guarded by all.mu.
 	closed bool
-	busy   int           // busy counts the complete requests without an answer.
+	busy   int           // busy counts the fully received requests that await an answer.
 	place  *list.Element // place is the entry in all.idle, or nil while busy.
 }
 
@@ -146,7 +147,8 @@ func (c *conn) forget() {
 	}
 }
 
-// addBusy adds 1 for a completely received request or -1 for an answered one, and updates the list of idle connections.
+// addBusy adjusts the number of requests that await an answer, and updates the list of idle connections. change is 1 when a
+// request has been fully received, and -1 when it has been answered.
 func (c *conn) addBusy(change int) {
 	c.all.mu.Lock()
 	defer c.all.mu.Unlock()

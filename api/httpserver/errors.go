@@ -42,7 +42,7 @@ func (s *Server) problemOf(err error, r *http.Request) *problem.Problem {
 // statusClientGone is the status that metrics and logs show if the client has disconnected.
 const statusClientGone = 499
 
-// confirmRetry is the Retry-After while a restore waits for its confirmation.
+// confirmRetry is the Retry-After value for requests that are refused because an operator has not yet confirmed a restore.
 const confirmRetry = 30 * time.Second
 
 func refusalProblem(r *fsm.Refusal) *problem.Problem {

@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// ForwardPath is the path at which [Server.ServeForwarded] answers other members, on the Raft port.
+// ForwardPath is the URL path on the Raft port where [Server.ServeForwarded] receives requests from other members.
 const ForwardPath = "/peer/v1/api"
 
 // These headers carry the original method, URL and caller. The forwarded request itself is always a POST.
@@ -37,7 +37,7 @@ func (c *Call) forwards() bool {
 	return c.route.forwarded || c.Context().Value(invokedKey{}) != nil || c.inSession()
 }
 
-// forward answers with the leader's answer.
+// forward sends the request to the leader, and relays the leader's answer to the caller.
 func (c *Call) forward() error {
 	st := c.Node().Status()
 	i := slices.IndexFunc(st.Peers, func(p node.Peer) bool { return p.ID == st.LeaderID && p.ID != st.NodeID })

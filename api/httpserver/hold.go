@@ -10,11 +10,11 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// leadershipCheckInterval is how often a node with held requests checks whether it still leads. One check
-// serves all requests.
+// leadershipCheckInterval is how often a node checks that it is still the leader while requests are waiting for a state
+// change. All waiting requests share one check.
 const leadershipCheckInterval = 250 * time.Millisecond
 
-// holds tracks the held requests, which are those that wait for a change of the state.
+// holds tracks the held requests. A held request is a long poll: it stays open until the state changes.
 type holds struct {
 	node  Node
 	limit int
@@ -34,28 +34,28 @@ func newHolds(n Node, limit int) *holds {
 	return h
 }
 
-// leadershipWatch ends when this node loses its leadership.
+// leadershipWatch provides a context that is canceled when this node loses its leadership.
 type leadershipWatch struct {
 	lost context.Context
 	stop context.CancelFunc
 	done chan struct{}
 }
 
-// HoldSlot reserves a place for one request within the limit of held requests. The request keeps its slot while it examines
-// a change, so that it does not lose its place because of an irrelevant change.
+// HoldSlot is one request's place among the limited number of requests that may wait for a state change. The request keeps
+// the place between calls of Hold, so it does not lose the place when an irrelevant change wakes it up.
 type HoldSlot struct {
 	holds *holds
 	lost  context.Context
 }
 
-// HoldSlot returns a slot; the caller ends it with Leave.
+// HoldSlot returns a [HoldSlot] with which the request can wait for state changes. The caller must release it with Leave.
 func (c *Call) HoldSlot() *HoldSlot { return &HoldSlot{holds: c.server.holds} }
 
-// Stopping reports whether the server shuts down and holds no requests.
+// Stopping reports whether the server is shutting down. Requests can then no longer wait for changes.
 func (s *HoldSlot) Stopping() bool { return s.holds.stopping.Err() != nil }
 
-// Hold waits for one of the changes and reports whether there was one. It returns early if the
-// client disconnects, the time has passed, the server stops or this node no longer leads.
+// Hold waits until one of the given changes happens, and then returns true. It returns false if the client disconnects, the
+// timeout expires, the server stops, or this node is no longer the leader.
 func (s *HoldSlot) Hold(ctx context.Context, changes fsm.Changes, timeout time.Duration) (bool, error) {
 	if s.lost == nil {
 		lost, err := s.holds.enter()

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// invokedKey is the context key of the caller that uses [Call.Invoke].
+// invokedKey is the context key under which [Call.Invoke] stores the caller of the outer request.
 type invokedKey struct{}
 
 // admit authenticates the caller. A read that [Call.Invoke] runs does not count toward the rate limit, because the outer
@@ -25,8 +25,9 @@ func (c *Call) admit(r *Route) (access.Caller, error) {
 	return c.server.gate.Admit(c.Request(), r.access.Rule, r.servedBy == WithoutState)
 }
 
-// Invoke runs an operation of the API with the caller's credentials, on the leader if it needs one.
-// body and into are JSON values, or nil. The operation's errors are of type *[problem.Problem].
+// Invoke runs an operation of the API with the caller's credentials, on the leader if the operation requires that. body is
+// sent as JSON, and the answer is decoded into the last argument. Either can be nil. The operation's errors are of type
+// *[problem.Problem].
 func (c *Call) Invoke(method, target string, body, into any) (err error) {
 	var data []byte
 	if body != nil {
@@ -78,7 +79,7 @@ func (a *bufferedAnswer) problem() *problem.Problem {
 		return problem.New(problem.Internal, "status %d: %s", a.status, w.Detail)
 	}
 	kind := problem.All[i]
-	// A redirect is of no use, because it points to the invoked operation and not to what the caller requested.
+	// Do not pass a redirect on. Its URL would be the internally invoked operation, not the URL that the caller requested.
 	if kind == problem.NotLeader {
 		kind = problem.NoLeader
 	}

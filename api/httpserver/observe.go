@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// observe measures, traces and logs the request. It also sends errors, because it needs their
-// status.
+// observe calls answer, and records metrics, a trace span and a log line for the request. If answer fails, observe also
+// sends the error response, because it needs the resulting status code.
 func (c *Call) observe(answer func(*Call) error) {
 	start := time.Now()
 	span := c.server.beginSpan(c.echo)
@@ -51,8 +51,8 @@ func (c *Call) logRequest(took time.Duration) {
 	s.cfg.Logger.LogAttrs(request.Context(), level, "request", attributes...)
 }
 
-// beginSpan continues the trace in the header traceparent. It returns nil for probes and scrapers,
-// and without a tracer.
+// beginSpan starts a span that continues the trace from the traceparent header. It returns nil if tracing is off, and for
+// health probes and metrics scrapes.
 func (s *Server) beginSpan(e echo.Context) trace.Span {
 	request := e.Request()
 	if s.cfg.Tracer == nil || !strings.HasPrefix(e.Path(), "/v") {

@@ -11,7 +11,7 @@ import (
 
 // These are the limits of query parameters.
 const (
-	// MaxWait is the maximum of ?wait.
+	// MaxWait is the largest allowed value of the query parameter "wait".
 	MaxWait      = time.Minute
 	defaultLimit = 1000
 	maxLimit     = 10_000
@@ -35,7 +35,7 @@ func knownQuery(u *url.URL, known, lists []string) (url.Values, error) {
 	return query, nil
 }
 
-// Wait returns the parameter wait, which is how long the request may be held.
+// Wait returns the query parameter "wait", which says how long the request may wait for a state change.
 func (c *Call) Wait() (time.Duration, error) {
 	if !c.Query.Has("wait") {
 		return 0, nil
@@ -47,7 +47,7 @@ func (c *Call) Wait() (time.Duration, error) {
 	return d, nil
 }
 
-// Limit returns the parameter limit, which is the maximum number of items in a page.
+// Limit returns the query parameter "limit", which is the maximum number of items in a page.
 func (c *Call) Limit() (int, error) {
 	if !c.Query.Has("limit") {
 		return defaultLimit, nil

@@ -48,8 +48,8 @@ func (r Route) Forwarded() Route {
 	return r
 }
 
-// OnError lets the route answer errors itself, for example with an HTML page. The call that the function gets may have
-// neither a caller nor a state. If the function returns an error, that error is sent as a problem.
+// OnError lets the route answer errors itself, for example with an HTML page. The error can occur early, so the Caller and
+// View fields of the call may still be unset. If the function returns an error, that error is sent as a problem.
 func (r Route) OnError(answer func(*Call, *problem.Problem) (Answer, error)) Route {
 	r.onError = answer
 	return r
@@ -58,8 +58,8 @@ func (r Route) OnError(answer func(*Call, *problem.Problem) (Answer, error)) Rou
 // Access defines which callers may use a route; the zero value denies all requests.
 type Access struct {
 	access.Rule
-	// Object returns what the request is about, so that it can be checked against the caller's limits. If it is nil, the
-	// request concerns the whole cluster, and limited callers are denied.
+	// Object returns the resource that the request accesses, so that it can be checked against the caller's limits. If
+	// Object is nil, the request needs access to the whole cluster, and limited callers are denied.
 	Object func(*Call) (access.Object, error)
 }
 

@@ -18,7 +18,8 @@ const (
 	headerTimeout = 10 * time.Second
 	// BodyTimeout limits the time to read a body.
 	BodyTimeout = 30 * time.Second
-	// writeTimeout covers the longest wait of a held request, and another minute for a slow reader.
+	// writeTimeout allows for the longest time that a request may wait for a state change, plus one minute for a slow
+	// client.
 	writeTimeout = MaxWait + time.Minute
 	idleTimeout  = 2 * time.Minute
 	drainTimeout = 10 * time.Second
@@ -32,8 +33,8 @@ const (
 	pingTimeout = 15 * time.Second
 )
 
-// Serve answers requests until ctx ends. It then wakes the held requests, waits up to 10 seconds for open requests, closes
-// the remaining connections and returns nil. It always closes the listener.
+// Serve answers requests until ctx ends. It then wakes the requests that are waiting for a state change, waits up to 10
+// seconds for open requests, closes the remaining connections and returns nil. It always closes the listener.
 //
 // With a tlsConfig, TLS 1.3 is required. Without one, Serve uses plain HTTP, and returns [ErrPlainHTTP] unless the address
 // is a loopback address. If Serve is called for several listeners, Config.MaxConnections applies to all of them together.

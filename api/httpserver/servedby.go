@@ -16,15 +16,15 @@ import (
 type servedBy int
 
 const (
-	// OnLeader routes run on the leader. They make changes, or read what only the leader knows.
+	// OnLeader routes run on the leader. They make changes, or read data that only the leader has.
 	OnLeader servedBy = iota + 1
-	// Reads are linearizable by default and stale on request.
+	// Reads routes are linearizable by default. The caller can ask for a stale read instead.
 	Reads
-	// StaleReads are stale by default and linearizable on request.
+	// StaleReads routes answer from possibly stale state by default. The caller can ask for a linearizable read instead.
 	StaleReads
 	// LocalState routes run on any node, and use that node's own state.
 	LocalState
-	// WithoutState routes run on any node, and get no state.
+	// WithoutState routes run on any node. Their Call.View is nil.
 	WithoutState
 )
 
@@ -35,10 +35,10 @@ const (
 	ageHeader          = "X-Keysteward-Age-Ms"
 )
 
-// barrierTimeout limits the confirmation of the leadership for a read.
+// barrierTimeout is how long a read waits for this node to confirm that it is still the leader.
 const barrierTimeout = 10 * time.Second
 
-// prepareRead checks that this node can answer the request, and sets the state for reads.
+// prepareRead checks that this node can answer the request, and sets c.View if the route reads the state.
 func (c *Call) prepareRead(by servedBy) error {
 	switch by {
 	case OnLeader:
@@ -89,7 +89,8 @@ func (c *Call) read(byDefault string) error {
 	return problem.BadField(consistencyParam, "%s must be linearizable or stale", problem.Quote(consistency))
 }
 
-// readStale determines the age before the state, so that the state is never older than reported.
+// readStale sets c.View to this node's own state. It measures the age first and reads the state second, so that the state is
+// never older than the reported age.
 func (c *Call) readStale() {
 	age := AgeMs(c.Node())
 	c.use(c.Node().View(), age)
@@ -111,7 +112,7 @@ func (c *Call) use(view *fsm.View, ageMs int64) {
 	h.Set(ageHeader, strconv.FormatInt(ageMs, 10))
 }
 
-// Barrier confirms the leadership, within a time limit.
+// Barrier confirms that this node is still the leader and that its state is up to date. It gives up after barrierTimeout.
 func (c *Call) Barrier() error { return c.confirm(Node.Barrier) }
 
 func (c *Call) confirm(barrier func(Node, context.Context) error) error {
@@ -124,7 +125,7 @@ func (c *Call) confirm(barrier func(Node, context.Context) error) error {
 	return err
 }
 
-// redirectToLeader is the answer of a node that does not lead.
+// redirectToLeader returns a redirect to the leader, or a "no leader" problem if no leader is ready.
 func (s *Server) redirectToLeader(r *http.Request) *problem.Problem {
 	st := s.cfg.Node.Status()
 	switch {

@@ -1,7 +1,7 @@
-// Package httpserver is the HTTP server of the API. Each request passes serve in route.go:
-// authorization (package access), query parameters (query.go), the choice of node and state
-// (servedby.go), the handler of its [Route], and the answer. errors.go converts all errors to
-// problems. Handlers propose commands with their [Call], which adds the caller for the audit log.
+// Package httpserver is the HTTP server of the API. The method serve in route.go takes each request through these steps:
+// authorization (package access), query parameters (query.go), the choice of node and state (servedby.go), the handler of
+// its [Route], and the answer. errors.go converts all errors to problems. Handlers propose commands with their [Call], which
+// adds the caller for the audit log.
 package httpserver
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-// DefaultMaxHeld limits the held requests.
+// DefaultMaxHeld is the default for Config.MaxHeld, the number of requests that may wait for a state change at one time.
 const DefaultMaxHeld = 10_000
 
 // Config configures a [Server].
@@ -30,19 +30,19 @@ type Config struct {
 	Node Node
 	// Sealed reports whether the node is sealed, and why.
 	Sealed func() (reason string, sealed bool)
-	// MaxHeld limits the requests held by ?wait; 0 is [DefaultMaxHeld].
+	// MaxHeld is how many requests may wait for a state change (?wait) at one time. 0 means [DefaultMaxHeld].
 	MaxHeld int
-	// MaxConnections limits the open connections; 0 is [DefaultMaxConnections].
+	// MaxConnections limits the open connections. 0 means [DefaultMaxConnections].
 	MaxConnections int
 	Logger         *slog.Logger
-	// RequestLevel is the level of access log messages; for probes and scrapers it is at most
-	// debug.
+	// RequestLevel is the log level of the access log. Health probes and metrics scrapes are logged at debug level, or at
+	// RequestLevel if that is lower.
 	RequestLevel slog.Level
 	// Tracer creates spans of requests; it can be nil.
 	Tracer trace.Tracer
 	// Registry receives the metrics of the API.
 	Registry *prometheus.Registry
-	// Shares assigns the keys of shared pools to pods. It is nil without the remote signer.
+	// Shares assigns the keys of shared pools to pods. It is nil if the remote signer is disabled.
 	Shares *shares.Shares
 	// Members sends requests to other members. If it is nil, browsers are redirected to the leader.
 	Members http.RoundTripper
@@ -50,31 +50,30 @@ type Config struct {
 
 // Node is a member of the cluster.
 type Node interface {
-	// Status is what the node knows about itself and the leader.
+	// Status returns what the node knows about itself and the leader.
 	Status() node.Status
 	// Leads returns the same as Status().IsLeader, but is much faster.
 	Leads() bool
-	// AwaitLeader waits for an election that has just begun.
+	// AwaitLeader waits for the result of a leader election if one has just begun.
 	AwaitLeader(ctx context.Context) (changed <-chan struct{})
 	// LastContact returns the same as Status().LastContact, but is much faster.
 	LastContact() time.Duration
-	// View is the applied state of this node.
+	// View returns the state that this node has applied so far.
 	View() *fsm.View
 	// ReadBarrier returns once this node has applied everything that was committed before the call. It returns
 	// [node.ErrNotLeader] if this node is not the leader.
 	ReadBarrier(ctx context.Context) error
 	// Barrier is like ReadBarrier, but also waits for entries that are not committed yet.
 	Barrier(ctx context.Context) error
-	// Propose sets version, session and wall clock of the command and returns its value. Errors
-	// wrap [fsm.Refusal], or are [node.ErrNotLeader], [node.ErrUnknownOutcome] or
-	// [node.ErrTooLarge].
+	// Propose replicates a command and returns its result. It fills in the command's version, leadership session and wall
+	// clock time. Errors wrap [fsm.Refusal], or are [node.ErrNotLeader], [node.ErrUnknownOutcome] or [node.ErrTooLarge].
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
-	// Checks are the readiness checks.
+	// Checks returns the results of the readiness checks.
 	Checks() []node.Check
 }
 
-// Server answers HTTP requests. It cannot be restarted: after the first Serve has ended, no
-// requests are held.
+// Server answers HTTP requests. It cannot be restarted: once a call of Serve has returned, requests can no longer wait for
+// state changes.
 type Server struct {
 	cfg     Config
 	gate    *access.Gate
@@ -88,7 +87,7 @@ type Server struct {
 	guarded chan struct{}
 }
 
-// New creates a server; each request passes the gate.
+// New creates a server for the routes. The gate authenticates and authorizes every request.
 func New(cfg Config, gate *access.Gate, routes []Route) (*Server, error) {
 	if cfg.MaxConnections <= 0 {
 		cfg.MaxConnections = DefaultMaxConnections
@@ -109,8 +108,8 @@ func New(cfg Config, gate *access.Gate, routes []Route) (*Server, error) {
 	return s, nil
 }
 
-// Stop wakes all held requests and holds no further ones.
+// Stop wakes all requests that are waiting for a state change. Later requests do not wait at all.
 func (s *Server) Stop() { s.holds.stop() }
 
-// Handler serves all routes; [Server.Serve] adds connection limits.
+// Handler returns the handler for all routes. Unlike [Server.Serve], it does not limit connections.
 func (s *Server) Handler() http.Handler { return s.echo }

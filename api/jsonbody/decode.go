@@ -51,8 +51,8 @@ func wrongName(err error) error {
 	return problem.BadField(problem.QuoteName(field.FieldPath()), "unknown field")
 }
 
-// undecoded returns the path of the field that has invalid base64, because the decoder does not report it. That field is a
-// string in data, but null in the decoded body.
+// undecoded returns the path of the field that has invalid base64, because the decoder's error does not include the path. It
+// finds the field by looking for a value that is a string in data but null in the decoded body.
 func undecoded(data []byte, body any) string {
 	var given, got map[string]json.RawMessage
 	decoded, err := json.Marshal(body)
@@ -81,12 +81,12 @@ func Unmarked(data []byte) []byte {
 	return data
 }
 
-// EmptyBody is the problem of a missing body.
+// EmptyBody returns the problem for a request without a body.
 func EmptyBody() error {
 	return problem.New(problem.MalformedBody, "empty body: expected a JSON object")
 }
 
-// wellFormed returns a problem of this kind unless the text is one JSON value.
+// wellFormed returns a problem of the given kind unless data is exactly one JSON value.
 func wellFormed(data []byte, kind problem.Kind) error {
 	if len(bytes.TrimSpace(data)) == 0 {
 		return EmptyBody()
@@ -105,14 +105,14 @@ func wellFormed(data []byte, kind problem.Kind) error {
 	return nil
 }
 
-// wrongType describes an error of the decoder in well-formed JSON.
+// wrongType converts a decoding error to a problem. The JSON must already be known to be syntactically valid.
 func wrongType(err error) error {
 	var wrong *json.UnmarshalTypeError
 	if !errors.As(err, &wrong) {
 		return problem.New(problem.MalformedBody, "unexpected body: %v", textfile.JSONError(err, nil))
 	}
-	// The decoder's path includes the Go names of embedded structs. They are recognized by their capital letter, which the
-	// API's names do not have.
+	// The decoder's field path includes the Go names of embedded structs, which must be removed. They start with a capital
+	// letter, and the API's field names never do.
 	path := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool {
 		return name != "" && name[0] >= 'A' && name[0] <= 'Z'
 	})

@@ -15,8 +15,9 @@ import (
 )
 
 // Object is a JSON object in a request body under /v2. Reading a member removes it, so the members that remain at the end
-// are the unknown ones. The first error is kept for [Object.Finish], so that readers need not check each member. A null
-// value counts as absent, because some clients send null for absent members. Names match in any letter case, as in EMCO.
+// are the unknown ones. The first error is kept for [Object.Finish], so that callers need not check for an error after each
+// member. A null value counts as absent, because some clients send null for absent members. Names match in any letter case,
+// as in EMCO.
 type Object struct {
 	path    string // path precedes member names in errors. It is empty or ends with a dot.
 	members map[string]json.RawMessage
@@ -39,7 +40,7 @@ func Parse(data []byte) (*Object, error) {
 	return o, o.Finish(false)
 }
 
-// open reads the members of an object. It reports false for other values.
+// open parses raw and stores its members in o. It returns false if raw is not a JSON object.
 func (o *Object) open(raw json.RawMessage) bool {
 	o.members = make(map[string]json.RawMessage)
 	d := json.NewDecoder(bytes.NewReader(raw))
@@ -61,7 +62,7 @@ func (o *Object) open(raw json.RawMessage) bool {
 	return true
 }
 
-// Fail sets the error of a member, unless there was one before.
+// Fail records an error for the named member. It does nothing if an error has already been recorded.
 func (o *Object) Fail(name, format string, args ...any) {
 	if *o.wrong == nil {
 		*o.wrong = problem.BadField(o.path+name, format, args...)
@@ -79,7 +80,7 @@ func (o *Object) Finish(strict bool) error {
 // Has reports whether there is a member of this name.
 func (o *Object) Has(name string) bool { return len(o.spellings(name)) > 0 }
 
-// spellings returns the members that have one of these names.
+// spellings returns the member names that match one of the given names, ignoring letter case.
 func (o *Object) spellings(names ...string) []string {
 	var found []string
 	for _, name := range names {

@@ -15,7 +15,7 @@ const (
 	maxLabel     = 63
 	maxSubdomain = 253
 	maxPodUID    = 128
-	// PodUIDWanted describes a pod's UID in error messages.
+	// PodUIDWanted is the error text that describes the valid form of a pod UID.
 	PodUIDWanted = "expected 1 to 128 of A-Z a-z 0-9 . _ -"
 )
 
@@ -23,8 +23,8 @@ const (
 // most requests contain such names.
 func IsLabel(name string) bool { return len(name) <= maxLabel && isPart(name) }
 
-// IsSubdomain reports whether a name is an RFC 1123 subdomain. Like Kubernetes, it does not limit the length of the single
-// parts.
+// IsSubdomain reports whether a name is an RFC 1123 subdomain. Like Kubernetes, it does not limit the length of the
+// individual parts.
 func IsSubdomain(name string) bool {
 	if len(name) > maxSubdomain {
 		return false

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// listAudit returns one page of audit records, and what a reader needs to verify the hash chain.
+// listAudit returns one page of audit records, along with the data that a client needs to verify the hash chain.
 func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	from, err := fromSeq(c)
 	if err != nil {
@@ -42,7 +42,7 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(page), nil
 }
 
-// fromSeq returns the parameter from, which is the sequence number of the first record to list.
+// fromSeq returns the query parameter "from", which is the sequence number of the first record to list.
 func fromSeq(c *httpserver.Call) (uint64, error) {
 	if !c.Query.Has("from") {
 		return 0, nil
@@ -59,7 +59,7 @@ const (
 	maxFilter = 1024
 )
 
-// auditFilter returns the filter in the query.
+// auditFilter returns a function that matches audit records against the query parameters "action", "caller" and "object".
 func auditFilter(c *httpserver.Call) (func(*fsmpb.Audit) bool, error) {
 	for name, most := range map[string]int{"action": maxAction, "caller": maxFilter, "object": maxFilter} {
 		if v := c.Query.Get(name); c.Query.Has(name) && (v == "" || len(v) > most) {

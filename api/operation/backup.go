@@ -31,8 +31,8 @@ const (
 )
 
 // getSnapshot streams a backup. The audit record is written before the first byte is sent. The secrets in a backup are
-// encrypted, so it does not count as a disclosure. With a stale read, any node can create a backup, even without a leader. A
-// node that is not the leader writes no audit record, only a message in its own log.
+// encrypted, so the backup does not count as a disclosure of keys. With a stale read, any node can create a backup, even
+// without a leader. A node that is not the leader writes no audit record, only a message in its own log.
 func (s *Service) getSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	creator := create.Creator{KeySource: s.cfg.Seal, Node: c.Node().Status().NodeID, Program: s.cfg.Version}
 	b, err := creator.Prepare(c.View, time.Now())
@@ -64,7 +64,7 @@ func (s *Service) getSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	return a, nil
 }
 
-// recordBackup writes the audit record, if this node leads.
+// recordBackup writes the audit record for a backup. It does nothing unless this node is the leader.
 func recordBackup(c *httpserver.Call, m *backup.Manifest) error {
 	if !c.Node().Status().IsLeader {
 		return nil

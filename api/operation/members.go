@@ -48,8 +48,8 @@ func (s *Service) transfer(c *httpserver.Call, body wire.Transfer) (httpserver.A
 	})
 }
 
-// changeMembers runs a membership change and logs its outcome. Rejected changes are logged too, because the audit records
-// contain only changes that began.
+// changeMembers runs a membership change and logs its outcome. Rejected changes are logged too, because the audit records do
+// not contain them.
 func (s *Service) changeMembers(
 	c *httpserver.Call, change func(context.Context, node.Requester) (httpserver.Answer, error),
 ) (httpserver.Answer, error) {

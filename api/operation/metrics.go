@@ -88,8 +88,8 @@ func collectRestore(view *fsm.View, send gauge.Tell) {
 	}
 }
 
-// sealAges returns the number of secrets with older data keys, and the age of the current data key
-// in seconds.
+// sealAges returns how many secrets are still encrypted with a previous data key, and the age of the current data key in
+// seconds.
 func sealAges(m *fsmpb.Meta) (outdated, age float64) {
 	s := m.GetSeal()
 	for _, t := range s.GetVersions() {

@@ -29,17 +29,17 @@ type Config struct {
 	Restorer *restore.Restorer
 	// Backups reports the status of scheduled backups; it can be nil.
 	Backups func() schedule.Status
-	// CheckRestored returns an error if validators of the cluster that a
-	// restore replaced may still run. It is nil without a beacon node.
+	// CheckRestored is called before a restore is confirmed. It returns an error if validators from before the restore may
+	// still be running. It is nil if no beacon node is configured.
 	CheckRestored func(ctx context.Context, view *fsm.View) error
-	// Notes are lines of /readyz that do not affect readiness.
+	// Notes returns informational lines for /readyz. They do not affect readiness.
 	Notes func() []node.Check
 	// Version is the program's version, for metrics and backups.
 	Version string
 }
 
-// Members changes the membership, and works on the leader only. Its errors are a [node.MembershipError], or those of
-// [httpserver.Node].Propose.
+// Members changes the membership, and works on the leader only. Its methods return a [node.MembershipError], or the same
+// errors as [httpserver.Node].Propose.
 type Members interface {
 	// Join adds the node at an address (host:port).
 	Join(ctx context.Context, by node.Requester, address string) (node.Member, error)
@@ -47,8 +47,8 @@ type Members interface {
 	Remove(ctx context.Context, by node.Requester, id string, force bool) error
 	// Promote makes a member a voter if it has caught up.
 	Promote(ctx context.Context, by node.Requester, id string) error
-	// Transfer transfers the leadership to the member with the ID to, or to any member if that is empty. It returns the new
-	// leader if one is already known.
+	// Transfer transfers the leadership to the member with the given ID. If the ID is empty, any member can take over.
+	// Transfer returns the new leader if one is already known.
 	Transfer(ctx context.Context, by node.Requester, to string) (leader string, err error)
 }
 
@@ -72,7 +72,7 @@ type Seal interface {
 type Service struct {
 	cfg    Config
 	server httpserver.Config
-	// restAfterProof is how long keys stay in quarantine after a restore is confirmed, in cluster time.
+	// restAfterProof is how long keys stay in quarantine after a restore is confirmed. It is measured in cluster time.
 	restAfterProof time.Duration
 	// snapshots limits concurrent backups.
 	snapshots chan struct{}
@@ -98,7 +98,7 @@ var metricsReaders = httpserver.Access{Rule: access.Rule{Roles: access.Readers.R
 	return httpserver.IsLoopback(r.RemoteAddr) && r.Header.Get("X-Forwarded-For") == "" && r.Header.Get("Forwarded") == ""
 }}}
 
-// Routes are the operations for operators.
+// Routes returns the API operations for operators.
 func (s *Service) Routes() []httpserver.Route {
 	const (
 		get  = http.MethodGet

@@ -11,9 +11,9 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// snapshotProfiles are the profiles that are returned at once, without a recording period. The profiles block and mutex are
-// empty without --profile-contention. The profile cmdline is left out, because only the owner of the machine should see the
-// flags.
+// snapshotProfiles are the profiles that are returned at once, without a recording period. The "block" and "mutex" profiles
+// are empty without --profile-contention. The "cmdline" profile is left out, because only the owner of the machine should
+// see the flags.
 var snapshotProfiles = []string{"allocs", "block", "goroutine", "heap", "mutex", "threadcreate"}
 
 // maxProfileTime is the longest recording period. It is shorter than the write timeout of the server.
@@ -24,8 +24,8 @@ func (s *Service) profiles(*httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.Answer{Handler: http.HandlerFunc(pprof.Index)}, nil
 }
 
-// profile returns a snapshot profile, or records a profile for the time in the parameter seconds. Profiles contain stacks
-// and numbers, but no memory contents.
+// profile returns a snapshot profile, or records a profile for as long as the query parameter "seconds" says. Profiles
+// contain stacks and numbers, but no memory contents.
 func (s *Service) profile(c *httpserver.Call) (httpserver.Answer, error) {
 	name := c.Param("profile")
 	seconds := c.Request().URL.Query().Get("seconds")

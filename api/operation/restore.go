@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup/restore"
 )
 
-// restoreTimeout limits the time between the last byte of a backup and the answer.
+// restoreTimeout is how long a restore may take after the last byte of the backup has been received.
 const restoreTimeout = time.Hour
 
 // putSnapshot restores a backup. Nothing changes before the whole file is received and checked.
@@ -65,7 +65,7 @@ func (s *Service) putSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	}), nil
 }
 
-// restoreProblem converts errors of a restore; it returns other errors as they are.
+// restoreProblem converts the known restore errors to problems. It returns other errors unchanged.
 func restoreProblem(err error) error {
 	var timeout interface{ Timeout() bool }
 	for _, k := range []struct {

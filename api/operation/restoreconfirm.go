@@ -20,7 +20,8 @@ func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(r), nil
 }
 
-// confirmRestore handles the operator's confirmation of a restore, after which the quarantine of the restored keys can end.
+// confirmRestore handles the operator's confirmation of a restore. The restored keys cannot leave quarantine before this
+// confirmation.
 func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (httpserver.Answer, error) {
 	if !body.ValidatorsStopped {
 		return httpserver.Answer{}, problem.BadField("validatorsStopped",

@@ -47,7 +47,7 @@ func (s *Service) getSeal(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(w), nil
 }
 
-// sealKeys lists the key-encryption keys that wrap the root key, and those that members are configured with.
+// sealKeys lists the key-encryption keys that wrap the root key, and also any others that members are configured with.
 func sealKeys(view *fsm.View) []wire.SealKey {
 	byID := make(map[string]*wire.SealKey)
 	get := func(id string) *wire.SealKey {
@@ -124,15 +124,15 @@ func (s *Service) changeSeal(c *httpserver.Call, change func(context.Context, se
 	ctx, cancel := context.WithTimeout(c.Context(), sealTimeout)
 	defer cancel()
 	if err := change(ctx, seal.Requester{Caller: c.Caller.Proto(), RequestID: c.RequestID()}); err != nil {
-		// The state machine does not record changes that the keyring rejects.
+		// Log the failure here, because a change that the keyring rejects leaves no audit record.
 		c.Log().Warn("keyring change failed", "reason", err)
 		return httpserver.Answer{}, sealProblem(err)
 	}
 	return httpserver.Answer{Status: http.StatusNoContent}, nil
 }
 
-// sealProblem converts errors of the keyring to problems. Their texts can be passed on, because they name keys and members
-// but contain no secrets.
+// sealProblem converts errors of the keyring to problems. The error texts are safe to send to the caller, because they
+// mention keys and members but contain no secrets.
 func sealProblem(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrUnknownKey):

@@ -64,7 +64,7 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 	return answerToken(c, &fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: token}}})
 }
 
-// checkPodToken checks the fields that depend on the role pod.
+// checkPodToken validates the fields of a new token that are required for the role "pod" and forbidden for other roles.
 func checkPodToken(c *httpserver.Call, body wire.NewToken) error {
 	switch level := c.Node().View().Meta().GetFeatureLevel(); {
 	case body.Role != wire.TokenRolePod && (body.Pod != "" || body.MaxKeys != 0):

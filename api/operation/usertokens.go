@@ -71,7 +71,7 @@ func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error)
 	return s.revokeToken(c)
 }
 
-// checkUserToken checks the fields that depend on the role user.
+// checkUserToken validates the fields of a new token that have special rules for the role "user".
 func checkUserToken(c *httpserver.Call, body wire.NewToken) error {
 	switch level := c.Node().View().Meta().GetFeatureLevel(); {
 	case body.Role != wire.TokenRoleUser && body.Cloud+body.User != "":

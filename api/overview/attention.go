@@ -15,7 +15,7 @@ import (
 // pods wait for keys.
 const maxPerCode = 20
 
-// kind is what items with one code have in common.
+// kind has the properties that all attention items with the same code share.
 type kind struct {
 	severity wire.Severity
 	area     wire.Area
@@ -70,12 +70,13 @@ var kinds = map[string]kind{
 	"kubernetes-credential": {warning, wire.AreaClouds},
 }
 
-// item is a problem that needs a person. It has the content of a [wire.AttentionItem], and the rules for when and to whom it
-// is shown.
+// item is a problem that needs a person's attention. It has the content of a [wire.AttentionItem], and the rules for when
+// and to whom it is shown.
 type item struct {
 	code, object                 string
 	title, text, action, command string
-	// since is when the problem began. It is zero if the state does not record that, and [Service.due] then fills it in.
+	// since is when the problem began. It is zero if the state does not record the start time. In that case [Service.due]
+	// fills it in.
 	since time.Time
 	// age is how long the problem has already lasted when this node first notices it. It is used only if since is zero.
 	age time.Duration

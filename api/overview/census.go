@@ -12,18 +12,20 @@ import (
 )
 
 const (
-	// censusLife is how long a census is reused if the state does not change. An item that becomes due only because time passes
-	// can appear this much later.
+	// censusLife is how long the result of a state scan (a census) is reused while the state does not change. An attention
+	// item that is triggered only by the passage of time can therefore appear up to censusLife late.
 	censusLife = 10 * time.Second
-	// A large census is reused even if the state changes: for reusePerRow per row beyond the first freeRows. That bounds the
-	// share of processor time that scans take. Each item that the census finds counts as rowsPerItem rows.
+	// Scanning a large state is expensive, so its result is reused for a minimum time even if the state changes. That time
+	// grows with the number of scanned records (rows). The first freeRows records add nothing, and each further record adds
+	// reusePerRow. This bounds the share of CPU time that scans take. Each attention item that the scan finds counts as
+	// rowsPerItem records.
 	freeRows    = 5000
 	reusePerRow = 20 * time.Microsecond
 	rowsPerItem = 10
 )
 
-// census has the counts and items that need a scan of the state. The scan covers pods, pending deposits and logical clouds,
-// but not all keys.
+// census is the result of one scan of the state: counts and attention items. The scan covers pods, pending deposits and
+// logical clouds, but not all keys.
 type census struct {
 	taken      time.Time
 	index      uint64
@@ -31,14 +33,17 @@ type census struct {
 	namespaces map[string]*namespaceCounts
 	byKeys     []*namespaceCounts
 	projects   map[string]*wire.CloudFigures
-	found      []item // found lists the items of the scan, oldest first.
-	// unconfirmed counts imported and adopted keys without an operator confirmation.
+	found      []item // found lists the attention items that the scan found, oldest first.
+	// unconfirmed counts the keys from outside the cluster (imported or adopted) that still wait for an operator to confirm
+	// that no other validator uses them.
 	unconfirmed int
-	// unplaced counts the adopted keys that have no pool.
+	// unplaced counts the adopted keys that an admin has not yet assigned to a pool. A key is adopted if it derives from the
+	// seed and its deposit was found on the chain.
 	unplaced int
-	// returned lists the offered keys that got a deposit after they were retired.
+	// returned lists the keys that were offered to another party to pay for, were retired, and then got a deposit anyway.
 	returned []*fsmpb.Key
-	// contradicted lists, by pool ID, the quarantined keys that signed after an operator had confirmed that they were stopped.
+	// contradicted lists, by pool ID, the quarantined keys that signed after an operator had confirmed that their validator
+	// client was stopped.
 	contradicted map[uint32][]*fsmpb.Key
 }
 
@@ -90,7 +95,7 @@ func (c *census) lasted(wallMs int64, d time.Duration) bool {
 }
 
 func (c *census) countAllocations(view *fsm.View) {
-	// An unconfirmed restore has one item that covers all pods, so they get no items of their own.
+	// While a restore is unconfirmed, one attention item covers all pods. Individual pods then get no quarantine items.
 	restoring := view.RestoreOpen()
 	for a := range view.Allocations() {
 		n := c.namespace(a.GetPod().GetNamespace())

@@ -22,8 +22,8 @@ func (r *Reports) Chain() (newest *beacon.Summary) {
 	return newest
 }
 
-// outdatedAfter is the age, in epochs, at which a summary is outdated. The age is measured from the end of the summarized
-// epoch. Normally the next summary arrives at an age of two epochs.
+// outdatedAfter is the number of epochs after which a summary of validator duties counts as outdated. The count starts at
+// the end of the summarized epoch. Normally the next summary arrives after two epochs.
 const outdatedAfter = 4
 
 // silence describes the keys for which the remote signer has signed no attestation in two epochs. Finding them needs a scan
@@ -63,9 +63,9 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	return append(items, s.silence.items...)
 }
 
-// findSilence finds the keys without a recent attestation. It skips pods that got their keys after since, which is the start
-// of the epoch before last. A new key that has never signed is counted, but raises no attention item, because its validator
-// may still wait for activation.
+// findSilence finds the keys without a recent attestation. The argument since is the start of the epoch before the previous
+// one. Pods that got their keys after that time are skipped. A new key that has never signed is counted, but raises no
+// attention item, because its validator may still wait for activation.
 func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
 	found := silence{epoch: epoch}
 	for a := range view.Allocations() {

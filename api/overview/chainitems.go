@@ -74,7 +74,7 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 		it.concerns = hasPool(pool)
 		items = append(items, it)
 	}
-	if s.chain.Elsewhere > 0 && len(s.chain.ElsewhereByPool) == 0 { // The leader has an older version.
+	if s.chain.Elsewhere > 0 && len(s.chain.ElsewhereByPool) == 0 { // Earlier Keysteward versions report no counts per pool.
 		items = append(items, manyElsewhereItem(s.chain.Elsewhere, s.chain.Epoch, "--all"))
 	}
 	return items
@@ -90,7 +90,8 @@ func manyElsewhereItem(keys int, epoch uint64, target ...string) item {
 	}
 }
 
-// contradictedItems returns one item for each pool with keys that signed after they were confirmed to be stopped.
+// contradictedItems returns one item for each pool with keys that signed after an operator had confirmed that their
+// validator client was stopped.
 func (c *census) contradictedItems(view *fsm.View) (items []item) {
 	for _, pool := range slices.Sorted(maps.Keys(c.contradicted)) {
 		items = append(items, contradictedItem(view.PoolName(pool), c.contradicted[pool]))

@@ -15,12 +15,12 @@ const (
 	// cloudGrace is how long a problem with a Kubernetes cluster may last before it is listed. It is longer than a restart of
 	// the API server.
 	cloudGrace = time.Minute
-	// credentialNotice is how long before its expiry a registered credential is listed.
+	// credentialNotice is how far in advance the attention list warns that a Kubernetes cluster's credential will expire.
 	credentialNotice = 14 * 24 * time.Hour
 )
 
-// checkClouds adds items for the logical clouds that have a problem in one Kubernetes cluster. A cloud is not listed again
-// for each affected user.
+// checkClouds adds items for the logical clouds that have a problem in one Kubernetes cluster. It lists such a problem once,
+// even if several users of the cloud are affected.
 func (c *census) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
 	listed := make(map[string]bool)
 	for row := range rows {

@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// electionGrace is a grace period that outlasts a normal leader election.
+	// electionGrace is how long a missing leader, or an unreachable or sealed member, is tolerated before it is listed. A
+	// normal leader election takes less time.
 	electionGrace = 5 * time.Second
-	// memberGrace is a grace period that outlasts the normal start of a node.
+	// memberGrace is how long the other problems of a member may last before they are listed. A node normally starts in less
+	// time.
 	memberGrace = 30 * time.Second
 )
 

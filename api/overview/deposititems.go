@@ -17,8 +17,8 @@ import (
 
 const depositsList = "keysteward deposits list"
 
-// depositAdvice overrides the default grace period and action of [census.waitingItem] for some of the reasons why deposits
-// wait.
+// depositAdvice is keyed by the reason why deposits are waiting. Its entries override the default grace period and the
+// suggested action in [census.waitingItem].
 var depositAdvice = map[waiting.Code]struct {
 	grace  time.Duration
 	action string
@@ -89,7 +89,7 @@ func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
 	it.title = "Funding account is low"
 	it.grace = 0
 	it.action = "Send ETH to the funding account. Deposits then continue automatically."
-	// The missing amount can be zero, because the figures about the funds can be older than the reason.
+	// The missing amount can be zero, because the stored balance can be older than the report that funds are insufficient.
 	if missing := wei(f.GetMissingWei()); missing.Sign() > 0 {
 		it.text = format.Count(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."
 		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.",

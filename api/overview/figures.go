@@ -32,7 +32,8 @@ func addCounts[S ~string](to map[string]int64, names []S, counts []uint64) {
 		if i+1 < len(counts) {
 			n = counts[i+1]
 		}
-		// The states offered and shared exist only with pools, so they are omitted while no key has them.
+		// The key states "offered" and "shared" occur only if pools are used, so their counts are omitted when they are
+		// zero.
 		if n > 0 || i < int(fsmpb.KeyState_KEY_STATE_RETIRED) {
 			to[string(name)] += httpserver.Int(n)
 		}
@@ -73,7 +74,7 @@ func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigu
 }
 
 // addPools adds the pools to the key figures. For a caller that is limited to pools, it also counts the keys and pods,
-// because the census counts them by namespace only.
+// because the cached scan of the state counts them by namespace only.
 func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools []wire.Pool) {
 	k.Pools = pools
 	if len(pools) == 1 && pools[0].Name == fsm.DefaultPool {

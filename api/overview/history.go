@@ -18,7 +18,8 @@ const (
 	eventShown = 24 * time.Hour
 )
 
-// history has the facts that only the audit records contain: past leaders and past events. It reads each record once.
+// history collects past leaders and past events from the audit records, which are the only source for them. It reads each
+// record once.
 type history struct {
 	cluster string
 	restore uint64

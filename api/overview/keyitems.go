@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// quarantineGrace is a grace period that outlasts the normal termination of a pod.
+	// quarantineGrace is how long keys may be in quarantine without proof that their pod has stopped before that is listed.
+	// A pod normally terminates in less time.
 	quarantineGrace = 2 * time.Minute
-	// requestGrace is a grace period that outlasts the normal wait for a deposit to be finalized.
+	// requestGrace is how long a pod may wait for keys before that is listed. A deposit is normally finalized in less time.
 	requestGrace = time.Hour
 	// conflictGrace is how long a pod's signing requests may be refused before that is listed. A pod that is being deleted
 	// briefly goes on using its former keys.

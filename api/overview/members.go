@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// maxLag is the number of log entries by which a healthy member can lag behind under load.
+// maxLag is how many log entries a member may lag behind and still count as healthy. Some lag is normal under load.
 const maxLag = 1000
 
 // These are names of readiness checks.
@@ -71,7 +71,7 @@ func stateOf(p node.Peer, leader string) wire.MemberState {
 	return wire.MemberStateInSync
 }
 
-// withoutDetails reduces the figures to what /v1/cluster shows to limited callers.
+// withoutDetails reduces the figures to the ones that limited callers can also read from /v1/cluster.
 func withoutDetails(f wire.ClusterFigures) wire.ClusterFigures {
 	f.Members = slices.Clone(f.Members)
 	f.Backups = wire.Backups{}

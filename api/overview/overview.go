@@ -1,5 +1,5 @@
 // Package overview computes the cluster's main figures and the attention list, which is the list of problems that need a
-// person. The web page, keysteward status and the alerts all use it.
+// person to act. The web page, keysteward status and the alerts all use it.
 //
 // The package works without a leader. Its sources are this node's state (census.go, history.go) and what the members report
 // about themselves (reports.go). The files named *items.go contain the rules that produce attention items.
@@ -24,13 +24,14 @@ import (
 type Config struct {
 	// Network is the name of the chain.
 	Network string
-	// KeyCost returns the balance in wei that one more deposit needs at a gas price in wei.
+	// KeyCost returns how much the funding account needs for one more deposit at the given gas price. Both values are in
+	// wei.
 	KeyCost   func(gasPrice *big.Int) *big.Int
 	MaxFeeWei uint64
 	Reports   *Reports
 	// Pools lists a caller's pools.
 	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
-	// BroadGrants lists the credentials that reach the keys of several owners.
+	// BroadGrants lists the credentials that can take keys from several pools.
 	BroadGrants func(*fsm.View, time.Time) []access.BroadGrant
 	// MaxExitsPerDay is the daily limit of exits for each pool. 0 means no limit.
 	MaxExitsPerDay uint32
@@ -49,7 +50,7 @@ type Service struct {
 	last    *snapshot
 	history history
 	silence silence
-	// seen records when each item first appeared, for items whose start the state does not record.
+	// seen records when this node first noticed each attention item. It supplies the start time if the state has none.
 	seen map[itemKey]time.Time
 }
 
@@ -77,7 +78,7 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 	return s, server.Registry.Register(collector{s})
 }
 
-// Routes are the operations of the overview.
+// Routes returns the API operations for the overview and the attention list.
 func (s *Service) Routes() []httpserver.Route {
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
 	return []httpserver.Route{

@@ -15,11 +15,11 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// keystoresNotice is how long an item is listed after a pool's ban on keystores was lifted.
+// keystoresNotice is how long the attention list reports that a pool has been changed to allow keystores again.
 const keystoresNotice = 24 * time.Hour
 
-// ownerItems returns the items about the safeguards for the owners of pools: exit limits, bans on keystores, and credentials
-// that reach several pools.
+// ownerItems returns the attention items about the safeguards that protect pool owners. It reports pools that have reached
+// their exit limit, pools that allow keystores again, and credentials that can take keys from several pools.
 func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
 	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, view.Pools()) {
 		name := view.PoolName(pool.GetId())
@@ -85,7 +85,7 @@ func broadGrantItem(g access.BroadGrant) item {
 	return it
 }
 
-// refusedExitItems has one item for each validator, whichever members refused its exit.
+// refusedExitItems returns one item for each validator whose exit was refused, even if several members refused it.
 func (s *snapshot) refusedExitItems() (items []item) {
 	latest := make(map[[2]string]RefusedExit)
 	for _, m := range s.cluster.Members {

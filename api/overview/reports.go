@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// ReportPath is the path at which [Reports] answers other members, on the Raft port.
+// ReportPath is the URL path on the Raft port where other members fetch this node's [Report].
 const ReportPath = "/peer/v1/report"
 
 const (
@@ -89,7 +89,7 @@ type Reports struct {
 	own     func() Report
 	members http.RoundTripper
 	last    atomic.Pointer[map[string]received]
-	// collected is called after each round.
+	// collected is called each time that all members have been asked for their reports.
 	collected func()
 }
 
@@ -160,7 +160,7 @@ func (r *Reports) ask(ctx context.Context, p node.Peer) (report Report, answered
 	}
 	defer answer.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(answer.Body, maxReportBytes))
-	if answer.StatusCode == http.StatusNotFound { // The member is reachable, but too old to send reports.
+	if answer.StatusCode == http.StatusNotFound { // The member is reachable, but its version has no reports.
 		return report, true
 	}
 	answered = err == nil && json.Unmarshal(data, &report) == nil && report.ID == p.ID

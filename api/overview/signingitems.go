@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// refusals sums up the members' refusals, most frequent first.
+// refusals merges the refused signing requests that the members have reported. The most frequent come first.
 func (s *snapshot) refusals() []wire.SigningRefusals {
 	sums := make(map[[4]string]wire.SigningRefusals)
 	for _, m := range s.cluster.Members {
@@ -36,9 +36,10 @@ func (s *snapshot) refusals() []wire.SigningRefusals {
 	})
 }
 
-// refusalGraces lists the reasons for refused signatures that need a person. Each maps to how long the refusals may go on
-// before they are listed. Conflicts are missing here because they have their own items. Expected refusals are missing too,
-// such as those for a key that has just moved in, or for a client that sends its password only after a challenge.
+// refusalGraces lists the reasons for refusing a signature that raise an attention item. The value is how long the refusals
+// may go on before the item appears. Conflicts are not in this map, because they have their own items. Expected refusals are
+// not in it either. Examples are a key that has only just moved to the pod, and a client that sends its password only after
+// an HTTP challenge.
 var refusalGraces = map[string]time.Duration{
 	"malformed": 0, "invalid": 0, "clock-differs": conflictGrace, "unauthenticated": conflictGrace, "unknown-key": conflictGrace,
 	"fee-recipient": 0, "no-share": conflictGrace, "not-in-share": 15 * time.Minute,

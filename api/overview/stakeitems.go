@@ -44,8 +44,8 @@ func slashedItem(view *fsm.View, a *fsmpb.Audit) item {
 	}
 }
 
-// formerHolder returns a filter for the callers that may see the retirement of a key. They are those that have the key's
-// pool, or the namespace of the pod that held it.
+// formerHolder returns a filter for the callers that may see the retirement of a key. A caller needs access to the key's
+// pool, or to the namespace of the pod that last held the key.
 func formerHolder(view *fsm.View, a *fsmpb.Audit) func(*access.Caller) bool {
 	pubkey, _ := hex.DecodeString(strings.TrimPrefix(a.GetObject(), "0x"))
 	// Parsing the text is safe, because the texts of audit records never change.

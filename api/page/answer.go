@@ -21,7 +21,7 @@ import (
 //go:embed templates
 var templateFiles embed.FS
 
-// The templates are parsed on first use, because the client commands are in the same program and do not need them.
+// The templates are parsed on first use, because the CLI commands are part of the same binary and do not need them.
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(formats).ParseFS(templateFiles, "templates/*.html"))
 })
@@ -81,13 +81,13 @@ func showError(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error
 	}
 	query := url.Values{"next": {r.URL.RequestURI()}}
 	if access.HasSession(r) {
-		c.SignOut() // The invalid cookie is removed, because it would also block access to a public /assignments.
+		c.SignOut() // Remove the invalid cookie. It would block /assignments even if that page is public.
 		query.Set("error", "ended")
 	}
 	return seeOther("/sign-in?" + query.Encode()), nil
 }
 
-// maxForm limits a form, in bytes.
+// maxForm is the maximum size of a submitted form in bytes.
 const maxForm = 32 << 10
 
 func readForm(c *httpserver.Call) (url.Values, error) {

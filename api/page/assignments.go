@@ -13,10 +13,10 @@ import (
 
 const (
 	pageRows = 50
-	// pageKeys is the number of keys at which a page of pods ends early. It bounds the work, because each row sums up all keys
-	// of its pod.
+	// pageKeys ends a page of pods early, as soon as the listed pods hold this many keys in total. It bounds the work for
+	// one page, because each table row sums up all keys of its pod.
 	pageKeys = 5000
-	// fewKeys is the number of keys on a page up to which all pods are expanded by default.
+	// fewKeys decides whether pods are expanded by default. They are if the page has no more than this number of keys.
 	fewKeys = 12
 )
 

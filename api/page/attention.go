@@ -15,13 +15,14 @@ type attentionRow struct {
 	Label, Link, Dialog, Copy string
 }
 
-// attentionRows has the most severe items in First. The page shows Rest collapsed.
+// attentionRows splits the attention items in two. First has the most severe items, which are always visible. The page shows
+// the items in Rest collapsed.
 type attentionRows struct {
 	First, Rest []attentionRow
 	Omitted     int
 }
 
-// Needs returns the attention items that concern the view.
+// Needs returns the attention items that belong to the current view.
 func (v *visit) Needs() attentionRows {
 	var all []attentionRow
 	for _, item := range v.Attention.Items {

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// cluster adds the key-encryption keys to the figures of the overview.
+// cluster returns the data that the cluster view needs in addition to the overview: the key-encryption keys.
 func (v *visit) cluster() (any, error) {
 	var seal wire.Seal
 	if v.Limited() {

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// downloadCSV lists the matching keys of all pages. A shared key has a line for each of its pods.
+// downloadCSV sends all keys that match the search as CSV, without pagination. A key of a shared pool gets one line for each
+// pod that uses it.
 func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	v := s.newVisit(c)
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {

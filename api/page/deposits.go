@@ -16,7 +16,7 @@ import (
 
 type depositList struct {
 	Pending, Final []depositRow
-	// NextPending and NextFinal are positions of the following pages; 0 if there is none.
+	// NextPending and NextFinal are the positions at which the next page of each list starts. They are 0 on the last page.
 	NextPending, NextFinal uint64
 	Pace                   wire.Pace
 	Spares                 fsm.Spares
@@ -29,7 +29,8 @@ type depositRow struct {
 	Replaced                                       time.Time
 }
 
-// step is a column of a deposit's timeline. Its time is zero if the step was recorded by an older version.
+// step is a column of a deposit's timeline. At can be zero for a completed step, because earlier Keysteward versions did not
+// record the time.
 type step struct {
 	Name, Class string
 	Reached     bool
@@ -58,7 +59,7 @@ func (v *visit) deposits() (any, error) {
 	return list, nil
 }
 
-// listPending lists the oldest first, so that a row keeps its place from step to step.
+// listPending lists the pending deposits, oldest first. This way a deposit keeps its place in the table as it advances.
 func (v *visit) listPending(list *depositList, from uint64) {
 	var pending []*fsmpb.Deposit
 	for state := fsmpb.DepositState_DEPOSIT_STATE_PLANNED; state < fsmpb.DepositState_DEPOSIT_STATE_FINAL; state++ {
@@ -113,7 +114,7 @@ func (v *visit) depositRow(d *fsmpb.Deposit) depositRow {
 	return row
 }
 
-// WaitsFor says why deposits in a state do not advance.
+// WaitsFor returns what the deposits in the given state are waiting for.
 func (v *visit) WaitsFor(state fsmpb.DepositState) status {
 	code := waiting.Code(v.state.DepositStatus().GetCode())
 	signed := state != fsmpb.DepositState_DEPOSIT_STATE_PLANNED

@@ -10,14 +10,15 @@ import (
 
 const finalRows = 20
 
-// finalPage has the keys of a page of final deposits.
+// finalPage has the validator keys for one page of the list of finalized deposits.
 type finalPage struct {
 	of   finalQuery
 	keys []*fsmpb.Key
 }
 
-// finalQuery is the cache key of a page of final deposits, for callers without limits. The count of final deposits and the
-// time of the last restore are enough to detect a change, because only a restore removes final deposits.
+// finalQuery is the cache key for a page of finalized deposits. The cache is used only for callers without limits. The
+// number of finalized deposits and the time of the last restore are enough to detect a change, because only a restore
+// removes finalized deposits.
 type finalQuery struct {
 	before, finals uint64
 	restoredMs     int64

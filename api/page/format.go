@@ -32,7 +32,7 @@ var formats = template.FuncMap{
 // status is a label with an icon. Shape is "" for healthy, or wait, lead, warn or bad.
 type status struct{ Shape, Word string }
 
-// number groups the digits of a natural number.
+// number formats a non-negative integer with thousands separators.
 func number(n any) string {
 	digits := fmt.Sprint(n)
 	for i := len(digits) - 3; i > 0; i -= 3 {
@@ -48,7 +48,7 @@ func count(n any, one, many string) string {
 	return "1 " + one
 }
 
-// decimal shows an amount in a larger unit, with two decimals. An amount to pay is rounded up.
+// decimal divides amount by 10^places and formats the result with two decimals. Set roundUp for an amount that must be paid.
 func decimal(amount string, places int, roundUp bool) string {
 	n, valid := new(big.Int).SetString(amount, 10)
 	if !valid {
@@ -114,7 +114,7 @@ type part struct{ Text, Value string }
 
 var longHex = regexp.MustCompile(`0x[0-9a-fA-F]{40,}`)
 
-// parts finds public keys, hashes and addresses in a text.
+// parts splits a text at each public key, hash and address, so that the page can offer to copy these values.
 func parts(text string) (all []part) {
 	from := 0
 	for _, at := range longHex.FindAllStringIndex(text, -1) {

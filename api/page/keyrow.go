@@ -48,8 +48,8 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 	return row
 }
 
-// owners returns the names of the pods that use a key: its holder, or the pods whose share contains it. For a key without a
-// pod it returns one empty name.
+// owners returns the names of the pods that use a key. That is the key's holder or, in a shared pool, all pods that the key
+// is assigned to. If no pod uses the key, the result is a single empty name.
 func (v *visit) owners(k *fsmpb.Key) (names []string) {
 	for _, p := range v.call.Shares().PodsOf(k) {
 		if k.GetHolder() == nil && v.call.Caller.Sees(p.GetNamespace(), p.GetName()) {

@@ -1,6 +1,6 @@
-// Package page is the web page. Each node renders it from its own state, so it works without a leader
-// and without JavaScript. With JavaScript, the browser follows /v1/events, fetches its view again after
-// a change, and merges it into the document.
+// Package page is the web page. Each node renders it from its own state, so it works without a leader and without
+// JavaScript. With JavaScript, the browser follows /v1/events, fetches the current view again after each change, and merges
+// the new HTML into the document.
 //
 // Each view consists of a function in this package and a template of the same name. Views show only what the caller can read
 // through the API. All changes are made through API operations (package action).
@@ -19,7 +19,7 @@ import (
 	"github.com/keysteward/keysteward/api/validators"
 )
 
-// Config has the sources of the page.
+// Config has the services from which the page gets its data.
 type Config struct {
 	Overview   *overview.Service
 	Events     *events.Service
@@ -43,7 +43,7 @@ const maxParameter = 8192
 
 var viewParameters = []string{"q", "by", "ns", "pool", "state", "area", "open", "after", "done"}
 
-// Routes returns the routes of the web page, and those of /assignments in all its formats.
+// Routes returns the routes of the web page, and the route /assignments, which also serves text and JSON.
 func (s *Service) Routes() []httpserver.Route {
 	const (
 		get  = http.MethodGet

@@ -16,7 +16,7 @@ import (
 )
 
 type podRow struct {
-	// Group is set in the first row of a namespace.
+	// Group has the totals of a namespace. It is set only in the table row of the namespace's first pod.
 	Group                                   *group
 	Name, FullName, UID, Node, Pool, Toggle string
 	Status                                  status

@@ -16,7 +16,7 @@ const (
 	maxRefreshes    = 128
 )
 
-// refreshCache renders a view once for all browsers that ask for it after the same event.
+// refreshCache caches rendered views. After an event all open browsers refresh, and the cache lets them share one rendering.
 type refreshCache struct {
 	mu    sync.Mutex
 	since time.Time
@@ -55,5 +55,5 @@ func (c *refreshCache) get(key refreshKey, render func() ([]byte, error)) (stati
 	if f, err := once(); err == nil {
 		return f, nil
 	}
-	return own() // The cached error can concern another caller, so the view is rendered again.
+	return own() // The cached error may apply only to another caller, so render the view again.
 }

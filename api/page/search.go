@@ -23,9 +23,9 @@ type search struct {
 	caller                        access.Caller
 	shares                        *shares.Shares
 	text, namespace, pool, status string
-	// digits is the search text as the hex digits at the start of a public key. It is empty if the text cannot be that.
+	// digits is the search text as a hexadecimal prefix of a public key. It is empty if the text is not such a prefix.
 	digits []byte
-	// index is the search text as a validator index. It is -1 if the text cannot be that.
+	// index is the search text as a validator index. It is -1 if the text is not used as an index.
 	index int64
 }
 
@@ -47,7 +47,7 @@ func (v *visit) search() *search {
 	return s
 }
 
-// pod has an allocation, a pending request, or both.
+// pod is a pod that has an allocation, a pending request, or both.
 type pod struct {
 	*fsmpb.Pod
 
@@ -148,7 +148,7 @@ func (s *search) namedKeys() (named []*fsmpb.Key) {
 	return named
 }
 
-// owner is the pod that holds or waits for a key; empty if there is none.
+// owner returns the name of the pod that holds or has reserved a key, or "" if there is no such pod.
 func owner(k *fsmpb.Key) string {
 	if h := k.GetHolder(); h != nil {
 		return podName(h)
@@ -156,7 +156,7 @@ func owner(k *fsmpb.Key) string {
 	return k.GetReservedBy()
 }
 
-// pods returns those of the visible pods that match the search.
+// pods returns the visible pods that match the search.
 func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
 	owners := make(map[string]bool)
 	for _, k := range named {
@@ -192,7 +192,8 @@ func (s *search) sees(k *fsmpb.Key) bool {
 
 // keysOf iterates over the keys that match the search text, and over the keys of the pods that match it.
 func (s *search) keysOf(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
-	// The keys are split into buckets by their first byte, so that only the buckets that a page reaches need sorting.
+	// The keys are split into buckets by their first byte, so that only the buckets needed for the current page have to be
+	// sorted.
 	var buckets [256][][]byte
 	add := func(namespace string, pubkeys ...[]byte) {
 		for _, pubkey := range pubkeys {

@@ -8,7 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// showSigning adds the pod's pause, and its duties as the chain saw them.
+// showSigning adds two things to a pod's table row: whether its signing is paused, and how it performed its duties according
+// to the chain.
 func (v *visit) showSigning(row *podRow, p pod) {
 	if !v.SignedIn() || p.allocation.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {
 		return
@@ -34,7 +35,7 @@ func (v *visit) showSigning(row *podRow, p pod) {
 		return
 	}
 	row.MayPause = v.May("pause")
-	// The first target is the key itself, which says nothing about the pod.
+	// Skip the first pause target. It is the key itself, and a paused key does not mean that the pod is paused.
 	for _, t := range v.state.TargetsOf(p.Pod, v.state.Key(p.allocation.GetKeys()[0]))[1:] {
 		if v.state.Pause(t) != nil {
 			row.Status = status{"warn", "Paused"}

@@ -39,7 +39,7 @@ var views = []view{
 	{"activity", "Activity", "/ui/activity", "", allAreas, (*visit).activity},
 }
 
-// visit is one request for a view, and the data of its template.
+// visit represents one request for a view. It is also the data that the view's template is executed with.
 type visit struct {
 	*Service
 	wire.Overview
@@ -60,7 +60,7 @@ type document struct {
 	Main    template.HTML
 }
 
-// refreshHeader asks for only the view, without the rest of the document.
+// refreshHeader is the request header with which the browser asks for only the view, without the rest of the document.
 const refreshHeader = "X-Keysteward-Refresh"
 
 func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, error) {
@@ -98,7 +98,8 @@ func (s *Service) newVisit(c *httpserver.Call) *visit {
 	return v
 }
 
-// shown returns a key as the caller may see it. Anonymous callers get what the JSON of /assignments has.
+// shown returns a key as the caller may see it. Anonymous callers see only the fields that /assignments also exposes as
+// JSON.
 func (v *visit) shown(k *fsmpb.Key) *fsmpb.Key {
 	if v.SignedIn() {
 		return k
@@ -124,7 +125,8 @@ func (v *visit) Param(name string) string { return v.call.Query.Get(name) }
 func (v *visit) LastEvent() string        { return events.LastID(v.state) }
 func (v *visit) RestoreOpen() bool        { return v.state.RestoreOpen() }
 
-// staleAfter is longer than a usual change of the leader. live.js has the same value.
+// staleAfter is how long a node may be out of contact with the leader before the page marks its data as stale. A change of
+// leader usually takes less time. live.js has the same value.
 const staleAfter = 5 * time.Second
 
 // Stale reports whether the node has lost contact with the leader.

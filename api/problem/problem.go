@@ -1,7 +1,7 @@
 // Package problem has the errors of the API (RFC 9457).
 //
-// A problem does not quote values that are longer than names of this API: they may be tokens or
-// keys in the wrong place, and errors are copied into logs and tickets.
+// A problem never quotes a long value from the request. Such a value may be a token or a key that was put in the wrong
+// field, and errors are copied into logs and tickets.
 package problem
 
 import (
@@ -21,7 +21,7 @@ type Kind struct {
 	title  string
 }
 
-// All has every kind.
+// All lists every [Kind].
 var All []Kind
 
 func newKind(name string, status int, title string) Kind {
@@ -108,14 +108,14 @@ type Problem struct {
 	Field    string
 	Retry    time.Duration
 	Location string
-	// Challenge is the header WWW-Authenticate.
+	// Challenge is the value of the WWW-Authenticate header.
 	Challenge string
 }
 
 // Error implements error.
 func (p *Problem) Error() string { return p.Kind.Name + ": " + p.Detail }
 
-// New creates a problem. One with status 503 gets a Retry-After of one second.
+// New creates a problem. A problem with status 503 gets a Retry-After of one second.
 func New(k Kind, format string, args ...any) *Problem {
 	p := &Problem{Kind: k, Detail: fmt.Sprintf(format, args...)}
 	if k.Status == http.StatusServiceUnavailable {
@@ -131,7 +131,7 @@ func BadField(field, format string, args ...any) *Problem {
 	return p
 }
 
-// Body is the problem as callers get it.
+// Body returns the JSON body that is sent to the caller.
 func (p *Problem) Body(requestID string) wire.Problem {
 	return wire.Problem{
 		Type: p.Kind.Name, Title: p.Kind.title, Status: p.Kind.Status,

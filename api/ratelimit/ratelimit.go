@@ -11,7 +11,7 @@ import (
 // maxBuckets limits the number of buckets, and with it the memory that they use.
 const maxBuckets = 20_000
 
-// Buckets are token buckets by name.
+// Buckets is a set of token buckets, one for each name.
 type Buckets struct {
 	rate  rate.Limit
 	burst int
@@ -20,12 +20,12 @@ type Buckets struct {
 	each map[string]*rate.Limiter
 }
 
-// New creates buckets that refill at this rate up to burst.
+// New creates a set of buckets. Each bucket holds up to burst tokens, and gains perSecond tokens per second.
 func New(perSecond float64, burst int) *Buckets {
 	return &Buckets{rate: rate.Limit(perSecond), burst: burst, each: make(map[string]*rate.Limiter)}
 }
 
-// Take takes a token. It returns how long to wait if there is none, else 0.
+// Take removes a token from the named bucket and returns 0. If the bucket is empty, it returns how long to wait for a token.
 func (b *Buckets) Take(name string, now time.Time) (wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -51,7 +51,7 @@ func (b *Buckets) Empty(name string, now time.Time) time.Duration {
 	return 0
 }
 
-// Used reports whether the bucket is not full.
+// Used reports whether tokens were taken from the named bucket and have not been refilled yet.
 func (b *Buckets) Used(name string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -59,8 +59,8 @@ func (b *Buckets) Used(name string, now time.Time) bool {
 	return l != nil && l.TokensAt(now) < float64(b.burst)
 }
 
-// evictOne removes one bucket if the limit is reached. It prefers a full bucket, because a new one would behave the same. It
-// examines only a few buckets, because it runs when the node is under load.
+// evictOne removes one bucket if the limit is reached. It prefers a full bucket, because a new bucket also starts full, so
+// nothing is lost. It examines only a few buckets, because it runs when the node is under load.
 func (b *Buckets) evictOne(now time.Time) {
 	if len(b.each) < maxBuckets {
 		return
@@ -85,7 +85,7 @@ func (b *Buckets) Len() int {
 	return len(b.each)
 }
 
-// refill returns how long the limiter needs for one token, 0 if it has one.
+// refill returns how long it takes until the limiter has a token, or 0 if it has one now.
 func refill(l *rate.Limiter, now time.Time) time.Duration {
 	missing := 1 - l.TokensAt(now)
 	if missing <= 0 {

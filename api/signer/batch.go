@@ -16,7 +16,7 @@ import (
 // maxBatchBody is the maximum length of a batch in bytes.
 const maxBatchBody = wire.MaxSignerBatch * 4 << 10
 
-// signBatch answers each request of a batch as if it had come alone.
+// signBatch answers each request of a batch as if it had been sent separately.
 func (s *Server) signBatch(w http.ResponseWriter, r *http.Request, holder access.Holder, _ *signer.Failure) error {
 	r.Body = http.MaxBytesReader(w, r.Body, maxBatchBody)
 	body, err := s.readBody(w, r, holder)

@@ -61,7 +61,8 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 		f.Reason = "no-share"
 	}
 	f.Err = err
-	// Server errors for share reports are not counted, because the proxy repeats its report every second.
+	// Count every failure except server errors (5xx) for the status reports of a signer-proxy. The proxy repeats its report
+	// every second.
 	if f.Type != shareRequest || status < http.StatusInternalServerError {
 		s.cfg.Signer.Failed(f)
 	}

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// largeBody is the size in bytes above which a body counts as large. Only a proposer's own execution payload needs more.
+	// largeBody is the size in bytes above which a body counts as large. Only a request with an execution payload that the
+	// block proposer built itself is larger.
 	largeBody = 64 << 10
 	// largeBodiesPerCaller is how many large bodies are read from one caller at the same time.
 	largeBodiesPerCaller = 4
@@ -24,7 +25,7 @@ type largeBodiesOf struct {
 	users int // users counts the requests that hold a slot or wait for one.
 }
 
-// enter waits for one of the caller's slots. The returned function frees the slot.
+// enter blocks until the caller may send another large body. Call the returned function when the body has been read.
 func (l *largeBodies) enter(ctx context.Context, caller string) (leave func(), err error) {
 	l.mu.Lock()
 	if l.callers == nil {

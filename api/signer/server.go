@@ -40,8 +40,8 @@ type Signer interface {
 	Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error)
 	// SignOperation signs an exit or a deposit. It returns the same errors as Sign.
 	SignOperation(ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation) (validator.Signature, error)
-	// Share takes the report of a pod of a shared pool, and returns the pod's share of the keys. It returns the same errors as
-	// Sign.
+	// Share processes the status report from a pod of a shared pool, and returns the keys that are assigned to that pod. It
+	// returns the same errors as Sign.
 	Share(ctx context.Context, r *shares.Report) (shares.Share, error)
 	// PublicKeys returns the keys that the pod can use.
 	PublicKeys(p *fsmpb.Pod) []validator.PublicKey
@@ -49,19 +49,20 @@ type Signer interface {
 	Failed(f signer.Failure)
 	// Stale reports whether this node's state may be so old that Update must be called before answering.
 	Stale() bool
-	// Update applies what was committed before the call.
+	// Update waits until this node's state includes everything that was committed before the call.
 	Update(ctx context.Context) error
-	// Healthy returns why signatures cannot be expected now, nil if they can.
+	// Healthy returns nil if the node expects to be able to sign now. Otherwise its error says why not.
 	Healthy() error
 }
 
-// Config has what [New] needs.
+// Config configures a [Server].
 type Config struct {
 	Signer Signer
 	// Holders authenticates callers.
 	Holders *access.Holders
 	Network message.Network
-	// ExitDomain enables the signing of exits and deposits.
+	// ExitDomain returns the signature domain for voluntary exits. If it is nil, the server signs neither exits nor
+	// deposits.
 	ExitDomain     func(context.Context) (message.ExitDomain, error)
 	MaxConnections int
 	Logger         *slog.Logger

@@ -12,10 +12,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
-// shareRequest is the request type under which failed share reports are counted.
+// shareRequest is the request type that is recorded when the status report of a signer-proxy fails.
 const shareRequest = "SHARE"
 
-// share takes the report of a signer-proxy, and answers with the keys that the proxy's validator client should load.
+// share handles the status report of a signer-proxy, and answers with the keys that the proxy's validator client should
+// load.
 func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
 	f.Type = shareRequest
 	if err := holder.RequirePod(); err != nil {

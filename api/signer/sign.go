@@ -56,13 +56,14 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 	return nil
 }
 
-// parsed caches the message of a request body. Requests share it, so it is read-only.
+// parsed is a request body together with its parsed message. Several requests share it, so it must not be modified.
 type parsed struct {
 	body    []byte
 	message *message.Message
 }
 
-// parse caches the last attestation, because validators with the same vote send identical bodies.
+// parse parses a signing request. It caches the last attestation, because validators that cast the same vote send identical
+// bodies.
 func (s *Server) parse(body []byte) (*message.Message, error) {
 	if last := s.attestation.Load(); last != nil && bytes.Equal(last.body, body) {
 		return last.message, nil
@@ -74,8 +75,8 @@ func (s *Server) parse(body []byte) (*message.Message, error) {
 	return m, err
 }
 
-// operate signs an exit or a deposit for a caller that names no pod. Callers that name a pod get neither, because a
-// validator client's proxy may carry an operator's token.
+// operate signs an exit or a deposit. Only a caller that has not specified a pod can get such a signature. A caller that
+// signs for a pod cannot, even with an operator's token, because the proxy of a validator client may be using that token.
 func (s *Server) operate(w http.ResponseWriter, r *http.Request, tool access.Holder, pubkey validator.PublicKey, body []byte) error {
 	if s.cfg.ExitDomain == nil {
 		var invalid *message.Error
@@ -132,7 +133,7 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request, holder access.
 	return body, nil
 }
 
-// parseKey reads a public key in any case, with or without 0x.
+// parseKey parses a hexadecimal public key in upper or lower case, with or without the prefix 0x.
 func parseKey(text string) (pubkey validator.PublicKey, err error) {
 	digits := strings.ToLower(text)
 	digits = strings.TrimPrefix(digits, "0x")

@@ -22,7 +22,7 @@ func (id *identity) hasEmail() bool {
 func (id *identity) hasGroups() bool { return id.claims[id.groupsClaim] != nil }
 
 // complete adds the claims from UserInfo that the ID token lacks. The email address and email_verified are always taken from
-// the same source, so that the verification of one address never applies to another.
+// the same source, so that a verified flag is never applied to a different address.
 func (id *identity) complete(userInfo map[string]any) {
 	if !id.hasEmail() && userInfo["email"] != nil {
 		id.claims["email"] = userInfo["email"]
@@ -35,7 +35,7 @@ func (id *identity) complete(userInfo map[string]any) {
 
 func (id *identity) user() access.User {
 	u := access.User{Subject: id.subject}
-	// An unverified address is ignored, because users can choose it freely.
+	// Use the email address only if the provider has verified it. Users can set an unverified address to anything.
 	if verified := id.claims["email_verified"]; verified == true || verified == "true" {
 		u.Email, _ = id.claims["email"].(string)
 	}

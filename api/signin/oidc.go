@@ -40,7 +40,7 @@ type attempt struct {
 	Expires  time.Time `json:"expires"`
 }
 
-// ownPath matches paths that no browser reads as the address of another site.
+// ownPath matches paths that are safe to redirect to, because no browser interprets them as a URL on another site.
 var ownPath = regexp.MustCompile(`^/([\w?][\w/.~%?&=+:@,*-]{0,1000})?$`)
 
 func (s *service) requireOIDC() error {

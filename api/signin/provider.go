@@ -28,12 +28,12 @@ type OIDC struct {
 	Issuer, ClientID string
 	// ClientSecret returns the current client secret. It is nil for a public client.
 	ClientSecret func() string
-	// RedirectURL is [CallbackPath] as browsers reach it.
+	// RedirectURL is the full URL at which browsers reach [CallbackPath].
 	RedirectURL string
-	// Scopes are requested besides openid.
+	// Scopes lists the scopes to request in addition to "openid".
 	Scopes      []string
 	GroupsClaim string
-	// Transport reaches the provider; nil is the default.
+	// Transport sends the requests to the provider. If it is nil, the default transport is used.
 	Transport http.RoundTripper
 }
 
@@ -75,8 +75,8 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config
 	}, nil
 }
 
-// identify exchanges the code for an ID token, and verifies its signature, issuer, audience, expiry and
-// nonce (OpenID Connect Core, section 3.1.3.7). Claims that it lacks come from UserInfo.
+// identify exchanges the code for an ID token, and verifies its signature, issuer, audience, expiry and nonce (OpenID
+// Connect Core, section 3.1.3.7). Claims that the ID token lacks are fetched from the UserInfo endpoint.
 func (p *provider) identify(ctx context.Context, code string, a attempt) (*identity, error) {
 	discovered, client, err := p.discover(ctx)
 	if err != nil {

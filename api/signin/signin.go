@@ -1,4 +1,4 @@
-// Package signin has the handlers that begin and end browser sessions. Package access checks them.
+// Package signin has the handlers that begin and end browser sessions. Package access validates the sessions.
 package signin
 
 import (

@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// allocate requests keys for a pod, and can hold the request until they are ready. While the request is pending, repeating
-// it adds no log entry. Once the keys are ready, a single command grants them and records their disclosure.
+// allocate requests keys for a pod, and can keep the HTTP request open until the keys are ready. Repeating a pending request
+// adds no Raft log entry. Once the keys are ready, a single command grants them and records their disclosure.
 func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.Answer, error) {
 	wait, err := c.Wait()
 	if err != nil {
@@ -89,8 +89,8 @@ func (s *Service) request(
 	return answer, true, err
 }
 
-// checkAgain runs before the command that can disclose keys. It authorizes a held request again, and limits repeated
-// requests.
+// checkAgain runs just before the command that can disclose keys. If the request has been waiting (held), it authorizes the
+// caller again. It also rate-limits repeated requests for the same keys.
 func (s *Service) checkAgain(c *httpserver.Call, view *fsm.View, body allocationBody, held bool) error {
 	if held {
 		if err := c.AdmitAgain(); err != nil {
@@ -100,8 +100,9 @@ func (s *Service) checkAgain(c *httpserver.Call, view *fsm.View, body allocation
 	return s.limitRepeats(c, view, body)
 }
 
-// reasonChanged reports whether the request now waits for another reason than *known, and stores the new reason there. Only
-// the reason's code counts, not its text. The step from generating to depositing does not count as a change.
+// reasonChanged reports whether the reason why the request is waiting differs from *known, and stores the current reason in
+// *known. It compares only the reason codes, not their texts. Moving from generating keys to depositing does not count as a
+// change.
 func reasonChanged(view *fsm.View, body allocationBody, known *string) bool {
 	now := reasonCode(view, view.Request(body.Namespace, body.Pod))
 	if now == reasonGenerating {
@@ -112,8 +113,8 @@ func reasonChanged(view *fsm.View, body allocationBody, known *string) bool {
 	return old != "" && old != now
 }
 
-// stillWaiting answers 202. Unless fresh is set, it reads the state again after a barrier, because this node may be a former
-// leader with an outdated state.
+// stillWaiting answers 202. fresh means that view needs no check. Otherwise stillWaiting confirms the leadership and reads
+// the state again, because this node may be a former leader with an outdated state.
 func stillWaiting(c *httpserver.Call, body allocationBody, view *fsm.View, fresh bool) (httpserver.Answer, error) {
 	if !fresh {
 		if err := c.Barrier(); err != nil {
@@ -133,7 +134,8 @@ func isPending(view *fsm.View, body allocationBody) bool {
 		(!r.GetBlocked() || r.GetSlashingProtection() == body.SlashingProtection)
 }
 
-// granted reports whether the pod holds all requested keys. If so, the command has also recorded any disclosure.
+// granted reports whether the pod holds all requested keys. If it does and secrets were requested, the command has also
+// written the audit record for their disclosure.
 func granted(got fsm.Allocated, body allocationBody) bool {
 	a := got.Allocation
 	return got.Request == nil && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
@@ -184,7 +186,8 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// A pause may have begun since the command. Below fsm.SafeguardLevel, the state machine has not checked for one at all.
+	// Check again whether signing is paused, because a pause may have begun after the command was applied. Also, the state
+	// machine does not check for pauses while the cluster's feature level is below fsm.SafeguardLevel.
 	latest := c.Node().View()
 	if refusal := latest.WithholdsKeystores(a); refusal != nil {
 		return answerWithheld(latest, body, refusal)

@@ -37,7 +37,8 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(status), nil
 }
 
-// writeJSON streams wire.Assignments, because there can be 100,000 keys.
+// writeJSON writes the JSON of wire.Assignments piece by piece instead of building it in memory, because there can be
+// 100,000 keys.
 func (r reading) writeJSON(w io.Writer) error {
 	m := r.View.Meta()
 	id, err := json.Marshal(m.GetClusterId())
@@ -67,7 +68,8 @@ func (r reading) writeJSON(w io.Writer) error {
 	return nil
 }
 
-// lastSignedEpochs returns, by public key, the target epoch of the last attestation in the remote signer's history.
+// lastSignedEpochs maps each public key of an allocation to the target epoch of its last attestation. The epochs come from
+// the remote signer's history.
 func (r reading) lastSignedEpochs(a *fsmpb.Allocation) map[string]int64 {
 	if !a.GetRemote() {
 		return nil

@@ -12,7 +12,7 @@ import (
 // WantsHTML reports whether the request prefers HTML to the formats of [Assignments].
 func WantsHTML(r *http.Request) bool { return negotiate(r.Header.Get("Accept")) == httpserver.HTMLType }
 
-// Assignments lists which pod holds which public key, as lines or JSON.
+// Assignments lists which pod holds which public key, as plain text or JSON.
 func Assignments(c *httpserver.Call) (httpserver.Answer, error) { return ofKnownPool(assignments)(c) }
 
 func assignments(c *httpserver.Call) (httpserver.Answer, error) {

@@ -35,11 +35,11 @@ func (s *Service) missingDeposits(c *httpserver.Call, body wire.PublicKeys) (htt
 	return httpserver.OK(answer), nil
 }
 
-// depositCheckWait limits how long an import waits for the search for its keys' deposits.
+// depositCheckWait is how long an import request waits while the chain is searched for the deposits of the imported keys.
 const depositCheckWait = 3 * time.Second
 
-// awaitDepositCheck returns the state once the deposit controller has looked up the keys, or after
-// depositCheckWait. The keys are not allocated meanwhile.
+// awaitDepositCheck waits until the deposit controller has searched the chain for the keys' deposits, but no longer than
+// depositCheckWait. It then returns the current state. No pod gets the keys while the search is pending.
 func awaitDepositCheck(c *httpserver.Call, pubkeys []validator.PublicKey) *fsm.View {
 	ctx, cancel := context.WithTimeout(c.Context(), depositCheckWait)
 	defer cancel()

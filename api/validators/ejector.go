@@ -55,8 +55,8 @@ func (s *Service) noteRefusedExit(c *httpserver.Call, p *problem.Problem) (https
 	return httpserver.Answer{}, p
 }
 
-// subjectOfExit returns the key and the pool that a request is about. The key is empty unless the caller has the key's pool,
-// so that nobody can raise an alarm about another owner's validator.
+// subjectOfExit returns the key and the pool that a request is about. The key is left empty unless the caller has access to
+// the key's pool, so that nobody can raise an alarm about another owner's validator.
 func subjectOfExit(c *httpserver.Call) RefusedExit {
 	var subject RefusedExit
 	if c.Caller.Name == "" {
@@ -79,18 +79,19 @@ func subjectOfExit(c *httpserver.Call) RefusedExit {
 }
 
 const (
-	// A refusal is remembered until its validator exits, but for at most refusedExitMemory after the last request. If the key
-	// is unknown, nothing can show that the problem is solved. Such a refusal is remembered for unknownRefusalMemory, which is
-	// about three of the ejector's rounds of 384 seconds.
+	// A refused exit request is remembered until the validator exits, or until refusedExitMemory has passed since the last
+	// request. If the validator's key is unknown, there is no way to tell that the problem is solved. Such a refusal expires
+	// after unknownRefusalMemory instead. That is about three of the ejector's rounds, which take 384 seconds each.
 	refusedExitMemory    = 24 * time.Hour
 	unknownRefusalMemory = 20 * time.Minute
-	// Beyond maxRefusedOfPool entries for one pool, further refusals are summed up without their key. Beyond maxRefusedExits
-	// entries in total, they can lose their pool too.
+	// These constants bound the list of refused exit requests. Once a pool has maxRefusedOfPool entries, refusals for
+	// further keys share one entry for that pool. Once the list has maxRefusedExits entries, refusals for further pools
+	// share one entry too.
 	maxRefusedOfPool = 10
 	maxRefusedExits  = 100
-	// maxRefusalDetail is in bytes.
+	// maxRefusalDetail is the maximum length of a stored error text in bytes.
 	maxRefusalDetail = 400
-	// refusalLogInterval is the time between two log lines for refusals that are summed up.
+	// refusalLogInterval is the minimum time between log messages about repeated refusals that have no validator key.
 	refusalLogInterval = time.Second
 )
 
@@ -101,7 +102,8 @@ type RefusedExit struct {
 	First, Last       time.Time
 }
 
-// RefusedExits has the requests that the ejector's webhook of this node has refused. The zero value is empty.
+// RefusedExits remembers the exit requests from Lido's validator ejector that this node has refused. The zero value is ready
+// to use.
 type RefusedExits struct {
 	mu     sync.Mutex
 	list   []*RefusedExit
@@ -129,7 +131,7 @@ func (r *RefusedExit) hasEnded(view *fsm.View, now time.Time) bool {
 	return exits || now.Sub(r.Last) > refusedExitMemory
 }
 
-// add counts a refusal, and reports whether it is to be logged.
+// add counts a refusal, and reports whether the caller should log it.
 func (r *RefusedExits) add(refused RefusedExit, now time.Time) (log bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -141,7 +143,7 @@ func (r *RefusedExits) add(refused RefusedExit, now time.Time) (log bool) {
 	if refused.Key != "" {
 		return true
 	}
-	// Anybody can cause refusals without a key, so their log messages are limited.
+	// Even unauthenticated callers can cause refusals that have no validator key, so these log messages are rate-limited.
 	if sum.Count > 1 && now.Sub(r.logged) < refusalLogInterval {
 		return false
 	}

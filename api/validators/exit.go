@@ -63,20 +63,21 @@ func (s *Service) exitingKey(c *httpserver.Call, text string) (*Chain, *fsmpb.Ke
 	return chain, key, nil
 }
 
-// exitTerms are what the signature of an exit covers.
+// exitTerms has the values that go into the signature of a voluntary exit.
 type exitTerms struct {
 	epoch, index uint64
 	version      [4]byte // version is the fork version.
 	obstacle     string
 }
 
-// exitEpoch returns the epoch to put into an exit, which is the epoch of a quarter of an epoch ago. Teku and Nimbus reject
-// an exit for the current epoch until that epoch has its first block. An earlier epoch does not change the exit's effect.
+// exitEpoch returns the epoch to put into an exit. That is the current epoch, or the previous epoch during the first quarter
+// of the current one. Teku and Nimbus reject an exit for the current epoch until that epoch has its first block. An earlier
+// epoch does not change the exit's effect.
 func (c Chain) exitEpoch(now time.Time) uint64 {
 	return c.epochAt(now.Add(-time.Duration(c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second / 4))
 }
 
-// planExit asks the beacon node about a validator.
+// planExit looks a validator up on the beacon node. It returns a preview of the validator's exit, and the values to sign.
 func (s *Service) planExit(c *httpserver.Call, chain *Chain, pubkey validator.PublicKey) (wire.ExitPreview, exitTerms, error) {
 	v, err := s.cfg.Beacon.Validator(c.Context(), pubkey)
 	if err != nil {
@@ -220,7 +221,7 @@ func (x plannedExit) signed() wire.SignedExit {
 	}
 }
 
-// sign adds the signatures to exits. It first has the state machine count and record the exits, so no exit is signed without
+// sign signs the exits. Before it signs, it proposes commands that count and record them. This way no exit is signed without
 // an audit record or beyond the daily limit.
 func (s *Service) sign(c *httpserver.Call, chain *Chain, exits []plannedExit) error {
 	allow := &fsmpb.AllowExits{MaxPerDay: s.cfg.MaxExitsPerDay}
@@ -262,7 +263,8 @@ func recordFailedExit(c *httpserver.Call, exit plannedExit, reason error) {
 	}
 }
 
-// termsOfExit combines the request with what the beacon node says.
+// termsOfExit determines the values to sign for an exit. They come from the request, and from the beacon node if there is
+// one.
 func (s *Service) termsOfExit(
 	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, body wire.ExitRequest,
 ) (terms exitTerms, err error) {
@@ -290,7 +292,8 @@ func (s *Service) termsOfExit(
 	case body.ValidatorIndex != nil && *body.ValidatorIndex != preview.ValidatorIndex:
 		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
 			*body.ValidatorIndex)
-	// An obstacle prevents only the submission. A signed exit never expires (EIP-7044), so it can be submitted later.
+	// If the validator cannot exit yet, refuse only to submit the exit, not to sign it. A signed exit never expires
+	// (EIP-7044), so it can be submitted later.
 	case preview.Obstacle != "" && body.Submit:
 		err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
 		if preview.Obstacle == errExiting.Error() {
@@ -302,8 +305,8 @@ func (s *Service) termsOfExit(
 	return terms, nil
 }
 
-// givenForkVersion returns the Capella fork version from the request or the network's configuration, which must agree. It
-// returns zero if neither has one.
+// givenForkVersion returns the Capella fork version from the request or the network's configuration. If both have a version,
+// the two must be equal. If neither has one, it returns zero.
 func givenForkVersion(chain *Chain, text string) ([4]byte, error) {
 	if text == "" {
 		return chain.CapellaForkVersion, nil

@@ -86,8 +86,8 @@ func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch) (wire.ExitP
 	return previews, exits, nil
 }
 
-// exitingKeys looks keys up after confirming that this node is the leader. Keys in pools that the caller does not have are
-// treated as unknown.
+// exitingKeys looks keys up after confirming that this node is the leader. Keys in pools that the caller has no access to
+// are treated as unknown.
 func exitingKeys(c *httpserver.Call, texts []string) (known []validator.PublicKey, unknown []string, err error) {
 	pubkeys, err := pubkeyList(texts, maxExitBatch)
 	if err != nil {

@@ -21,7 +21,7 @@ func fundsOf(f *fsmpb.Funds) wire.Funds {
 	}
 }
 
-// PaceOf returns the leader's limits on new deposits, and how much of them is used.
+// PaceOf returns the leader's limits on new deposits, and how many deposits count toward the daily limit so far.
 func PaceOf(view *fsm.View) wire.Pace {
 	f := view.DepositStatus().GetFunds()
 	p := wire.Pace{Off: f.GetDepositsOff(), MaxPerDay: int64(f.GetMaxPerDay())}

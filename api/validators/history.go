@@ -75,8 +75,8 @@ func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 }
 
-// clock is the present epoch according to the leader's or the caller's clock. Both are checked, because one of them can be
-// wrong.
+// clock is the current epoch according to one machine: the leader or the caller. An import is checked against both clocks,
+// because either one can be wrong.
 type clock struct {
 	name  string
 	epoch uint64
@@ -86,7 +86,8 @@ func (c Chain) epochAt(t time.Time) uint64 {
 	return uint64(c.slotAt(t) / c.SlotsPerEpoch) //nolint:gosec // not negative
 }
 
-// planImport returns the result for each key of the file, and the command for those to import.
+// planImport decides for each key in the file whether its history can be imported. It returns these results, and the command
+// that imports the accepted histories.
 func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []clock) (wire.ImportedHistories, *fsmpb.ImportHistory) {
 	results := wire.ImportedHistories{Keys: make([]wire.ImportedHistory, len(file.Keys))}
 	command := &fsmpb.ImportHistory{}

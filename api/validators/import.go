@@ -70,8 +70,7 @@ func checkReturningKeys(c *httpserver.Call, pubkeys []validator.PublicKey) error
 	return nil
 }
 
-// readImport checks each secret key against its public key. The caller clears the returned secrets,
-// also after an error.
+// readImport checks each secret key against its public key. The caller must zero the returned secrets, even after an error.
 func readImport(plaintext []byte) (secrets []*validator.SecretKey, pubkeys []validator.PublicKey, err error) {
 	n, records, err := wire.ImportRecords(plaintext)
 	if err != nil {
@@ -97,8 +96,8 @@ func readImport(plaintext []byte) (secrets []*validator.SecretKey, pubkeys []val
 	return secrets, pubkeys, nil
 }
 
-// confirmStopped handles the operator confirmation that no other validator uses an imported or
-// adopted key.
+// confirmStopped handles an operator's confirmation that no other validator client uses a key. Keys need this confirmation
+// if they were imported, or if their deposit was found on the chain (adopted keys).
 func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (httpserver.Answer, error) {
 	pubkey, err := pathPubkey(c)
 	if err != nil {
@@ -121,7 +120,7 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_WaiveDeposit{WaiveDeposit: &fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}}})
 }
 
-// pathOf is the EIP-2334 path, empty for imported keys.
+// pathOf returns the key's EIP-2334 derivation path, or "" for an imported key.
 func pathOf(k *fsmpb.Key) string {
 	if k.GetImported() {
 		return ""
@@ -154,7 +153,8 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 	}
 }
 
-// quarantineEnd says what ends the quarantine of a key without an allocation.
+// quarantineEnd describes what must happen for a key to leave quarantine. It handles keys that are not part of an
+// allocation.
 func quarantineEnd(k *fsmpb.Key) string {
 	switch {
 	case k.GetRestored() && k.GetProof() == nil:

@@ -88,7 +88,7 @@ func getDeposit(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(depositOf(c.View, d)), nil
 }
 
-// page returns the first matching rows, and a cursor if there are more.
+// page returns up to limit matching rows. If more rows match, it also returns the cursor for the next page.
 func page[R, W any](rows iter.Seq[R], limit int, pubkey func(R) []byte, matches func(R) bool, show func(R) W) (items []W, next string) {
 	items = []W{}
 	var last []byte

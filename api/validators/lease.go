@@ -57,8 +57,8 @@ func (s *Service) leaseOf(c *httpserver.Call, pod *fsmpb.Pod) *wire.Lease {
 	}
 }
 
-// notHolder converts the refusals after which the pod must stop signing. They get their own problem type, because not-found
-// is also the answer for an unknown path.
+// notHolder converts the state machine's refusals that mean that the pod must stop signing. They get their own problem type,
+// because a client could not tell "not-found" from the answer for an unknown URL path.
 func notHolder(err error) error {
 	var refusal *fsm.Refusal
 	if errors.As(err, &refusal) && (refusal.Code == fsm.NotFound || refusal.Code == fsm.StaleFence) {

@@ -96,7 +96,7 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// census has the counts that need a scan.
+// census has the counts that can be computed only by scanning the state.
 type census struct {
 	held, resting, waiting int
 	oldest                 time.Time // oldest is when the oldest request began, or zero if there is none.
@@ -104,8 +104,8 @@ type census struct {
 	took                   time.Duration
 }
 
-// censusReuse is how long a census is reused, as a multiple of the time that it took. With a million pods, a census takes a
-// noticeable fraction of a second, which frequent scrapes must not repeat.
+// censusReuse determines how long the result of a scan is reused: for censusReuse times the duration of the scan. With a
+// million pods, a scan takes a noticeable fraction of a second, so frequent scrapes must not repeat it.
 const censusReuse = 50
 
 func (c *keyCollector) count(view *fsm.View, now time.Time) census {

@@ -23,8 +23,10 @@ import (
 const (
 	// offerPage is the number of keys in one page. Deriving and signing that many takes less than a second.
 	offerPage = 250
-	// One registration request has at most maxRegistration deposits. To find their indexes, it derives about registrationStep
-	// further keys. The search ends registrationGap indexes after the last index that is known to be used.
+	// These constants limit the requests that register deposit data from an earlier offer. One request has at most
+	// maxRegistration deposits. To find the derivation index of each deposit's key, the server derives keys one after the
+	// other, about registrationStep keys per request. It gives up registrationGap indexes after the last index that is known
+	// to be in use.
 	maxRegistration  = 100
 	registrationStep = 2048
 	registrationGap  = 5 * fsm.MaxOffer
@@ -32,8 +34,9 @@ const (
 
 var batchID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
 
-// offeredKeys serializes offers, because the indexes of an offer depend on the state. It also caches the indexes of the
-// public keys that registrations have derived.
+// offeredKeys is the lock for requests that offer keys to another party to pay for. They must run one at a time, because the
+// derivation indexes of an offer depend on the state. offeredKeys also caches the index of each public key that was derived
+// while registering deposit data.
 type offeredKeys struct {
 	sync.Mutex
 
@@ -41,7 +44,8 @@ type offeredKeys struct {
 	indexes map[validator.PublicKey]uint64
 }
 
-// beginOffer checks that keys can be offered. It returns the leader's state, and the pool that the path names.
+// beginOffer checks that the cluster can offer keys for another party to pay for. It returns the leader's state, and the
+// pool from the request path.
 func (s *Service) beginOffer(c *httpserver.Call) (*fsm.View, *fsmpb.Pool, error) {
 	if err := c.RequireUnsealed(); err != nil {
 		return nil, nil, err
@@ -119,8 +123,9 @@ func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error 
 	return nil
 }
 
-// maxUnpaidOffers limits the indexes without a deposit that the admin of one pool can reserve. All pools share the range
-// of offered indexes, and a longer gap in it would keep the files of other pools from being registered after a restore.
+// maxUnpaidOffers is how many keys a pool's admin can have offered that nobody has paid for yet. All pools take their
+// offered keys from one range of derivation indexes, and unpaid keys leave a gap in that range. After a restore, a longer
+// gap would prevent other pools from registering their deposit data again.
 const maxUnpaidOffers = 2 * fsm.MaxOffer
 
 func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error {
@@ -134,7 +139,7 @@ func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body w
 	return nil
 }
 
-// derive returns the keys of consecutive indexes. The caller clears the secrets.
+// derive derives n keys from the seed, starting at the index first. The caller must zero the secrets after use.
 func (s *Service) derive(ctx context.Context, first uint64, n int) (secrets []*validator.SecretKey, pubkeys [][]byte, err error) {
 	list := make([]*fsmpb.Key, n)
 	for i := range list {
@@ -158,8 +163,8 @@ func zeroAll(secrets []*validator.SecretKey) {
 	}
 }
 
-// signDepositData signs deposit data with the amount and the withdrawal credentials in each key's record. The credentials
-// must still be those of the pool. The signatures are not verified here, because the client does that.
+// signDepositData signs deposit data with the amount and the withdrawal credentials in each key's record. These credentials
+// must still match the pool's settings. The signatures are not verified here, because the client does that.
 func (s *Service) signDepositData(
 	c *httpserver.Call, view *fsm.View, secrets []*validator.SecretKey, pubkeys [][]byte,
 ) (wire.DepositDataPage, error) {
@@ -231,7 +236,8 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 	return uncached(page), err
 }
 
-// registerOffers finds the indexes of the keys in earlier deposit data.
+// registerOffers registers deposit data that was issued earlier. For each key in the data, it finds the derivation index and
+// records the key in the state.
 func (s *Service) registerOffers(c *httpserver.Call, body wire.Registration) (httpserver.Answer, error) {
 	s.offered.Lock()
 	defer s.offered.Unlock()
@@ -297,8 +303,9 @@ func hexInto(to []byte, text string) error {
 	return nil
 }
 
-// findIndexes derives keys to find the indexes of the wanted keys, and sets those that it finds. It returns the index at
-// which the next request continues the search, or 0 if the search has ended.
+// findIndexes searches for the derivation indexes of the wanted keys by deriving keys from the seed. It stores each index
+// that it finds in the wanted entry. It returns the index at which the next request continues the search, or 0 if the search
+// has ended.
 func (s *Service) findIndexes(ctx context.Context, view *fsm.View, wanted []*fsmpb.FoundKey) (next int64, err error) {
 	o := &s.offered
 	if seed := view.Secret(fsm.SecretSeed).GetFingerprint(); o.seed != seed || o.indexes == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// cursor returns the position at which a page starts, which is just after the public key in the parameter cursor.
+// cursor returns the position at which a page starts, which is just after the public key in the query parameter "cursor".
 func cursor(c *httpserver.Call) ([]byte, error) {
 	if !c.Query.Has("cursor") {
 		return nil, nil
@@ -34,7 +34,8 @@ func queryFence(c *httpserver.Call) (uint64, error) {
 	return n, nil
 }
 
-// queryPodUID returns the parameter podUid, or "" if the request is about any UID.
+// queryPodUID returns the query parameter "podUid". It returns "" if the parameter is absent, which matches a pod with any
+// UID.
 func queryPodUID(c *httpserver.Call) (string, error) {
 	uid := c.Query.Get("podUid")
 	if c.Query.Has("podUid") && !naming.IsPodUID(uid) {
@@ -43,7 +44,7 @@ func queryPodUID(c *httpserver.Call) (string, error) {
 	return uid, nil
 }
 
-// pathPubkey is the public key in the path.
+// pathPubkey returns the public key from the request path.
 func pathPubkey(c *httpserver.Call) ([]byte, error) { return pubkeyField("pubkey", c.Param("pubkey")) }
 
 func pubkeyField(field, text string) ([]byte, error) {
@@ -54,7 +55,7 @@ func pubkeyField(field, text string) ([]byte, error) {
 	return k[:], nil
 }
 
-// pathPod is the pod name in the path.
+// pathPod returns the pod's namespace and name from the request path.
 func pathPod(c *httpserver.Call) (namespace, name string, err error) {
 	namespace = c.Param("namespace")
 	name = c.Param("pod")
@@ -64,7 +65,8 @@ func pathPod(c *httpserver.Call) (namespace, name string, err error) {
 	return namespace, name, nil
 }
 
-// podOfPath is the pod in the path, with the UID in the query.
+// podOfPath is the Access.Object of routes about one pod. It takes the namespace and name from the path, and the UID from
+// the query.
 func podOfPath(c *httpserver.Call) (access.Object, error) {
 	namespace, name, err := pathPod(c)
 	if err != nil {
@@ -88,7 +90,7 @@ func poolOfPath(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Pool: c.Param("pool")}, nil
 }
 
-// anyPool is the object of routes that every caller with at least one whole pool may use.
+// anyPool is the Access.Object of routes that a caller may use if it has access to at least one whole pool.
 func anyPool(c *httpserver.Call) (o access.Object, err error) {
 	if len(c.Caller.Pools) > 0 {
 		o.Pool = c.Caller.Pools[0]

@@ -26,7 +26,7 @@ func pauseOf(p *fsmpb.Pause) wire.Pause {
 	}
 }
 
-// pauses lists the pauses that can stop keys of the caller.
+// pauses lists the signing pauses that can affect the caller's keys.
 func pauses(c *httpserver.Call, view *fsm.View) wire.Pauses {
 	list := wire.Pauses{Pauses: []wire.Pause{}}
 	for p := range view.Pauses() {
@@ -106,8 +106,9 @@ func denyPause(c *httpserver.Call, t *fsmpb.PauseTarget) error {
 	return c.DenyAccess("the pause of " + problem.Quote(fsm.TargetName(t)))
 }
 
-// limitsPodPauses reports whether the caller's pauses of pods apply only to keys of the caller's own pools. That is needed
-// because the pause of a pod covers every later pod with the same name, which may belong to another owner.
+// limitsPodPauses reports whether a pod pause by this caller must be restricted to the keys of the caller's own pools. The
+// restriction is needed because a pod pause also applies to later pods with the same name, and those may belong to another
+// owner.
 func limitsPodPauses(c access.Caller, view *fsm.View) bool {
 	return len(c.Pools) > 0 && view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel
 }
@@ -183,8 +184,8 @@ func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer
 	return httpserver.OK(answer), nil
 }
 
-// Unstoppable counts the targets' keys that a pause cannot stop, because a pod may still have their keystores. It also names
-// some of these pods.
+// Unstoppable counts the keys that would keep signing if the targets were paused. A pause cannot stop a key whose keystore a
+// pod may still have. Unstoppable also returns the names of some of these pods.
 func Unstoppable(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods []string) {
 	const maxNamed = 20
 	named := make(map[string]bool, len(targets))
@@ -247,7 +248,7 @@ func pausesOf(view *fsm.View, pubkeys [][]byte) (list []wire.Pause) {
 	return list
 }
 
-// showSigning adds the key's pause, and its duties if this node leads.
+// showSigning adds the key's signing pause to the answer. On the leader it also adds the key's validator duties.
 func (s *Service) showSigning(w *wire.Key, view *fsm.View, k *fsmpb.Key) {
 	w.Pause = pauseOf(view.PauseOf(k.GetHolder(), k))
 	if s.cfg.KeyDuties == nil || k.GetValidatorStatus() == "" {

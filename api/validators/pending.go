@@ -49,7 +49,7 @@ func awaitsConfirmation(view *fsm.View) bool {
 	return false
 }
 
-// PendingOf describes a request of the state.
+// PendingOf converts a stored request for keys to its form in the API.
 func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
 	pod := r.GetPod()
 	p := wire.PendingAllocation{
@@ -76,8 +76,8 @@ func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
 	return p
 }
 
-// superseded describes a request that was withdrawn, or replaced by that of another UID of the pod, between the command and
-// the answer.
+// superseded describes a request that disappeared from the state before it could be answered. Either it was withdrawn, or a
+// pod with the same name and another UID replaced it.
 func superseded(view *fsm.View, body allocationBody, r *fsmpb.Request) wire.PendingAllocation {
 	p := wire.PendingAllocation{
 		ClusterID: view.Meta().GetClusterId(),
@@ -110,7 +110,7 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 		return reasonQuarantine
 	case lacks && view.Secret(fsm.SecretSeed) == nil:
 		return reasonSeedMissing
-	// Whether the seed is missing was decided above, from the state itself.
+	// Ignore the reported status "seed-missing", because an earlier case has checked directly whether the seed exists.
 	case status != "" && status != reasonSeedMissing:
 		return status
 	case lacks:
@@ -177,8 +177,8 @@ func otherUID(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 		a.GetPod().GetUid(), format.Plural(len(a.GetKeys()), "key"))
 }
 
-// retryAfter returns how long the client should wait before it asks again. The wait is longer for reasons that take a person
-// or a long time to end.
+// retryAfter returns how long the client should wait before it asks again. The wait is longer if the request is blocked by
+// something that needs an operator or takes a long time.
 func retryAfter(p wire.PendingAllocation) time.Duration {
 	switch p.Reason.Code {
 	case reasonGenerating, reasonDepositing, reasonOtherUID:

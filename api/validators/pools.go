@@ -52,8 +52,8 @@ func (s *Service) listPools(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.PoolList{Pools: s.Pools(c.View, c.Caller, c.Shares(), c.Shares().Coverage())}), nil
 }
 
-// Pools returns the pools that the caller has: first the default pool, then the others by name. coverage is the leader's
-// report on how well pods serve the shared pools.
+// Pools returns the pools that the caller has access to: first the default pool, then the others by name. coverage is the
+// leader's report on how well pods serve the shared pools.
 func (s *Service) Pools(view *fsm.View, caller access.Caller, all *shares.Shares, coverage []shares.Coverage) []wire.Pool {
 	list := []wire.Pool{}
 	counts := s.poolCounts.of(view)
@@ -200,9 +200,9 @@ func checkPoolName(name string) error {
 	return nil
 }
 
-// checkPayer rejects a pool whose deposits the cluster would refuse to pay. The leader checks the same before each deposit,
-// but this way the admin learns of it at once. An unchanged withdrawal address is accepted, even if the servers' flags no
-// longer allow it.
+// checkPayer rejects pool settings under which the cluster would refuse to pay deposits. The leader makes the same check
+// before each deposit, but checking here tells the admin at once. An unchanged withdrawal address is accepted, even if the
+// servers' flags no longer allow it.
 func (s *Service) checkPayer(settings, old *fsmpb.PoolSettings) error {
 	switch address := settings.GetWithdrawalAddress(); {
 	case settings.GetExternal(), !old.GetExternal() && bytes.Equal(old.GetWithdrawalAddress(), address):

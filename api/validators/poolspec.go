@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxPoolKeys bounds maxKeys and shared.keys.
+	// maxPoolKeys is the largest allowed value for the fields maxKeys and shared.keys of a pool's spec.
 	maxPoolKeys = 1_000_000
 	// The gas limit is bounded to catch typing errors.
 	minGasLimit = 5000
@@ -64,7 +64,7 @@ func settingsOf(spec wire.PoolSpec) (*fsmpb.PoolSettings, error) {
 	return s, checkAmount(httpserver.Int(s.GetAmountGwei()), s)
 }
 
-// checkRecipients refuses addresses from which no money can ever be taken.
+// checkRecipients rejects a withdrawal address or fee recipient from which funds could never be recovered.
 func (s *Service) checkRecipients(settings *fsmpb.PoolSettings) error {
 	var network validator.Network
 	if s.cfg.Stakes != nil {

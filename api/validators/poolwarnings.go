@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// amountWarnings warns if a deposit is too small to activate a validator. It does not warn about 1 ETH if another party pays
-// and the credentials are compounding, because Lido's stVaults start that way and add the rest as a top-up.
+// amountWarnings warns if a deposit is too small to activate a validator. There is one exception: a deposit of 1 ETH with
+// compounding credentials that another party pays. Lido's stVaults start with such a deposit, and add the rest as a top-up.
 func amountWarnings(s *fsmpb.PoolSettings) []string {
 	predeposit := s.GetExternal() && s.GetCompounding() && s.GetAmountGwei() == validator.MinDepositGwei
 	if s.GetAmountGwei() >= validator.ActivationGwei || predeposit {

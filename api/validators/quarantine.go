@@ -11,10 +11,10 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// released is the code of a quarantine after a release.
+// released is the reason code for keys that are in quarantine because they were released.
 const released = podproof.CodeReleased
 
-// restOf returns why keys are quarantined, and what would end this.
+// restOf returns why keys are quarantined, and which events would end the quarantine.
 func restOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
 	return wire.Rest{Code: restCode(a), Detail: a.GetDetail(), EndedBy: endings(m, a)}
 }
@@ -45,7 +45,8 @@ func RestsUntil(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	return endings(m, a)[0] + " have passed; proof by " + a.GetProof().GetBy()
 }
 
-// endings lists the events that would end a quarantine, the most likely first. Events and the log use the same texts.
+// endings lists the events that would end a quarantine, the most likely first. The same texts appear in events and in log
+// messages.
 func endings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 	left := func(at uint64) time.Duration {
 		return (time.Duration(httpserver.Int(at-min(at, m.GetClusterTimeMs()))) * time.Millisecond).Round(time.Second)
@@ -64,7 +65,8 @@ func endings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 	return podproof.EndedBy(restCode(a), h)
 }
 
-// proofOf converts a proof to its form in the API. For nil it returns the zero value, which JSON omits.
+// proofOf converts the proof that a pod has stopped to its form in the API. For nil it returns the zero value, which JSON
+// omits.
 func proofOf(p *fsmpb.Proof) wire.Proof {
 	if p == nil {
 		return wire.Proof{}

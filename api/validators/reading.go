@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// reading limits the state of a call to what its caller can read.
+// reading wraps a call. Its methods return only the parts of the state that the caller may read.
 type reading struct{ *httpserver.Call }
 
 // filter returns the matching rows.
@@ -23,8 +23,8 @@ func filter[T any](all iter.Seq[T], matches func(T) bool) iter.Seq[T] {
 	}
 }
 
-// ofKnownPool wraps a handler, and rejects the parameter pool if the caller may not use that pool or if it does not exist.
-// An empty answer would be misleading.
+// ofKnownPool wraps a handler and validates the query parameter "pool". The request fails if that pool does not exist or the
+// caller may not use it, because an empty answer would be misleading.
 func ofKnownPool(handle func(*httpserver.Call) (httpserver.Answer, error)) func(*httpserver.Call) (httpserver.Answer, error) {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		if pool := c.Query.Get("pool"); pool != "" && !c.Caller.InPool(pool) {
@@ -44,7 +44,7 @@ func (r reading) inPool(id uint32) bool {
 	return pool == "" || pool == r.View.PoolName(id)
 }
 
-// allocations iterates over the allocations that the caller can read, including the pods' shares of shared pools.
+// allocations iterates over the allocations that the caller can read, including the keys that pods use in shared pools.
 func (r reading) allocations() iter.Seq[*fsmpb.Allocation] {
 	return filter(r.Shares().Holdings(r.View), func(a *fsmpb.Allocation) bool {
 		return r.inPool(a.GetPool()) && r.Caller.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName())

@@ -69,7 +69,7 @@ func keyOf(view *fsm.View, k *fsmpb.Key) wire.Key {
 	return w
 }
 
-// keyState is the state's name in the API: KEY_STATE_FREE is "free".
+// keyState returns the API name of a key state. For example, KEY_STATE_FREE becomes "free".
 func keyState(s fsmpb.KeyState) string {
 	return strings.ToLower(strings.TrimPrefix(s.String(), "KEY_STATE_"))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// release releases a pod's keys. [Service.proof] decides whether the release counts as proof of termination.
+// release releases a pod's keys. [Service.proof] decides whether the release also counts as proof that the pod has stopped.
 func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	body, confirmed, err := releaseBody(c)
 	if err != nil {
@@ -20,8 +20,9 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: body}})
 }
 
-// releaseBody builds the command from the request. A confirmation that the pod is stopped must name the pod's UID. Otherwise
-// a client that repeats the request with a newer fencing token would confirm the stop of the next pod with this name.
+// releaseBody builds the command from the request. A confirmation that the pod is stopped must include the pod's UID.
+// Otherwise a client that retries with a newer fencing token could wrongly confirm that a later pod with the same name has
+// stopped.
 func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err error) {
 	body = &fsmpb.Release{}
 	body.Namespace = c.Object.Namespace
@@ -38,7 +39,7 @@ func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err e
 	return body, confirmed, nil
 }
 
-// proof returns the proof of termination that a release provides, or nil if it provides none.
+// proof returns the evidence that the pod has stopped, if the release counts as such evidence. Otherwise it returns nil.
 func (s *Service) proof(by access.Caller, confirmed bool) *fsmpb.Proof {
 	switch {
 	case confirmed:

@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// These constants limit how often a pod can get the same keys, because each disclosure adds an audit record. The limit
-// starts afresh with each new fencing token.
+// These constants limit how often a pod can get the same keys, because each disclosure adds an audit record. The limit is
+// reset whenever the pod's allocation gets a new fencing token.
 const (
 	repeatsPerSecond = 0.2
 	repeatsBurst     = 60
@@ -30,8 +30,8 @@ func (b *allocationBody) pod() *fsmpb.Pod {
 	return &fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.PodUID}
 }
 
-// podOfBody returns the pod that the request body names. If the caller is a pod, its own namespace, name and UID fill in
-// those that the body omits.
+// podOfBody returns the pod that the request body names. If the caller is a pod, the body may omit the namespace, name and
+// UID, which then default to the caller's own.
 func podOfBody(c *httpserver.Call) (access.Object, error) {
 	body, err := httpserver.Body[allocationBody](c)
 	if err != nil {
@@ -53,7 +53,7 @@ func podOfBody(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Namespace: body.Namespace, Pod: body.Pod, UID: body.PodUID}, nil
 }
 
-// checkRequest returns the first invalid field.
+// checkRequest returns an error for the first invalid field of the request.
 func (s *Service) checkRequest(by access.Caller, r allocationBody) error {
 	if !naming.IsPodUID(r.PodUID) {
 		return problem.BadField("podUid", naming.PodUIDWanted)
@@ -92,7 +92,8 @@ func checkRecipient(r wire.Recipient) error {
 	return nil
 }
 
-// heldAllocation is the pod's allocation if it has all requested keys, else nil.
+// heldAllocation returns the pod's allocation if the pod already holds as many keys as it requests. Otherwise it returns
+// nil.
 func heldAllocation(view *fsm.View, body allocationBody) *fsmpb.Allocation {
 	a := view.Allocation(body.Namespace, body.Pod)
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || a.GetPod().GetUid() != body.PodUID ||
@@ -102,7 +103,7 @@ func heldAllocation(view *fsm.View, body allocationBody) *fsmpb.Allocation {
 	return a
 }
 
-// limitRepeats denies too frequent requests for keys that the pod already holds.
+// limitRepeats rate-limits requests for keys that the pod already holds.
 func (s *Service) limitRepeats(c *httpserver.Call, view *fsm.View, body allocationBody) error {
 	a := heldAllocation(view, body)
 	if a == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// maxReason limits the reason in bytes.
+// maxReason is the maximum length in bytes of the reason that a caller gives.
 const maxReason = 256
 
 // retireKey retires a key permanently. The state machine checks whether the key is in use, so no pod can get the key between
@@ -36,9 +36,9 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	return httpserver.OK(keyOf(c.Node().View(), c.Node().View().Key(pubkey))), nil
 }
 
-// checkCopies refuses to retire an imported key, because the mnemonic cannot restore its secret. Such a key is marked as
-// imported from its first log entry on, so the result stays valid until the command is applied. The state machine cannot
-// make this check, because members with an older version would decide differently.
+// checkCopies refuses to retire an imported key, because the mnemonic cannot restore its secret. A key is marked as imported
+// when it is first stored, so the result of this check cannot change before the command is applied. The check cannot be in
+// the state machine, because members that run an older version lack it and would diverge.
 func checkCopies(c *httpserver.Call, pubkey []byte) error {
 	if err := c.Barrier(); err != nil {
 		return err

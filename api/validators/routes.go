@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 )
 
-// These are the access rules of the routes about pods, and of those whose handlers check the caller's limits themselves.
+// These are the access rules for routes about one pod, and for routes whose handlers check the caller's limits themselves.
 var (
 	allocators = httpserver.Access{
 		Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RolePod}}, Object: podOfBody,
@@ -23,7 +23,7 @@ var (
 	allReaders = httpserver.Access{Rule: podReaders.Rule, Object: httpserver.OwnOnly}
 )
 
-// Routes are the operations on validator keys.
+// Routes returns the API operations on validator keys.
 func (s *Service) Routes() []httpserver.Route {
 	const (
 		get  = http.MethodGet
@@ -38,7 +38,7 @@ func (s *Service) Routes() []httpserver.Route {
 	)
 	admins := httpserver.Access{Rule: access.Admins}
 	changers := httpserver.Access{Rule: access.Changers}
-	// A caller that is limited to pools can use the routes with these rules for the keys of its pools.
+	// The following rules also admit a caller that is limited to pools, but only for the keys of those pools.
 	keyChangers := httpserver.Access{Rule: access.Changers, Object: poolOfKey(func(c *httpserver.Call) (string, error) {
 		return c.Param("pubkey"), nil
 	})}

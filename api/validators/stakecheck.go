@@ -119,8 +119,8 @@ func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) erro
 	return nil
 }
 
-// stakeOf returns the validator of a key as the beacon chain has it. If there is no beacon node, or the chain does not know
-// the key yet, it uses the cluster's records.
+// stakeOf returns the validator of a key with its current data from the beacon chain. If there is no beacon node, or the
+// chain does not know the key yet, it uses the cluster's records.
 func (s *Service) stakeOf(c *httpserver.Call, key []byte) (stake.Validator, error) {
 	view := c.Node().View()
 	pubkey := validator.PublicKey(key)

@@ -1,7 +1,6 @@
-// Package validators has the handlers of validator keys: allocations (allocate.go, lease.go,
-// release.go), seed and imports (seed.go, import.go), deposits, and retirement (retire.go). Secrets
-// are only sent encrypted by HPKE for the caller, after the state machine has recorded the
-// disclosure (disclose.go).
+// Package validators has the handlers of validator keys: allocations (allocate.go, lease.go, release.go), seed and imports
+// (seed.go, import.go), deposits, and retirement (retire.go). Secrets are always encrypted for the caller with HPKE, and are
+// sent only after the state machine has recorded the disclosure (disclose.go).
 package validators
 
 import (
@@ -21,14 +20,15 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// These are the values of Config.Witness, which names the source of proof of termination. An operator's confirmation counts
-// as proof with each of them.
+// These are the values of Config.Witness, which selects what counts as proof that a pod has stopped. An operator's
+// confirmation always counts as proof.
 const (
-	// WitnessNone means that there is no source, so the caller's release itself counts as proof.
+	// WitnessNone requires no independent proof. The release request itself counts as proof that the pod has stopped.
 	WitnessNone = "none"
-	// WitnessOperator keeps released keys in quarantine until an operator confirms the stop.
+	// WitnessOperator keeps released keys in quarantine until an operator confirms that the pod has stopped.
 	WitnessOperator = "operator"
-	// WitnessKubernetes keeps released keys in quarantine until Kubernetes shows the termination, or an operator confirms it.
+	// WitnessKubernetes keeps released keys in quarantine until Kubernetes shows that the pod has terminated, or an operator
+	// confirms that it has.
 	WitnessKubernetes = "kubernetes"
 )
 
@@ -38,12 +38,12 @@ const DefaultMaxKeysPerPod = 1000
 // Sealer encrypts and decrypts validator keys. All methods but Sealed return [node.ErrSealed] on a
 // sealed node.
 type Sealer interface {
-	// Secrets returns the secret keys in the same order. The caller clears them.
+	// Secrets returns the secret key for each of the given keys, in the same order. The caller must zero them after use.
 	Secrets(ctx context.Context, keys []*fsmpb.Key) ([]*validator.SecretKey, error)
-	// ImportKeys encrypts the secret keys and proposes them for the caller. It reports which are
-	// new, in the same order, and does not clear them.
+	// ImportKeys encrypts the secret keys and proposes their import on behalf of the caller. The result says for each key,
+	// in the same order, whether it is new. ImportKeys does not zero the secrets.
 	ImportKeys(ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string) (fsm.Imported, error)
-	// InstallSeed encrypts the seed and proposes it for the caller.
+	// InstallSeed encrypts the seed and proposes to store it on behalf of the caller.
 	InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error
 	// Sealed reports whether the node is sealed, and why.
 	Sealed() (reason string, sealed bool)
@@ -51,9 +51,9 @@ type Sealer interface {
 
 // BeaconNode is implemented by [beacon.Exits].
 type BeaconNode interface {
-	// Validator returns nil if the chain does not know the key.
+	// Validator looks up the validator of a key. It returns nil if the chain does not know the key.
 	Validator(ctx context.Context, pubkey validator.PublicKey) (*beacon.Validator, error)
-	// Validators returns the validators of those keys that the chain knows.
+	// Validators looks up the validators of several keys. Keys that the chain does not know are left out.
 	Validators(ctx context.Context, pubkeys []validator.PublicKey) (map[validator.PublicKey]*beacon.Validator, error)
 	// Rules returns the chain's rules for exits.
 	Rules(ctx context.Context) (beacon.Rules, error)
@@ -64,34 +64,37 @@ type BeaconNode interface {
 // Config configures the [Service].
 type Config struct {
 	Sealer Sealer
-	// MaxKeysPerPod limits the keys of one pod; 0 is [DefaultMaxKeysPerPod].
+	// MaxKeysPerPod limits the keys of one pod. 0 means [DefaultMaxKeysPerPod].
 	MaxKeysPerPod int
 	// PoolOnly rejects requests for which there are not enough free keys. It is set if the cluster makes no new deposits.
 	PoolOnly bool
-	// Witness is [WitnessNone], [WitnessOperator] or [WitnessKubernetes].
+	// Witness selects what counts as proof that a pod has stopped: [WitnessNone], [WitnessOperator] or [WitnessKubernetes].
 	Witness string
-	// RestAfterProof is the quarantine after proof of termination, in cluster time.
+	// RestAfterProof is how long keys stay in quarantine after their pod is proven to have stopped. It is measured in
+	// cluster time.
 	RestAfterProof time.Duration
-	// LeaseDuration is in cluster time; 0 disables leases.
+	// LeaseDuration is how long a pod's lease on its keys lasts unless it is renewed. It is measured in cluster time. 0
+	// disables leases.
 	LeaseDuration time.Duration
 	// Chain has the parameters of the beacon chain. If it is nil, slashing protection data and exits are unavailable.
 	Chain *Chain
 	// Beacon looks validators up and submits voluntary exits. It is nil without a beacon node.
 	Beacon BeaconNode
-	// MaxExitsPerDay limits the validators of each pool whose exit is signed or requested within 24 hours; 0 is no limit.
+	// MaxExitsPerDay is how many validators of one pool can have their exit signed or requested within 24 hours. 0 means no
+	// limit.
 	MaxExitsPerDay uint32
-	// RefusedExits collects what the ejector's webhook refuses. It can be nil.
+	// RefusedExits collects the exit requests from Lido's validator ejector that this node refuses. It can be nil.
 	RefusedExits *RefusedExits
-	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon node. If it is set, a key
-	// whose stop an operator has confirmed stays in quarantine until the chain shows no activity for it.
+	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon node. If it is set, an
+	// operator's confirmation alone does not end a key's quarantine: the chain must also show that the key is inactive.
 	KeyDuties func(index uint64) (beacon.KeyDuties, bool)
-	// QueueObstacle returns why the beacon chain would now ignore every request of the operation's kind, or "" if it would not.
-	// It is nil without a beacon node.
+	// QueueObstacle checks whether the beacon chain currently ignores all requests of this kind of operation. It returns the
+	// reason if so, and "" otherwise. It is nil without a beacon node.
 	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)
 	// JustifiedEpoch returns the source epoch of attestations in the epoch that begins with firstSlot. It is nil without a
 	// beacon node.
 	JustifiedEpoch func(ctx context.Context, firstSlot uint64) (uint64, error)
-	// MissingDeposits returns those of the keys that have no deposit. It is nil without an execution client.
+	// MissingDeposits returns the given keys that have no deposit on the chain. It is nil without an execution client.
 	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)
 	// Stakes checks top-ups, withdrawals and consolidations. It is nil without an execution client.
 	Stakes *stake.Planner
@@ -122,7 +125,7 @@ type Service struct {
 	cfg Config
 	// repeats limits how often a pod can get the same keys.
 	repeats *ratelimit.Buckets
-	// seedKey decrypts seeds and imported keys; it lives as long as the process.
+	// seedKey decrypts the seeds and keys that clients upload. Each process generates its own and never stores it.
 	seedKey       hpke.PrivateKey
 	seedRecipient wire.Recipient
 	poolCounts    poolCounts

@@ -21,18 +21,19 @@ type Chain struct {
 	SlotsPerEpoch      int64
 }
 
-// watermarkMargin is added to the slot of a proof of termination, in slots. It allows for the clock that timed the proof
-// being behind the clock of the previous holder.
+// watermarkMargin is a safety margin in slots. A key's low watermark is at least this far after the slot in which its
+// previous holder was proven to have stopped. The margin is needed because the clock that recorded that time may be behind
+// the previous holder's clock.
 const watermarkMargin = 2
 
-// slotAt is the slot at a time, 0 before the genesis.
+// slotAt returns the beacon chain slot at time t, or 0 if t is before genesis.
 func (c Chain) slotAt(t time.Time) int64 {
 	return max(0, int64(t.Sub(c.GenesisTime)/time.Second)/c.SecondsPerSlot)
 }
 
-// signedUntil returns a slot whose low watermark covers the block, the target epoch and the source epoch in a history. The
-// watermark of a slot has the previous epoch as its source, so the slot must be at least one epoch after the history's
-// source.
+// signedUntil returns a slot that is high enough to serve as the low watermark for a signing history. The watermark must
+// cover the last block, and the target and source epochs of the last attestation. A watermark uses the epoch before its slot
+// as the source epoch. So the slot must be at least one epoch after the last attestation's source.
 func (c Chain) signedUntil(h *fsmpb.SigningHistory) int64 {
 	last := h.GetAttestation()
 	epoch := last.GetTarget()
@@ -43,7 +44,8 @@ func (c Chain) signedUntil(h *fsmpb.SigningHistory) int64 {
 }
 
 // signedRecently reports whether the keystores must be withheld because the remote signer used one of the keys in this epoch
-// or the one before. That applies only to a validator client that imports no low watermarks.
+// or the one before. Keystores are withheld only from a validator client that does not import low watermarks for slashing
+// protection.
 func (s *Service) signedRecently(view *fsm.View, body allocationBody, a *fsmpb.Allocation) bool {
 	if body.Recipient == nil || body.SlashingProtection || s.cfg.Chain == nil || a.GetRemote() {
 		return false
@@ -56,7 +58,7 @@ func (s *Service) signedRecently(view *fsm.View, body allocationBody, a *fsmpb.A
 	})
 }
 
-// watermarks are the low watermarks that the holder must import before it signs.
+// watermarks returns the low watermarks that the pod must import into its slashing protection before it signs.
 func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Allocation) wire.SlashingProtection {
 	chain := s.cfg.Chain
 	w := wire.SlashingProtection{
@@ -73,13 +75,13 @@ func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Alloc
 	return w
 }
 
-// justifiedTimeout limits how long a beacon node delays an allocation.
+// justifiedTimeout is how long an allocation request waits for the beacon node to report the justified epoch.
 const justifiedTimeout = 2 * time.Second
 
-// sourceEpoch returns the highest source epoch that earlier holders can have signed up to a slot. That is the justified
-// epoch, or a higher source in the keys' histories. It returns nil if the justified epoch is unknown. The holder then
-// assumes the highest possible source, which is safe, but stops its attestations for as long as the chain justifies no
-// epoch.
+// sourceEpoch returns an upper bound on the source epoch of the attestations that previous holders of the keys signed up to
+// the given slot. The bound is the justified epoch, or the highest source epoch in the keys' histories if that is higher.
+// sourceEpoch returns nil if the justified epoch is unknown. The new holder then assumes the highest possible source epoch.
+// That is safe, but the holder cannot attest while the chain fails to justify new epochs.
 func (s *Service) sourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.Allocation, slot int64) *int64 {
 	if s.cfg.JustifiedEpoch == nil {
 		return nil

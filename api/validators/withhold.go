@@ -16,7 +16,8 @@ var recentlySigned = wire.Reason{
 }
 
 // withheldKeystores returns why a request for keystores cannot succeed now, or nil if it can. It is called before a command
-// is proposed, so that a pod which waits for the end of a pause takes no keys, causes no deposit and adds no log entries.
+// is proposed, so that a pod that is waiting for a signing pause to end takes no keys, causes no deposit and adds no log
+// entries.
 func withheldKeystores(view *fsm.View, body allocationBody) *fsm.Refusal {
 	if body.Recipient == nil {
 		return nil

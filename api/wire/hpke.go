@@ -13,8 +13,8 @@ const (
 	KEMMLKEM768X25519 RecipientKem = 0x647a
 )
 
-// ErrSealed is wrapped by errors about messages that cannot be decrypted, because they were
-// encrypted for another key or request, or altered.
+// ErrSealed is wrapped by the error for a message that cannot be decrypted. Such a message was encrypted for another key or
+// another request, or was altered.
 var ErrSealed = errors.New("cannot decrypt message")
 
 // ErrRecipient is wrapped by errors about recipients with an unknown KEM or an invalid key.

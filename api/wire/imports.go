@@ -26,7 +26,7 @@ func ImportInfo(clusterID string) []byte {
 	return lengthPrefixed("keysteward/v1/import-keys", clusterID)
 }
 
-// AppendImport appends a key to a plaintext, which the caller must clear afterward. The plaintext should have [ImportRecord]
+// AppendImport appends a key to a plaintext, which the caller must zero after use. The plaintext should have [ImportRecord]
 // bytes of spare capacity. Otherwise it is reallocated, and copies of secrets remain in memory.
 func AppendImport(plaintext []byte, pubkey [importPubkey]byte, secret []byte) ([]byte, error) {
 	if len(secret) != importSecret {
@@ -35,7 +35,7 @@ func AppendImport(plaintext []byte, pubkey [importPubkey]byte, secret []byte) ([
 	return append(append(plaintext, pubkey[:]...), secret...), nil
 }
 
-// ImportRecords reads what AppendImport wrote. The yielded keys are parts of the plaintext.
+// ImportRecords reads what AppendImport wrote. The yielded secrets are not copies: they point into plaintext.
 func ImportRecords(plaintext []byte) (n int, records iter.Seq2[[importPubkey]byte, []byte], err error) {
 	n = len(plaintext) / ImportRecord
 	if n == 0 || n > MaxImport || len(plaintext)%ImportRecord != 0 {

@@ -8,13 +8,13 @@ import (
 
 // AllocationSecrets is the plaintext of [Allocation].Secrets.
 type AllocationSecrets struct {
-	// Fence is the allocation's fencing token. Clients reject one that is lower than one they have seen.
+	// Fence is the allocation's fencing token. A client rejects the secrets if it has already seen a higher token.
 	Fence int64 `json:"fence"`
 	// Keys has the keys in the same order as the allocation.
 	Keys []KeySecret `json:"keys"`
 }
 
-// KeySecret is one validator key. It prints as redacted.
+// KeySecret is one validator key. Its secret is redacted when it is printed or logged.
 type KeySecret struct {
 	// Pubkey is the BLS public key, 0x and 96 hex digits.
 	Pubkey string `json:"pubkey"`
@@ -57,7 +57,7 @@ func (s AllocationSecrets) LogValue() slog.Value { return slog.StringValue(s.Str
 // MarshalJSON redacts the secrets; [AllocationSecrets.Encode] does not.
 func (s AllocationSecrets) MarshalJSON() ([]byte, error) { return json.Marshal(s.String()) }
 
-// Encode returns the plaintext to encrypt. The caller clears it.
+// Encode returns the plaintext to encrypt. The caller must zero the plaintext after use.
 func (s AllocationSecrets) Encode() ([]byte, error) {
 	type bareKey KeySecret // bareKey lacks the methods that redact the secret.
 	bare := struct {

@@ -10,11 +10,11 @@ const (
 	MaxSignerBatch = 64
 )
 
-// SignerGreeting is a query string for /upcheck on the signer's port. It makes the node verify the caller's token ahead of
-// the caller's signing requests. The answer does not reveal the result.
+// SignerGreeting is a query string for /upcheck on the signer's port. It makes the node verify the caller's token in
+// advance, before the first signing request arrives. The answer does not reveal whether the token is valid.
 const SignerGreeting = "verify-token"
 
-// BatchedRequest stands for a POST to /api/v1/eth2/sign/KEY.
+// BatchedRequest is one signing request in a batch. It is equivalent to a POST to /api/v1/eth2/sign/KEY.
 type BatchedRequest struct {
 	Key    string `json:"key"`
 	Accept string `json:"accept"`

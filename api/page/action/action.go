@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// Request asks for a dialog.
+// Request has the input that is needed to build a dialog.
 type Request struct {
 	*httpserver.Call
 
@@ -27,11 +27,11 @@ type Request struct {
 // Dialog is a form that changes something.
 type Dialog struct {
 	Title, Text, Button string
-	// Choices are the values of the field `choice`, the safest first.
+	// Choices are the options for the form field `choice`. The safest option comes first.
 	Choices []Choice
-	// Reason adds the field `reason`.
+	// Reason adds the field `reason` to the form.
 	Reason bool
-	// Danger is nil if neither money nor slashing is at stake.
+	// Danger describes a risk of losing money or being slashed. It is nil if the action has no such risk.
 	Danger *Danger
 	// Seen identifies the state that the dialog describes. The form sends it back, and is rejected if the state has changed, so
 	// that a person confirms only what they have read.
@@ -48,7 +48,7 @@ type Choice struct {
 	Disabled           bool
 }
 
-// Danger is a consequence that a person confirms by typing a name.
+// Danger is a warning about a risky action. To proceed, the person must type the text in Name.
 type Danger struct {
 	Title, Text, Name, Button string
 	// Optional means that the danger applies only if the person picks the choice "confirmed".
@@ -75,7 +75,7 @@ var actions = map[string]struct {
 	"restore":  {restore, access.Admins, true, "/ui/cluster", "The restore was confirmed."},
 }
 
-// Offered reports whether the caller's role permits an action.
+// Offered reports whether the page shows the action to the caller. That depends on the caller's role and limits.
 func Offered(name string, c access.Caller) bool {
 	a := actions[name]
 	return slices.Contains(a.who.Roles, c.Role) && (!a.wholeCluster || !c.Limited())

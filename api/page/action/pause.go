@@ -37,7 +37,7 @@ func parseTarget(object string) (t *fsmpb.PauseTarget, named wire.PauseTargets) 
 	return t, named
 }
 
-// MayResume reports whether the caller's limits allow it to resume an object.
+// MayResume reports whether the caller's limits allow it to end the signing pause of the given target.
 func MayResume(c access.Caller, view *fsm.View, object string) bool {
 	t, _ := parseTarget(object)
 	return validators.MayResume(c, view, t)
