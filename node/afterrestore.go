@@ -9,9 +9,9 @@ import (
 
 const confirmInterval = 500 * time.Millisecond
 
-// AfterRestoreConfirmed delays a controller while a restored backup is unconfirmed, because
-// the state may not match the pods and clouds that exist. Every restore begins a new
-// session, so no controller continues into an unconfirmed state.
+// AfterRestoreConfirmed wraps a controller so that it does not start while a restore awaits the operator's confirmation.
+// Until then, the restored state may not match the pods and clouds that really exist. Checking at the start is enough,
+// because every restore begins a new leadership session, which restarts all controllers.
 func AfterRestoreConfirmed(d Controller) Controller {
 	return ControllerFunc(d.Name(), func(ctx context.Context, s *Session) error {
 		if s.View().RestoreOpen() {

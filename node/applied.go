@@ -6,8 +6,8 @@ import "github.com/hashicorp/raft"
 // as barriers.
 const maxSkipped = 64
 
-// appliedIndex returns the index up to which the log is applied. The library's own index includes
-// entries that only wait for the state machine, which after a restart can be the work of many seconds.
+// appliedIndex returns the index up to which the log is applied. The Raft library's AppliedIndex is not exact: it also
+// counts entries that are still queued for the state machine. After a restart, applying those entries can take many seconds.
 func (n *Node) appliedIndex() uint64 {
 	queued := n.raft.AppliedIndex()
 	return beforeNextCommand(n.cache, n.View().Meta().GetAppliedIndex(), queued)

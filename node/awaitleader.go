@@ -25,8 +25,8 @@ func (n *Node) AwaitLeader(ctx context.Context) (changed <-chan struct{}) {
 		if left <= 0 || ctx.Err() != nil || n.ctx.Err() != nil {
 			return changed
 		}
-		// The loop also polls: if a leader was wrongly taken to be down, its next request corrects that without closing the
-		// channel.
+		// Poll in addition to waiting on the channel. This node may have wrongly concluded that the leader is down. The leader's
+		// next request corrects that mistake, but does not close the channel.
 		sleep.UnlessCalled(ctx, min(left, n.cfg.HeartbeatTimeout/10), changed)
 	}
 }

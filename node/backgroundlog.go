@@ -20,8 +20,8 @@ type backgroundLog struct {
 	needsFollowers func() bool
 	// stepDown is called after a background write has failed, because Raft still believes that the write succeeded.
 	stepDown func()
-	// newest is the latest background write, and the only one that can be incomplete. A failed write is never replaced, so all
-	// later writes fail too.
+	// newest is the latest background write. All earlier writes have finished. After a failure, newest keeps pointing to the
+	// failed write, so all later writes fail too.
 	newest atomic.Pointer[backgroundWrite]
 }
 
@@ -35,8 +35,8 @@ type backgroundWrite struct {
 // StoreLog implements raft.LogStore.
 func (b *backgroundLog) StoreLog(l *raft.Log) error { return b.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. Only commands are written in the background. A configuration entry is not, because it
-// can make the leader the only voter, which commits without waiting for a follower.
+// StoreLogs implements raft.LogStore. Only commands are written in the background. A configuration entry is written
+// synchronously, because it can make the leader the only voter, and a sole voter commits without waiting for a follower.
 func (b *backgroundLog) StoreLogs(logs []*raft.Log) error {
 	if err := b.awaitAll(); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (b *backgroundLog) DeleteRange(from, to uint64) error {
 	return b.LogStore.DeleteRange(from, to)
 }
 
-// await returns nil when the entries up to an index are on disk.
+// await waits until all entries up to index are on disk. It returns an error if writing them failed.
 func (b *backgroundLog) await(index uint64) error {
 	w := b.newest.Load()
 	if w == nil || index < w.first {
@@ -85,7 +85,7 @@ func (b *backgroundLog) awaitAll() error { return b.await(^uint64(0)) }
 func (n *Node) newBackgroundLog() *backgroundLog {
 	return &backgroundLog{
 		LogStore: n.cfg.wrapLog(n.store), needsFollowers: n.needsFollowers,
-		// The barrier's entry cannot be stored either, and Raft makes a leader step down when it cannot store an entry.
+		// Raft makes a leader step down when it cannot store an entry. A barrier triggers that, because its write fails too.
 		stepDown: func() { n.raft.Barrier(0) },
 	}
 }

@@ -12,8 +12,9 @@ import (
 // tick advances cluster time: at every interval it proposes the time that has elapsed on the monotonic clock. Time without a
 // leader is not counted.
 //
-// It also detects a leader that keeps its leadership but cannot commit: after several failed ticks in a row, the node stops.
-// It counts failures instead of measuring their duration, so that a process that was merely paused does not stop.
+// tick also detects a leader that keeps its leadership but cannot commit: after several failed ticks in a row, the node
+// stops. tick counts the failures instead of measuring how long they last, so that a node does not stop merely because its
+// process was paused.
 func (s *Session) tick(ctx context.Context) {
 	ticker := time.NewTicker(s.node.cfg.TickInterval)
 	defer ticker.Stop()

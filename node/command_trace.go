@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// appliedEntry has the results of one log entry and when it was applied.
+// appliedEntry holds the results of the commands in one log entry, and the times at which applying it began and ended.
 type appliedEntry struct {
 	results      []fsm.Result
 	began, ended time.Time
@@ -95,7 +95,7 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 	}
 	level := n.cfg.RequestLevel
 	if cmd.GetRequestId() == "" {
-		level = min(level, slog.LevelDebug) // Controllers log their own work.
+		level = min(level, slog.LevelDebug) // Controllers log their own work, so their commands need only debug level.
 	}
 	if cmd.GetTick() != nil || !n.log.Enabled(ctx, level) {
 		return
@@ -133,7 +133,8 @@ func (s *Session) trace(ctx context.Context, span trace.Span, cmd *fsmpb.Command
 	step("apply", o.timing.began, o.timing.ended)
 }
 
-// noteOrigin remembers the request that causes a controller's work.
+// noteOrigin records which request asked for a pod's keys or acted on a logical cloud. The controller that later does the
+// work can then refer to that request.
 func (n *Node) noteOrigin(ctx context.Context, cmd *fsmpb.Command, o outcome) {
 	object := ""
 	switch b := cmd.GetBody().(type) {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// CommitMinute describes the commits of one minute on this node as leader.
+// CommitMinute summarizes the log entries that this node committed as leader during one minute.
 type CommitMinute struct {
 	Start       time.Time
 	Entries     int64
@@ -45,7 +45,7 @@ func (c *commitTimes) observe(now time.Time, took time.Duration) {
 	h.buckets[min(bucket, commitBuckets-1)]++
 }
 
-// lastHour returns the minutes with commits, oldest first.
+// lastHour returns the statistics of each minute in the last hour that had commits, oldest first.
 func (c *commitTimes) lastHour(now time.Time) (list []CommitMinute) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,5 +66,6 @@ func (h *commitHistogram) percentile(p int64) time.Duration {
 	return time.Duration(float64(firstCommitBucket) * math.Pow(commitBucketRatio, float64(bucket)))
 }
 
-// Commits returns the minutes of the last hour in which this node committed entries, oldest first.
+// Commits returns commit statistics for each minute of the last hour, oldest first. It omits the minutes in which this node
+// committed nothing.
 func (n *Node) Commits() []CommitMinute { return n.metrics.commits.lastHour(time.Now()) }

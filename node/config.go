@@ -21,9 +21,9 @@ type Config struct {
 	Name string
 	// DataDir holds the log, the snapshots and the node's ID.
 	DataDir string
-	// MinFreeDisk is the free space in bytes below which the node is not ready and leads
-	// only if no other member can. 0 means [DefaultMinFreeDisk] or 5 % of the disk,
-	// whichever is less; a negative number disables the check.
+	// MinFreeDisk is the required free disk space in bytes. With less space, the node is not ready, and it leads only if no
+	// other member can. 0 means [DefaultMinFreeDisk] or 5 % of the disk, whichever is less. A negative number disables the
+	// check.
 	MinFreeDisk int64
 	// SnapshotsKept is the number of snapshots that stay on disk. 0 means [DefaultSnapshotsKept].
 	SnapshotsKept int
@@ -32,13 +32,13 @@ type Config struct {
 	// APIAdvertise is the URL of this node's API.
 	APIAdvertise string
 
-	// HeartbeatTimeout is the time without a message from the leader before an election.
+	// HeartbeatTimeout is how long a follower waits for a message from the leader before it starts an election.
 	HeartbeatTimeout time.Duration
 	// ElectionTimeout is the time after which a candidate tries again. It must be at least HeartbeatTimeout, which is also the
 	// default.
 	ElectionTimeout time.Duration
-	// LeaseTimeout is the time without a quorum after which a leader steps down. It must be at most half of HeartbeatTimeout,
-	// which is also the default.
+	// LeaseTimeout is how long a leader may be out of contact with a quorum before it steps down. The default and the maximum
+	// are half of HeartbeatTimeout.
 	LeaseTimeout time.Duration
 	// TickInterval is the time between two log entries that advance cluster time.
 	TickInterval time.Duration
@@ -59,7 +59,7 @@ type Config struct {
 	Tracer trace.Tracer
 	// Origins records which request caused a controller's work. It may be nil.
 	Origins *tracing.Origins
-	// RequestLevel is the log level of commands.
+	// RequestLevel is the level at which the node logs each proposed command.
 	RequestLevel slog.Level
 
 	// Only tests set the following fields. free measures the free disk space, and diskInterval is the time between two
@@ -72,8 +72,8 @@ type Config struct {
 
 // Sealer reports whether this node has a usable key-encryption key.
 type Sealer interface {
-	// Usable reports whether this node can decrypt the secrets in the view, and gives the reason if it cannot. Such a node
-	// votes and replicates, but does not lead.
+	// Usable reports whether this node can decrypt the secrets in the view, and gives the reason if it cannot. A node that
+	// cannot decrypt them still votes and replicates, but does not lead.
 	Usable(view *fsm.View) (reason string, ok bool)
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/stablestore"
 )
 
-// formatFile contains the format of the data folder:
+// formatFile is the name of the file that holds the format version of the data folder:
 //
 //	1  no such file: term and vote are in the log store only
 //	2  term and vote are in package stablestore, with a copy in the log store
@@ -57,8 +57,8 @@ func (f *folder) format() (int, error) {
 	return format, nil
 }
 
-// verifyStable compares the term and the vote in the stable store with their copies in the log store. A copy is written
-// first, so it can be newer than the value in the stable store, but never older.
+// verifyStable compares the term and the vote in the stable store with their copies in the log store. Each value is written
+// to the log store first. So the copy can be newer than the value in the stable store, but never older.
 func (f *folder) verifyStable(inLog raftlog.Found) error {
 	format, err := f.format()
 	if err != nil || format < dataFormat {
@@ -89,9 +89,9 @@ func (f *folder) verifyStable(inLog raftlog.Found) error {
 
 // openStable opens the stable store, which holds the term and the vote. The folder must have been verified.
 //
-// The store is created from the copies in the log store if the folder has format 1, or if the two stores differ. They differ
-// after the previous version has run on the folder, or after a crash between the two writes of a value. A new store becomes
-// valid when the format file is written.
+// If the folder has format 1, or if the two stores differ, the stable store is created from the copies in the log store. The
+// stores can differ after the previous release has run on the folder, or after a crash between writing a copy and writing
+// the value itself. In a folder of format 1, the new store counts only once the format file has been written.
 func (f *folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(error)) (*stablestore.Store, error) {
 	format, err := f.format()
 	if err != nil {

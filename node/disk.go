@@ -17,7 +17,7 @@ import (
 const (
 	// DefaultMinFreeDisk is the free space required on large disks, in bytes.
 	DefaultMinFreeDisk = 256 << 20
-	// minFreePart sets the free space required on smaller disks: one twentieth of their size.
+	// minFreePart is a divisor: on smaller disks, one twentieth of the disk must be free.
 	minFreePart  = 20
 	diskInterval = 2 * time.Second
 )
@@ -71,8 +71,8 @@ func (d *Disk) required(all uint64) uint64 {
 	return uint64(d.min)
 }
 
-// refresh measures the free space. Once a disk is low, it needs an eighth more than the required space to count as healthy
-// again, so that small writes do not toggle the state.
+// refresh measures the free space. Once the disk is low on space, it counts as healthy again only when the free space
+// exceeds the minimum by an eighth. This keeps small writes from toggling the state.
 func (d *Disk) refresh() {
 	s, err := d.ask(d.folder)
 	d.mu.Lock()
@@ -137,14 +137,14 @@ func (d *Disk) Collect(ch chan<- prometheus.Metric) {
 	emit(diskLow, gauge.OneIf(d.low))
 }
 
-// Disk returns the free space of the data folder.
+// Disk returns the monitor that measures the free space of the data folder.
 func (n *Node) Disk() *Disk { return n.disk }
 
 // watchDisk periodically checks the data folder and all other reasons why the node can be unfit to lead.
 //
-// An unfit leader transfers leadership. A full disk would stop it, and clients would have to wait for an election. With
-// expired certificates it would keep its connections to the members, but clients could not reach it. If no other voter is
-// fit, the node continues to lead.
+// An unfit leader transfers leadership early, for two reasons. If its disk filled up, the leader would stop, and clients
+// would have to wait for an election. If its certificates expired, it would stay connected to the members, but clients could
+// not reach it. If no other voter is fit, the node continues to lead.
 func (n *Node) watchDisk(ctx context.Context) {
 	for unfitChecks := 0; ; {
 		n.disk.refresh()
@@ -182,8 +182,8 @@ func (n *Node) unfitReason() string {
 	return ""
 }
 
-// transferToFit transfers leadership to a voter whose last report showed no problem. If ignoreSilent is true, that includes
-// voters that have stopped answering, since the cause may be this leader's own invalid certificate.
+// transferToFit transfers leadership to a voter whose last report showed no problem. If ignoreSilent is true, voters that
+// have stopped answering are candidates too, because the cause may be this leader's own invalid certificate.
 func (n *Node) transferToFit(ctx context.Context, reason string, ignoreSilent bool) {
 	n.log.Warn("transferring leadership: leader unhealthy", "reason", reason)
 	err := n.transferTo(ctx, func(s raft.Server) bool {
@@ -199,7 +199,7 @@ func (n *Node) transferToFit(ctx context.Context, reason string, ignoreSilent bo
 // since the node opened it. Nothing may be written into the new folder.
 func (n *Node) FolderLost() error { return n.folder.held.check() }
 
-// lostFolderWait bounds the leadership transfer of a node without a data folder.
+// lostFolderWait is how long a node that has lost its data folder tries to transfer leadership before it stops.
 const lostFolderWait = 2 * time.Second
 
 // stopWithoutFolder transfers leadership and stops the node.

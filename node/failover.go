@@ -46,16 +46,17 @@ import (
 //     still a follower in that term. The transport passes no request to Raft between this check and TimeoutNow.
 //  4. A node that is sealed, unfit or shutting down grants pre-votes, but never asks for them.
 //
-// Two rules make a split vote unlikely. Voters begin to ask in the order of their IDs. If two with equal logs ask each
-// other, only the one with the higher ID yields.
+// Two rules make a split vote unlikely. Voters begin to ask in the order of their IDs. If two voters with equal logs ask
+// each other, only the voter with the higher ID yields.
 //
 // Raft's safety depends on none of this: the result is an ordinary election that begins early.
 
 const (
-	// rankDelay staggers the voters: each waits this long for every voter with a lower ID before it first asks for pre-votes.
+	// rankDelay keeps the voters from asking for pre-votes at the same time. The voter with the lowest ID asks at once, the
+	// next one waits for one rankDelay, the third for two, and so on.
 	rankDelay = 10 * time.Millisecond
-	// preVoteInterval is the time between two rounds of pre-votes. Other voters may notice a moment later that the leader is
-	// down.
+	// preVoteInterval is the time between two rounds of pre-votes. Several rounds can be necessary, because other voters may
+	// notice a moment later that the leader is down.
 	preVoteInterval = 2 * time.Millisecond
 )
 
@@ -101,7 +102,7 @@ func (n *Node) checkLeader(ctx context.Context) {
 }
 
 // gatherMajority asks for pre-votes until a quorum, including this node, has found the leader down and would elect this
-// node. It returns false if r becomes invalid first, or if this node is not a voter.
+// node. It returns false if r becomes invalid before the quorum is reached, or if this node is not a voter.
 func (n *Node) gatherMajority(ctx context.Context, r *leaderDown, voters []raft.Server, quorum int) bool {
 	slices.SortFunc(voters, func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
 	rank := slices.IndexFunc(voters, func(s raft.Server) bool { return string(s.ID) == n.ID() })

@@ -13,13 +13,12 @@ import (
 // node was running. Later writes are lost, so the node must stop.
 var ErrFolderLost = errors.New("the data folder was deleted or replaced while the node ran")
 
-// heldFiles are the folders and files that identify a data folder and are never replaced
-// while the node runs. They stay open, because file systems may reuse the inode number of a
-// closed file.
+// heldFiles detects that a data folder was deleted or replaced. It tracks folders and files that the node never replaces
+// while it runs. It keeps them open, because a file system may reuse the inode number of a closed file.
 type heldFiles struct {
 	mu    sync.Mutex
 	files []*os.File
-	// missing is the result of the last check by checkTwice.
+	// missing is the error that checkTwice found in its latest check, or nil.
 	missing error
 }
 
@@ -74,7 +73,7 @@ func (h *heldFiles) checkTwice() error {
 	return err
 }
 
-// lastCheck returns the result of the last check.
+// lastCheck returns the error that checkTwice found in its latest check, or nil.
 func (h *heldFiles) lastCheck() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

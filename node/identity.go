@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
-// Opening a data folder can fail with these errors. Nothing in the folder was changed then.
+// Opening a data folder can fail with these errors. In both cases the folder is left unchanged.
 var (
 	// ErrForeignFolder says that the folder contains data that does not belong to this node.
 	ErrForeignFolder = errors.New("not the data folder of a keysteward node")
@@ -33,9 +33,9 @@ const (
 type folder struct {
 	path   string
 	nodeID string
-	// held includes the lock, which is released when the files are closed.
+	// held keeps the folder's permanent files open. One of them is the lock file, so closing them unlocks the folder.
 	held *heldFiles
-	// belongs names the cluster that the node belongs to.
+	// belongs records which cluster the node belongs to.
 	belongs clusterRecord
 	restore reportedRestore
 }

@@ -16,8 +16,8 @@ import (
 // clusterFile contains the ID of the node's cluster, followed by the word "joining" while the node is joining. The file is
 // written before the node asks to be added.
 //
-// The log cannot replace this file, since its entries may not be applied yet. If a node has a log but is not a member, the
-// word shows whether the node has yet to join or was removed.
+// The cluster ID is also in the log, but the log's entries may not be applied yet. The word "joining" matters for a node
+// that has a log but is not a member: it shows whether the node has yet to join or was removed.
 const clusterFile = "cluster"
 
 const joiningWord = " joining"
@@ -91,9 +91,8 @@ func (f *folder) read() (cluster string, joining bool) {
 	return f.belongs.cluster, f.belongs.joining
 }
 
-// ClusterID returns the ID of the cluster that the node belongs to or is joining. It is
-// known before the log is applied, and empty for a new node or before the cluster's first
-// session.
+// ClusterID returns the ID of the cluster that the node belongs to or is joining. The ID is known even before the log is
+// applied. It is empty on a new node, and before the cluster's first leadership session.
 func (n *Node) ClusterID() string {
 	if id := n.View().Meta().GetClusterId(); id != "" {
 		return id
@@ -116,5 +115,5 @@ func (n *Node) RecordJoining(clusterID string) error {
 	return n.folder.recordCluster(clusterID, true)
 }
 
-// RecordJoined stores on disk that the node votes in its cluster.
+// RecordJoined stores on disk that the node has finished joining and is now a voter.
 func (n *Node) RecordJoined() error { return n.folder.recordCluster(n.ClusterID(), false) }

@@ -18,9 +18,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// followLeadership calls start each time that this node becomes the leader. The function that start returns must end that
-// leadership and wait until it has ended. Every value on the channel ends the previous leadership, because two true values
-// in a row mean that leadership was lost and regained.
+// followLeadership calls start each time that this node becomes the leader. start returns a function, end, which must stop
+// the leader's work and wait for it. followLeadership calls end for every value that arrives on the channel, even for true:
+// two true values in a row mean that leadership was lost and regained.
 func followLeadership(ctx context.Context, leading <-chan bool, start func(context.Context) (end func())) {
 	end := func() {}
 	defer func() { end() }()
@@ -40,8 +40,7 @@ func followLeadership(ctx context.Context, leading <-chan bool, start func(conte
 
 var errStuck = errors.New("controller does not stop")
 
-// startLeadership runs a leadership until the returned function is called, which waits for
-// everything in it to stop.
+// startLeadership starts the leader's work in the background. The returned function stops that work and waits for it.
 func (n *Node) startLeadership(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -70,15 +69,15 @@ func (n *Node) runLeadership(ctx context.Context) error {
 	if err := n.awaitEligible(ctx); err != nil {
 		return err
 	}
-	// The reports are left over from an earlier leadership.
+	// Discard the members' status reports from the last time that this node led.
 	n.reports.Clear()
 	for ctx.Err() == nil {
 		term, err := n.beginSession(ctx)
 		if err != nil {
 			return err
 		}
-		// Followers learn from the next entry that the session's first entry is committed. Without this barrier they would learn
-		// it up to 80 ms later.
+		// Followers learn that the session's first entry is committed when they receive the next entry. This barrier is that next
+		// entry. Without it, they would learn of the commit up to 80 ms later.
 		_ = n.raft.Barrier(n.cfg.CommitTimeout).Error()
 		n.log.Info("leadership session started", "session", term, "node", n.ID())
 		n.runSession(ctx, term)
@@ -90,9 +89,9 @@ func (n *Node) runLeadership(ctx context.Context) error {
 	return nil
 }
 
-// runSession runs a session until leadership ends or a restored backup replaces the state,
-// which invalidates earlier decisions. It returns when everything in the session has
-// stopped, so all its proposals precede the next session in the log.
+// runSession runs a session until leadership ends or a backup is restored. A restore ends the session because it invalidates
+// decisions that were based on the old state. runSession returns only when all of the session's goroutines have stopped, so
+// the session's proposals precede the next session in the log.
 func (n *Node) runSession(ctx context.Context, term uint64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -115,7 +114,7 @@ func (n *Node) runSession(ctx context.Context, term uint64) {
 	newSession(n, term).run(ctx)
 }
 
-// beginSession logs the beginning of a session and returns its number, the entry's term.
+// beginSession commits the log entry that begins a session. It returns the session's number, which is that entry's term.
 func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 	clusterID := make([]byte, 16)
 	_, _ = rand.Read(clusterID) // Read never fails.
@@ -167,7 +166,7 @@ func (n *Node) commit(ctx context.Context, what string, op func() error) error {
 }
 
 // cannotCommit reports whether an error can mean that a leader is unable to commit. Errors about lost leadership do not
-// count, because a healthy leader gets them too after its process was paused.
+// count, because a healthy leader also gets such errors after its process was paused.
 func cannotCommit(err error) bool {
 	return !errors.Is(err, raft.ErrNotLeader) && !errors.Is(err, raft.ErrLeadershipLost) &&
 		!errors.Is(err, fsm.Refused(fsm.StaleSession))

@@ -7,8 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderDownAddress replaces the sender's address in a pre-vote request to mark it as the question "is the leader down for
-// you too?". A member of an older version passes such a request to Raft, which denies it while it has a leader.
+// leaderDownAddress is sent instead of the sender's address to mark a pre-vote request for an early election. Such a request
+// asks "is the leader down for you too?". A member that runs an older version passes the request to Raft, and Raft denies it
+// as long as it knows a leader.
 const leaderDownAddress = "refused-by-the-leader"
 
 // position identifies a log entry.
@@ -35,7 +36,8 @@ type leaderDown struct {
 	last position
 	// deadline is when the record expires.
 	deadline time.Time
-	// yieldFor is how long a granted pre-vote binds this node.
+	// yieldFor is how long this node yields after it grants a pre-vote: it neither asks for pre-votes nor grants one to a
+	// different voter.
 	yieldFor time.Duration
 
 	// asking is true once this node has tried to ask for pre-votes.
@@ -45,12 +47,13 @@ type leaderDown struct {
 	grantedAt time.Time
 }
 
-// downTracker keeps the current leaderDown record until a leader or a candidate is heard. The transport passes every request
-// through intercept before Raft gets it. So no other member can change this node's log or term while a record is valid.
+// downTracker keeps the current leaderDown record until a request arrives from a leader or a candidate. The transport passes
+// every request through intercept before Raft gets it. So no other member can change this node's log or term while a record
+// is valid.
 type downTracker struct {
 	mu      sync.Mutex
 	current *leaderDown
-	// received is the last entry that was passed to Raft, which may still be writing it.
+	// received is the last log entry that the transport passed to Raft. Raft may still be writing that entry.
 	received position
 	// abandoned is the last term that this node has ended with an early election.
 	abandoned uint64
@@ -66,15 +69,16 @@ func (t *downTracker) record(self string, term uint64, last position, deadline t
 	return t.current
 }
 
-// isDown reports whether the leader of this term has refused a connection and was not heard since.
+// isDown reports whether the leader of this term has refused a connection and has sent no request since then.
 func (t *downTracker) isDown(term uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.current != nil && t.current.term == term
 }
 
-// intercept inspects a request before Raft gets it. It answers a pre-vote for an early election itself, and then returns
-// true. Every request other than a pre-vote comes from a leader or a candidate, and discards the current record.
+// intercept inspects a request before Raft gets it. If the request is a pre-vote for an early election, intercept answers it
+// and returns true. Any request other than a pre-vote shows that a leader or a candidate exists, so intercept discards the
+// leaderDown record.
 func (t *downTracker) intercept(rpc raft.RPC) (answered bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -94,7 +98,7 @@ func (t *downTracker) intercept(rpc raft.RPC) (answered bool) {
 	return false
 }
 
-// grant decides about a pre-vote for an early election. The caller holds the mutex.
+// grant decides whether to grant a pre-vote for an early election. The caller holds the mutex.
 func (t *downTracker) grant(q *raft.RequestPreVoteRequest) bool {
 	r := t.current
 	asker := string(q.ID)
@@ -119,7 +123,7 @@ func (t *downTracker) valid(r *leaderDown) bool {
 	return r != nil && r == t.current && r.term > t.abandoned && time.Now().Before(r.deadline)
 }
 
-// yields reports whether this node is still bound by a pre-vote that it has granted.
+// yields reports whether this node has granted a pre-vote within the last yieldFor.
 func (r *leaderDown) yields() bool { return time.Since(r.grantedAt) < r.yieldFor }
 
 // mayAsk reports whether r is valid, and whether this node may ask for pre-votes now. It marks this node as asking.

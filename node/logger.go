@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLogger passes messages of the Raft library to slog. Once leaving returns true, errors
-// of closed connections are logged at debug level.
+// raftLogger passes messages of the Raft library to slog. The function leaving reports whether the node is shutting down.
+// Connection errors are expected then, so they are logged at debug level.
 func raftLogger(to *slog.Logger, leaving func() bool) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Info, Output: discard{}})
 	l.RegisterSink(&sink{to.With("part", "raft"), leaving})
@@ -44,8 +44,8 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	s.to.Log(context.Background(), to, msg, args...) //nolint:sloglint // messages of the library
 }
 
-// aboutConnections reports whether the arguments contain a connection error, as expected
-// while a node stops.
+// aboutConnections reports whether the arguments of a log message contain a connection error. Such errors are expected while
+// a node stops.
 func aboutConnections(args []any) bool {
 	for _, arg := range args {
 		err, ok := arg.(error)

@@ -13,8 +13,8 @@ import (
 // Configuration is the Raft configuration as this node knows it. It may not be committed
 // yet, and other nodes may have another one.
 type Configuration struct {
-	// Index is the log index of the newest committed configuration, or 0 if this node does not lead. A membership change passes
-	// this index, and fails if the configuration has changed since.
+	// Index is the log index of the newest committed configuration, or 0 if this node does not lead. Callers pass Index to a
+	// membership change, which then fails if the configuration has changed in the meantime.
 	Index   uint64
 	Members []Member
 }
@@ -25,8 +25,8 @@ type Member struct {
 	// Address has the form host:port.
 	Address string
 	Voter   bool
-	// Stored is set only while the member is reached at an address other than the one in the Raft configuration. It then holds
-	// the address in the configuration. See [Node.UseAddress].
+	// Stored is the member's outdated address in the Raft configuration, if the member has moved to Address. Otherwise it is
+	// empty. See [Node.UseAddress].
 	Stored string
 }
 
@@ -74,8 +74,9 @@ func (c Configuration) Without(id string) Configuration {
 
 // Configuration returns the newest configuration. It has no members until the node is part of a cluster.
 //
-// The Raft library does not return the index of a configuration, so Index is taken from the newest committed one. The index
-// is read before the members. If the members are newer than the index, a change that passes the index fails safely.
+// The Raft library does not return the index of a configuration, so Index is the index of the newest committed
+// configuration. Index is read before Members, so it can be outdated but never too new. A membership change with an outdated
+// index fails safely.
 func (n *Node) Configuration() (Configuration, error) {
 	var c Configuration
 	if n.raft.State() == raft.Leader {
@@ -112,7 +113,7 @@ func (n *Node) membersIndex() uint64 {
 	return list[0].ConfigurationIndex
 }
 
-// changeTimeout bounds the wait for an earlier configuration change.
+// changeTimeout is how long a configuration change waits for the previous change to finish.
 const changeTimeout = 2 * time.Second
 
 // AddNonvoter adds a non-voting member if the configuration still has the given index. Adding a member twice has no effect.
@@ -124,7 +125,7 @@ func (n *Node) AddNonvoter(id, address string, index uint64) error {
 	})
 }
 
-// Promote makes a member a voter. The index and the errors are as for [Node.AddNonvoter]. The member should have caught up,
+// Promote makes a member a voter. See [Node.AddNonvoter] for the index and the errors. The member should have caught up,
 // since the quorum may depend on it immediately.
 func (n *Node) Promote(id, address string, index uint64) error {
 	return n.change("promote "+id, index, func() raft.IndexFuture {
@@ -132,7 +133,7 @@ func (n *Node) Promote(id, address string, index uint64) error {
 	})
 }
 
-// Remove removes a member. The index and the errors are as for [Node.AddNonvoter]. The caller must check that the remaining
+// Remove removes a member. See [Node.AddNonvoter] for the index and the errors. The caller must check that the remaining
 // members have a quorum.
 func (n *Node) Remove(id string, index uint64) error {
 	return n.change("remove "+id, index, func() raft.IndexFuture {

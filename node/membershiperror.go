@@ -6,14 +6,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// MembershipCode says why members or leadership were not changed. The values are stable.
+// MembershipCode says why a membership change or a leadership transfer failed. The values are stable.
 type MembershipCode string
 
 // These are the codes of a [MembershipError].
 const (
 	// NotMember means that the cluster has no such member.
 	NotMember MembershipCode = "not-a-member"
-	// QuorumAtRisk means that the remaining voters that answer would not be a majority.
+	// QuorumAtRisk means that too few of the remaining voters are reachable to form a majority.
 	QuorumAtRisk MembershipCode = "quorum-at-risk"
 	// LessTolerant means that the cluster would tolerate fewer failures, and that the change was not forced.
 	LessTolerant MembershipCode = "less-tolerant"
@@ -27,8 +27,8 @@ const (
 	MembersBusy MembershipCode = "members-busy"
 )
 
-// MembershipError says that members or leadership were not changed. Detail tells the
-// operator why, and what to do.
+// MembershipError says that a membership change or a leadership transfer failed. Detail tells the operator why, and what to
+// do.
 type MembershipError struct {
 	Code   MembershipCode
 	Detail string

@@ -13,7 +13,8 @@ import (
 
 type metrics struct {
 	commands *prometheus.CounterVec
-	// counters caches the counters of commands by commandKey, which saves building and hashing the labels for every command.
+	// counters maps a commandKey to its counter in commands. This cache avoids building and hashing the labels for every
+	// command.
 	counters      sync.Map
 	commandTook   prometheus.Histogram
 	entryCommands prometheus.Histogram
@@ -65,7 +66,7 @@ type commandKey struct {
 	outcome string
 }
 
-// command counts a command.
+// command increments the counter for the command's kind and outcome.
 func (m *metrics) command(cmd *fsmpb.Command, outcome string) {
 	key := commandKey{reflect.TypeOf(cmd.GetBody()), outcome}
 	counter, ok := m.counters.Load(key)
@@ -75,7 +76,7 @@ func (m *metrics) command(cmd *fsmpb.Command, outcome string) {
 	counter.(prometheus.Counter).Inc()
 }
 
-// entry records a log entry with this many commands.
+// entry records the metrics of one log entry: its number of commands, and how long it took to commit and apply.
 func (m *metrics) entry(commands int, timing entryTiming) {
 	m.entryCommands.Observe(float64(commands))
 	if !timing.began.IsZero() {

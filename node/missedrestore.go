@@ -14,12 +14,13 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// restoreFile contains the highest restore number that another member reported before this node had applied that restore.
-// The number is kept on disk because that member may be unreachable after this node restarts.
+// restoreFile records that this node is behind on restores, which are numbered. When another member reports a restore that
+// this node has not applied, the highest such number is written to this file. The number is kept on disk because that member
+// may be unreachable after this node restarts.
 const restoreFile = "reported-restore"
 
-// ErrMissedRestore means that a restore or a recovery has replaced the state on other members, but not on this node. The
-// holders and signing histories in this node's state may be wrong.
+// ErrMissedRestore means that a restore or a recovery has replaced the state on other members, but not on this node. This
+// node's state may be wrong about which pods hold keys and about what the keys have signed.
 var ErrMissedRestore = errors.New("this node missed a restore")
 
 // reportedRestore is the content of the restore file.
@@ -27,7 +28,7 @@ type reportedRestore struct {
 	number atomic.Uint64
 
 	mu sync.Mutex
-	// stored is the number on disk. It is lower than number after a failed write.
+	// stored is the value in the file. After a failed write it is lower than the value in memory.
 	stored uint64
 }
 
@@ -48,8 +49,8 @@ func (f *folder) readRestore() error {
 	return nil
 }
 
-// forgetRestore deletes the restore file. Only a recovery may do that, because its operator confirms that all other members
-// are lost.
+// forgetRestore deletes the restore file. Only [Recover] may call it, because the operator who runs a recovery confirms that
+// all other members are lost.
 func (f *folder) forgetRestore() error {
 	if err := os.Remove(filepath.Join(f.path, restoreFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("delete the number of the last restore: %w", err)
@@ -59,7 +60,7 @@ func (f *folder) forgetRestore() error {
 
 func (n *Node) appliedRestore() uint64 { return n.View().Meta().GetRestore().GetNumber() }
 
-// LastRestore returns the highest number of a restore that this node has applied or heard of.
+// LastRestore returns the number of the latest restore that this node has applied or that another member has reported.
 func (n *Node) LastRestore() uint64 { return max(n.appliedRestore(), n.folder.restore.number.Load()) }
 
 // RecordRestore stores another member's [Node.LastRestore]. If the write fails, the number still takes effect in memory, and

@@ -10,10 +10,11 @@ import (
 
 // moves overrides the addresses in the Raft configuration for members that were found at a new address. The configuration
 // itself cannot change without a leader. An override affects only where this node connects: votes and quorums count IDs, and
-// every connection names the ID of the node that it is meant for.
+// every connection begins with the ID of its intended recipient.
 type moves struct{ byID sync.Map }
 
-// move is the override for one member. It applies only while the configuration still has the address in from.
+// move is the override for one member. It applies only while the configuration still lists the member at its old address
+// (from).
 type move struct{ from, to raft.ServerAddress }
 
 func (m *moves) address(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
@@ -33,7 +34,7 @@ func (m *moves) forgetOutdated(s raft.Server) {
 	}
 }
 
-// servers returns the newest configuration, with the addresses at which members are now.
+// servers returns the newest configuration, with the current address of each member that has moved.
 func (n *Node) servers() []raft.Server {
 	list := slices.Clone(n.storedServers())
 	for i, s := range list {
@@ -60,8 +61,8 @@ func (n *Node) UseAddress(m Member, address string) {
 	n.trans.moves.byID.Store(raft.ServerID(m.ID), move{from: raft.ServerAddress(stored), to: raft.ServerAddress(address)})
 }
 
-// StoreAddress writes the address of a moved member into the configuration. The index and the errors are as for
-// [Node.AddNonvoter].
+// StoreAddress writes the address of a moved member into the configuration. See [Node.AddNonvoter] for the index and the
+// errors.
 //
 // Raft rejects two members with the same address and changes one member at a time, so two members that swapped addresses
 // would block each other. StoreAddress therefore first stores an equivalent spelling with a zero before the port, such as

@@ -44,21 +44,21 @@ type Node struct {
 	leader  leaderSignal
 	caught  atomic.Bool
 	leaving atomic.Bool
-	// transfers counts the consecutive leadership transfers while this node was not eligible to lead, and lastTransfer is the
-	// time of the latest one.
+	// transfers counts how many times in a row this node has tried to transfer leadership because it was not eligible to lead.
+	// lastTransfer is the time of the latest attempt.
 	transfers    int
 	lastTransfer time.Time
-	// reports maps a node ID to its lastReport. It is cleared when a leadership begins.
+	// reports maps a node ID to its lastReport. It is cleared when this node becomes the leader.
 	reports sync.Map
 
 	controllers []Controller
-	// working has the names of the running controllers as its keys.
+	// working is the set of the names of the running controllers.
 	working sync.Map
 	// ctx is canceled when the node closes or fails.
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	// life guards begun, and ensures that nothing starts once the node closes.
+	// life guards begun. It also ensures that no goroutine starts once the node is closing.
 	life   sync.Mutex
 	begun  bool
 	close  func() error
@@ -73,8 +73,9 @@ const (
 	trailingLogs = 131_072
 )
 
-// Open opens the node's data folder and connects to the members that its log names. The node then votes and replicates, but
-// opens no leadership session before Start. The node owns the link: Close closes it, and so does Open if it fails.
+// Open opens the node's data folder and connects to the members that are listed in its log. The node then votes and
+// replicates, but opens no leadership session before Start. The node owns the link: Close closes it, and so does Open if it
+// fails.
 func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	cfg.RaftAdvertise = link.Advertised()
 	failpoint.SetNode(cfg.Name)
@@ -121,8 +122,8 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	return n, nil
 }
 
-// Start allows the node to lead, with these controllers in each of its sessions. Only the
-// first call has an effect.
+// Start allows the node to lead. The controllers run in each of the node's leadership sessions. Only the first call has an
+// effect.
 func (n *Node) Start(controllers ...Controller) {
 	n.life.Lock()
 	defer n.life.Unlock()
@@ -139,7 +140,7 @@ func (n *Node) Start(controllers ...Controller) {
 
 func (n *Node) startRaft() error {
 	logger := raftLogger(n.log, n.leaving.Load)
-	// Raft would create the folder readable by other users.
+	// Create the folder here, because Raft would make it readable by other users.
 	if err := os.MkdirAll(n.snapshotsPath(), 0o700); err != nil {
 		return fmt.Errorf("open snapshots: %w", err)
 	}
@@ -257,7 +258,7 @@ func (n *Node) shutDown() error {
 	n.life.Lock()
 	n.stop()
 	n.life.Unlock()
-	// Raft must keep running until the session has ended, because it leaves pending requests without an answer when it stops.
+	// Wait for the session to end before stopping Raft, because Raft never answers the requests that are pending when it stops.
 	err := n.awaitRunning()
 	down := n.raft.Shutdown()
 	err = errors.Join(err, n.link.Close()) // Closing the link unblocks pending requests.

@@ -10,13 +10,13 @@ import (
 const (
 	// pieceBytes is how many bytes of a snapshot are written between two syncs.
 	pieceBytes = 1 << 20
-	// maxPause bounds the pause between two pieces.
+	// maxPause is the longest time that a pacedWriter sleeps after a sync.
 	maxPause = 20 * time.Millisecond
 )
 
 // pacedWriter writes and syncs a snapshot in pieces, because a single sync of the whole snapshot would delay writes to the
-// log, and thus the clients. After each piece it sleeps for as long as the piece took, up to maxPause, so that a snapshot
-// uses about half a core.
+// log, and clients wait for those writes. After each piece it sleeps for as long as the piece took, up to maxPause, so that
+// a snapshot uses about half a core.
 type pacedWriter struct {
 	out   io.Writer
 	sync  func()
@@ -42,13 +42,13 @@ func (p *pacedWriter) Write(b []byte) (int, error) {
 	return n, nil
 }
 
-// snapshotFile returns the file of a snapshot that the library is writing.
+// snapshotFile returns the file of a snapshot that the Raft library is writing.
 func snapshotFile(dataDir, id string) string {
 	return filepath.Join(dataDir, "snapshots", id+".tmp", "state.bin")
 }
 
-// syncSnapshot syncs what was written of the snapshot so far. Errors are ignored, because
-// the library syncs the complete file.
+// syncSnapshot returns a function that syncs the part of a snapshot that has been written so far. The function ignores
+// errors, because the Raft library syncs the complete file at the end.
 func syncSnapshot(dataDir string, id func() string) func() {
 	return func() {
 		f, err := os.Open(snapshotFile(dataDir, id()))

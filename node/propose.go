@@ -24,16 +24,17 @@ const MaxCommandBytes = 1 << 20
 const (
 	// maxBatch is the maximum number of commands in one log entry.
 	maxBatch = 256
-	// maxBatchBytes is the size at which a log entry takes no further command.
+	// maxBatchBytes limits the size of a log entry: once an entry has reached this size, no more commands are added.
 	maxBatchBytes = 512 << 10
-	// queueLength gives the queue a buffer. Without one, each proposer would be woken twice.
+	// queueLength is the capacity of the proposal queue. With an unbuffered queue, each proposer would be woken twice.
 	queueLength    = 2 * maxBatch
 	enqueueTimeout = 5 * time.Second
 )
 
 // proposal is a command that waits for its outcome.
 type proposal struct {
-	// cmd is encoded by the proposer, so that an invalid command cannot affect the others in its log entry.
+	// cmd is the encoded command. The proposing goroutine encodes it, so that an encoding error cannot affect the other
+	// commands in the same log entry.
 	cmd []byte
 	// done is buffered, because the proposer may have stopped waiting.
 	done    chan outcome
@@ -65,8 +66,8 @@ func (n *Node) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	return s.Propose(ctx, cmd)
 }
 
-// Propose is [Node.Propose] in this session. Once the session has ended, its commands are
-// refused.
+// Propose works like [Node.Propose], but proposes the command in this session only. Once the session has ended, its commands
+// are refused.
 func (s *Session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	began := time.Now()
 	ctx, span := tracing.Continue(ctx, s.node.cfg.Tracer, "propose")
@@ -103,7 +104,7 @@ func (s *Session) submit(ctx context.Context, p *proposal) outcome {
 		}
 	}
 	if p.claim() {
-		// The withdrawn proposal can stay in the queue for a long time, so its memory is released here.
+		// The withdrawn proposal can stay in the queue for a long time, so release the command's memory now.
 		p.cmd = nil
 		if ctx.Err() != nil {
 			return outcome{err: fmt.Errorf("command not proposed: %w", ctx.Err())}
@@ -130,8 +131,8 @@ func (s *Session) offer(ctx context.Context, p *proposal) bool {
 	return false
 }
 
-// coalesce combines waiting commands into log entries, one at a time. It returns when the session
-// ends and its last entry has an outcome.
+// coalesce combines waiting commands into log entries, and passes one entry at a time to Raft. It returns when the session
+// has ended and the outcome of the last entry has been delivered.
 func (s *Session) coalesce(ctx context.Context) {
 	for {
 		select {
@@ -188,7 +189,7 @@ func (s *Session) enqueue(batch []*proposal) raft.ApplyFuture {
 // batchCommands is the field number of commands in fsmpb.Batch.
 const batchCommands protowire.Number = 1
 
-// deliver waits for the log entry and answers its proposals.
+// deliver waits until the log entry is applied or has failed, and sends each proposal its outcome.
 func deliver(batch []*proposal, future raft.ApplyFuture, enqueued time.Time) entryTiming {
 	results, err := applied(future, len(batch))
 	timing := timingOf(future, enqueued)

@@ -19,7 +19,7 @@ func (n *Node) ReadBarrier(ctx context.Context) error {
 }
 
 // Barrier is like [Node.ReadBarrier], but it also waits for entries that are in the log and not yet committed. Use it before
-// deciding about a command. Concurrent callers share one log entry.
+// reading the state in order to decide which command to propose. Concurrent callers share one log entry.
 func (n *Node) Barrier(ctx context.Context) error {
 	return n.timedRound(ctx, func(s *Session) chan chan error { return s.barriers })
 }
@@ -54,7 +54,8 @@ func (n *Node) awaitRound(ctx context.Context, queue func(*Session) chan chan er
 	}
 }
 
-// serveInRounds calls round repeatedly. The result of each call answers all callers that were waiting when the call began.
+// serveInRounds answers the requests in queue in batches. It collects all waiting requests, calls round once, and sends the
+// result to each of them.
 func serveInRounds(ctx context.Context, queue <-chan chan error, round func() error) {
 	for {
 		var waiting []chan error
@@ -92,6 +93,6 @@ func (s *Session) barrier() error {
 		}
 		return nil
 	}
-	// A failed read has no effect, whatever Raft's error.
+	// A failed barrier changes nothing, so every error can be reported as ErrNotLeader.
 	return fmt.Errorf("%w: barrier: %w", ErrNotLeader, err)
 }

@@ -11,14 +11,15 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// askAllAfter is how long a read waits for the voters that were fastest last time, before it asks the other voters too.
+// askAllAfter is how long a read waits before it asks all voters for their terms. At first it asks only the voters that
+// answered fastest last time.
 const askAllAfter = 2 * time.Millisecond
 
 // readIndex confirms linearizable reads without writing a log entry (Ongaro's dissertation, section 6.4).
 //
 // A voter stores a higher term before it votes in that term. So if a majority still reports the session's term, no other
-// leader had been elected when they were asked, and this leader's commit index covers every write that was acknowledged by
-// then. That includes the writes of earlier terms, because the session's first entry is committed.
+// leader had been elected when the voters were asked. Then this leader's commit index covers every write that was
+// acknowledged by then. That includes the writes of earlier terms, because the session's first entry is committed.
 type readIndex struct {
 	*Session
 	servers []raft.Server

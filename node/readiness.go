@@ -9,8 +9,7 @@ import (
 // change, is not logged.
 const readinessInterval = time.Second
 
-// LogReadiness logs when one of the node's [Checks] fails and when it recovers, until the
-// context ends.
+// LogReadiness runs the readiness checks until the context ends. It logs when a check begins to fail and when it recovers.
 func (n *Node) LogReadiness(ctx context.Context) {
 	ticker := time.NewTicker(readinessInterval)
 	defer ticker.Stop()

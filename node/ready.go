@@ -39,8 +39,8 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// inSession reports whether the elected node has opened its session, as far as this node
-// knows. Until then it serves no requests.
+// inSession reports whether the elected node has opened its session, as far as this node knows. An elected node serves no
+// requests before it has opened its session.
 func inSession(view *fsm.View, s Status) bool {
 	if s.ElectedID == s.NodeID {
 		return s.IsLeader
@@ -59,7 +59,7 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 		p.Heard = n.raft.LastContact()
 	}
 	if heard, ok := n.lastReportOf(p.ID); ok && s.IsLeader {
-		// LowDisk is shown for a silent member too, because a full disk may be the reason for its silence.
+		// LowDisk is kept even if the member has stopped answering, because a full disk may be the reason.
 		p.Heard = heard.at
 		p.LowDisk = heard.LowDisk
 		p.Silent = heard.silent
@@ -73,7 +73,7 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 	return p
 }
 
-// MemberReport is a member's last answer to the leader.
+// MemberReport is the status that a member reports when the leader polls it.
 type MemberReport struct {
 	// Applied is the index of the last log entry that the member has applied.
 	Applied uint64
@@ -88,7 +88,7 @@ type MemberReport struct {
 	Mark *fsmpb.Mark
 }
 
-// lastReport is a member's last answer. silent is true if a later request to the member has failed.
+// lastReport is the latest status that a member has reported. silent is true if a later request to the member has failed.
 type lastReport struct {
 	MemberReport
 
@@ -96,20 +96,21 @@ type lastReport struct {
 	silent bool
 }
 
-// lastReportOf returns a member's last report. It returns false if the member was not asked during this leadership.
+// lastReportOf returns a member's last report. It returns false if this node has not polled the member since it became the
+// leader.
 func (n *Node) lastReportOf(nodeID string) (h lastReport, ok bool) {
 	v, _ := n.reports.Load(nodeID)
 	h, ok = v.(lastReport)
 	return h, ok
 }
 
-// RecordReport stores a member's answer. The leader derives the member's lag from it.
+// RecordReport stores the status that a member has reported. The leader derives the member's lag from it.
 func (n *Node) RecordReport(nodeID string, what MemberReport) {
 	n.reports.Store(nodeID, lastReport{MemberReport: what, at: time.Now()})
 }
 
-// RecordNoAnswer stores that a member did not answer. The leader shows it as silent and
-// does not count on it.
+// RecordNoAnswer records that a member did not answer the leader's poll. The member is then shown as [Peer.Silent], and does
+// not count as available.
 func (n *Node) RecordNoAnswer(nodeID string) {
 	h, _ := n.lastReportOf(nodeID)
 	h.silent = true // The member's last answer is kept.
@@ -131,8 +132,8 @@ func (n *Node) LastContact() time.Duration {
 	return time.Since(t)
 }
 
-// Checks returns the node's readiness checks: it is ready if all are OK. They say nothing
-// about liveness: a node without a leader is alive.
+// Checks returns the node's readiness checks. The node is ready if all of them pass. They are not liveness checks: for
+// example, a node without a leader is alive but not ready.
 func (n *Node) Checks() []Check {
 	s := n.Status()
 	reason, usable := n.cfg.Sealer.Usable(n.View())
@@ -150,7 +151,7 @@ func (n *Node) Checks() []Check {
 	return checks
 }
 
-// diskCheck reports a missing data folder, or else its free space.
+// diskCheck fails if the data folder was deleted or replaced. Otherwise it checks the free disk space.
 func (n *Node) diskCheck() Check {
 	if err := n.folder.held.lastCheck(); err != nil {
 		return Check{Name: "disk", Detail: withNextStep(err).Error()}
@@ -191,9 +192,9 @@ func (n *Node) leaderDetail(s Status) string {
 	return fmt.Sprintf("%s was elected but has no session: %s", s.ElectedID, pick(ok, "starting", reason))
 }
 
-// caughtUpCheck passes once the node has applied everything that was committed when it first heard from a leader. The node's
-// own commit index would be the wrong goal, since it never exceeds the node's own log. The check also fails while the node
-// has missed a restore.
+// caughtUpCheck passes once the node has applied everything that was committed when it first heard from a leader. The check
+// compares with the leader's commit index, because this node's commit index never goes beyond the entries that it has
+// received. The check also fails while the node has missed a restore.
 func (n *Node) caughtUpCheck(s Status) Check {
 	if err := n.MissedRestore(); err != nil {
 		return Check{Name: "caught-up", Detail: err.Error()}

@@ -21,7 +21,7 @@ import (
 	"github.com/keysteward/keysteward/node/stablestore"
 )
 
-// Recovery describes how to make one stopped node a cluster of its own.
+// Recovery holds the parameters of [Recover], which turns a stopped node into a single-member cluster.
 type Recovery struct {
 	DataDir string
 	// Address is where other members reach the node after the recovery. If it is empty, the node keeps its address.
@@ -45,8 +45,9 @@ type Recovered struct {
 var errNotMember = errors.New("this node is not a member according to its own data: it was removed, or never joined")
 
 // Recover makes a node the only member of its cluster after the quorum was lost. Every entry in its log counts as committed,
-// and entries that only the other nodes had are lost. Since their content is unknown, the state is treated like a restored
-// backup: see quarantineAll. The folder is copied first. Recover can be repeated after any failure.
+// and entries that only the other nodes had are lost. Nobody knows what the lost entries changed, so the state is treated
+// like a restored backup: see quarantineAll. Recover copies the data before it changes anything. Recover can be repeated
+// after any failure.
 //
 // The error wraps [ErrNotOwner] if another user owns the data.
 func Recover(r Recovery) (done Recovered, err error) {
@@ -88,8 +89,8 @@ func Recover(r Recovery) (done Recovered, err error) {
 	return done, s.folder.forgetRestore()
 }
 
-// replaceData writes a snapshot with this node as the only member, and then empties the log. The node can also start after a
-// crash between these steps, since the snapshot is newer than the log.
+// replaceData writes a snapshot with this node as the only member, and then empties the log. If the process crashes between
+// these steps, the node can still start, because the snapshot is newer than the log.
 func (s *stopped) replaceData(done Recovered) error {
 	if err := s.stable.SetUint64([]byte(raftlog.KeyCurrentTerm), done.Term); err != nil {
 		return fmt.Errorf("current term: %w", err)
@@ -147,7 +148,8 @@ func (s *stopped) copyData(now time.Time) (string, error) {
 	return to, errors.Join(atomicfile.SyncFolder(to), atomicfile.SyncFolder(from))
 }
 
-// recoveredParts are the files that a recovery changes, and those needed to undo it.
+// recoveredParts lists the files and folders that a recovery changes, and the other files that are needed to undo a
+// recovery.
 var recoveredParts = []string{idFile, clusterFile, restoreFile, formatFile, stablestore.File, raftlog.Folder, snapshotsFolder}
 
 // checkSpace checks that the copy and the new snapshot fit on the disk.

@@ -13,11 +13,10 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// replica applies the committed log to the state machine. An entry that cannot be applied
-// stops the node. Nothing after it is applied or included in a snapshot, since this node
-// would differ from the others permanently.
+// replica applies the committed log to the state machine. An entry that cannot be applied stops the node. No later entry is
+// applied and no snapshot is taken, because this node's state would differ from the other members' state permanently.
 type replica struct {
-	// begun receives a value after the beginning of a leadership session was applied.
+	// begun is signaled after a log entry that begins a leadership session was applied.
 	begun   chan struct{}
 	machine *fsm.StateMachine
 	fail    func(error)
@@ -27,10 +26,11 @@ type replica struct {
 	// then tries an older one.
 	live   atomic.Bool
 	broken atomic.Bool
-	// members is the index of the newest committed configuration. It is 0 if none was applied since the node started or last
-	// restored a snapshot.
+	// members is the index of the newest committed configuration. It is 0 if no configuration entry was applied since the node
+	// started or last restored a snapshot.
 	members atomic.Uint64
-	// applied is an index up to which the log is known to be applied. advanced wakes one waiting goroutine when applied grows.
+	// applied is a lower bound: all log entries up to this index have been applied. advanced wakes one waiting goroutine when
+	// applied grows.
 	applied  atomic.Uint64
 	advanced chan struct{}
 }

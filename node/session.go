@@ -44,7 +44,7 @@ type Session struct {
 	node  *Node
 	term  uint64
 	queue chan *proposal
-	// readers and barriers are unbuffered, so that every request that was sent is also answered, even if the session ends.
+	// readers and barriers are unbuffered, so that no request can be left in a buffer without an answer when the session ends.
 	readers  chan chan error
 	barriers chan chan error
 	done     <-chan struct{}
@@ -79,7 +79,7 @@ func (s *Session) run(ctx context.Context) {
 	workers.Wait()
 }
 
-// runController restarts a controller while the session lasts.
+// runController runs a controller, and restarts it whenever it returns before the session has ended.
 func (s *Session) runController(ctx context.Context, d Controller) {
 	s.node.working.Store(d.Name(), true)
 	defer s.node.working.Delete(d.Name())

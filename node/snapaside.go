@@ -14,8 +14,8 @@ import (
 const damagedPrefix = "damaged-snapshot-"
 
 // moveDamagedSnapshots moves old snapshots with an invalid meta.json out of the snapshot folder. The Raft library ignores
-// them and never deletes them, so every start would warn about them again. Call it after newestSnapshot, which ensures that
-// a newer snapshot is intact.
+// such snapshots and never deletes them, so the node would warn about them at every start. Call it after newestSnapshot,
+// which ensures that a newer snapshot is intact.
 func moveDamagedSnapshots(data string, log *slog.Logger) {
 	folder := filepath.Join(data, snapshotsFolder)
 	list, err := os.ReadDir(folder)

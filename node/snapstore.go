@@ -29,8 +29,8 @@ type snapshotStore struct {
 	held   *heldFiles
 }
 
-// Create implements raft.SnapshotStore. It fails if the data folder was deleted, because the Raft library would create it
-// again.
+// Create implements raft.SnapshotStore. It fails if the data folder was deleted, because the Raft library would otherwise
+// create the folder again.
 func (s snapshotStore) Create(
 	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport,
 ) (raft.SnapshotSink, error) {
@@ -48,7 +48,8 @@ type summedSink struct {
 	raft.SnapshotSink
 
 	folder string
-	// ended makes Close do nothing, because Raft also closes sinks that were already closed or canceled.
+	// ended is true once the sink was closed or canceled. Close then does nothing. This is needed because Raft also calls Close
+	// on such sinks.
 	ended bool
 }
 

@@ -17,8 +17,9 @@ type stableStore struct {
 	log *backgroundLog
 }
 
-// SetUint64 implements raft.StableStore. It skips the write if the value is unchanged. Raft stores the unchanged term when
-// it starts, in the goroutine of Open, and a failed write must not end that goroutine.
+// SetUint64 implements raft.StableStore. It skips the write if the value is unchanged. This matters at startup, when Raft
+// stores the unchanged term from the goroutine that called Open. A failed write would end that goroutine with
+// runtime.Goexit.
 func (s stableStore) SetUint64(name []byte, v uint64) error {
 	had, err := s.GetUint64(name)
 	if had == v && (err == nil || errors.Is(err, raftlog.ErrNotFound)) {

@@ -14,7 +14,7 @@ type Status struct {
 	// LeaderID and LeaderAPI are the leader's ID and advertised URL. They are empty until the leader has opened its session.
 	LeaderID  string
 	LeaderAPI string
-	// ElectedID is the elected node, with or without a session.
+	// ElectedID is the ID of the node that Raft has elected, even if that node has not opened its leadership session yet.
 	ElectedID string
 	Term      uint64
 	// AppliedIndex and CommitIndex are Raft indexes.
@@ -23,7 +23,7 @@ type Status struct {
 	// LastContact is the time since the last message from the leader. It is 0 on the leader, and negative if there was no
 	// message.
 	LastContact time.Duration
-	// Sealed is true if this node has no usable key-encryption key. It cannot lead then.
+	// Sealed is true if this node has no usable key-encryption key. A sealed node cannot lead.
 	Sealed bool
 	// LowDisk is true if the free disk space is below its minimum.
 	LowDisk bool
@@ -40,7 +40,8 @@ type Peer struct {
 	Raft  string
 	API   string
 	Voter bool
-	// Moved is true while the peer's present address, in the field Raft, differs from its address in the Raft configuration.
+	// Moved is true if the peer has moved to a new address that is not in the Raft configuration yet. The field Raft holds the
+	// new address.
 	Moved bool
 	// DepositSettings are the deposit settings that the peer has announced.
 	DepositSettings string
@@ -52,8 +53,9 @@ type Peer struct {
 	Sealed bool
 	// LowDisk is true if this node leads and the peer last reported too little disk space.
 	LowDisk bool
-	// Heard is, on a leader, the time of the peer's last report. A follower sets it only for the leader and for itself, to the
-	// time of the leader's last message. It is zero if unknown.
+	// Heard is the time of the last contact, or zero if that is unknown. On a leader, it is when the peer last reported its
+	// status. On a follower, it is when the leader's last message arrived, and it is set only for the leader and the follower
+	// itself.
 	Heard time.Time
 	// FeatureLevel is the highest feature level that the peer supports. It is 0 if unknown or if this node does not lead.
 	FeatureLevel uint32
@@ -61,9 +63,9 @@ type Peer struct {
 	Mark *fsmpb.Mark
 }
 
-// FailureTolerance returns how many more voters can fail before the cluster stops. At least
-// one unsealed voter must remain, since only it can lead. Only a leader knows which members
-// are silent or sealed; on other nodes all count as healthy.
+// FailureTolerance returns how many more voters can fail before the cluster stops. At least one unsealed voter must remain,
+// because a sealed node cannot lead. Only the leader knows which members are unreachable or sealed. On other nodes, all
+// members count as healthy.
 func (s Status) FailureTolerance() int {
 	voters := 0
 	silent := 0
@@ -82,7 +84,7 @@ func (s Status) FailureTolerance() int {
 	return max(0, min(Tolerance(voters, silent), leaders-1))
 }
 
-// MaxPromotionLag is how many log entries a member may lack when it becomes a voter.
+// MaxPromotionLag is how many log entries a member may be behind the leader and still be promoted to voter.
 const MaxPromotionLag = 64
 
 // Waiting returns why a member does not vote yet, or "" for a voter. Only a leader knows the member's progress.

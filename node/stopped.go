@@ -26,8 +26,8 @@ type Inspection struct {
 	ClusterID string
 	// Members are the members of the newest configuration in the log, which may not be committed.
 	Members []Member
-	// LastTerm and LastIndex identify the newest log entry. Among several nodes, the one with the highest term has the most
-	// data; the index breaks a tie.
+	// LastTerm and LastIndex identify the newest log entry. To find the node with the most recent data, compare LastTerm first
+	// and then LastIndex.
 	LastTerm, LastIndex uint64
 	// CurrentTerm is the highest term that the node knows.
 	CurrentTerm uint64

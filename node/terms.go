@@ -36,7 +36,7 @@ func (n *Node) answerTerms(conn net.Conn) {
 type termClient struct {
 	link   *link.Link
 	server raft.Server
-	// questions holds at most one question, in the form of the channel for its answer.
+	// questions holds at most one pending question. A question is simply the channel on which to send the answer.
 	questions chan chan<- termAnswer
 }
 
@@ -45,8 +45,8 @@ type termAnswer struct {
 	term uint64 // The term is 0 after an error.
 }
 
-// ask queues a question, replacing any that was not sent yet. It must not be called concurrently. The channel must have a
-// free buffer slot for the answer.
+// ask queues a question, replacing any that was not sent yet. It must not be called concurrently. The channel answers must
+// have room for the answer in its buffer.
 func (c *termClient) ask(answers chan<- termAnswer) {
 	select {
 	case <-c.questions:

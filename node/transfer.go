@@ -53,7 +53,7 @@ func (n *Node) awaitEligible(ctx context.Context) error {
 	}
 }
 
-// transferDue reports whether it is time for the next transfer.
+// transferDue reports whether it is time for the next leadership transfer. If so, it counts that attempt.
 func (n *Node) transferDue() bool {
 	if n.transfers > 0 && time.Since(n.lastTransfer) < n.cfg.HeartbeatTimeout*time.Duration(n.transfers) {
 		return false
@@ -97,8 +97,8 @@ func (n *Node) TransferLeadership(ctx context.Context, accept func(id string) bo
 	return nil
 }
 
-// transferCandidates returns the other voters in the order of the configuration, beginning
-// after this node; those that answered last time come first.
+// transferCandidates returns the other voters in the order of the configuration, beginning after this node. Voters that
+// answered the leader's last poll are moved to the front.
 func (n *Node) transferCandidates() []raft.Server {
 	servers := n.servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == n.ID() })

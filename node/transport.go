@@ -23,10 +23,9 @@ const (
 )
 
 // transport carries Raft requests between members. It differs from the library's transport:
-//   - It never installs the fast path for heartbeats, on which a connection's goroutine can
-//     raise the term while the leader's loop runs: a deposed leader would then write
-//     commands in a term that it never led.
-//   - It names the node that it wants to reach, and a node answers only for itself.
+//   - It never installs the library's fast path for heartbeats. On that path, a connection's goroutine can raise the term
+//     while the leader's loop is running. A deposed leader would then write commands in a term that it never led.
+//   - Each connection begins with the ID of the intended recipient, and a node accepts only connections with its own ID.
 //   - It adds a candidate's ID to the candidate's address, because the library remembers a vote by the address alone.
 //     Otherwise a member that took over the address of another could get a second vote in the same term.
 //   - It records the first commit index that a leader sends.
@@ -40,11 +39,11 @@ type transport struct {
 	running     sync.WaitGroup
 	moves       moves
 	downTracker downTracker
-	// campaigns carries the requests of campaign to forward.
+	// campaigns passes requests for an early election from [transport.campaign] to the goroutine that runs [transport.forward].
 	campaigns chan func() bool
 	// committed is the first commit index that a leader has sent to this node, or 0 if none has arrived.
 	committed atomic.Uint64
-	// stuckAfter bounds the wait of a request in a pipeline.
+	// stuckAfter is how long a request may block in a pipeline before the pipeline is closed.
 	stuckAfter time.Duration
 	// awaitDisk waits until the log is on disk up to an index, and returns the error of that write.
 	awaitDisk func(index uint64) error
@@ -105,8 +104,8 @@ func (t *transport) forward() {
 	}
 }
 
-// campaign makes Raft begin an election immediately, without Raft's own pre-votes, if may returns true. No other request
-// reaches Raft between the call of may and the start of the election.
+// campaign makes Raft begin an election immediately, skipping Raft's own pre-votes. It does so only if the given callback
+// returns true. No other request reaches Raft between that callback and the start of the election.
 func (t *transport) campaign(ctx context.Context, may func() bool) {
 	select {
 	case t.campaigns <- may:
@@ -137,7 +136,8 @@ func (t *transport) at(id raft.ServerID, stored raft.ServerAddress) raft.ServerA
 	return raft.ServerAddress(id) + "@" + t.moves.address(id, stored)
 }
 
-// DecodePeer implements raft.Transport. It removes the ID that forward adds.
+// DecodePeer implements raft.Transport. It removes the candidate's ID, which [transport.forward] adds to the address in a
+// vote request.
 func (t *transport) DecodePeer(peer []byte) raft.ServerAddress {
 	return raft.ServerAddress(peer[bytes.IndexByte(peer, '@')+1:])
 }

@@ -19,8 +19,9 @@ var ErrDamaged = raftlog.ErrDamaged
 // verify checks all data in the folder before any of it is used, and changes nothing. A new folder is valid.
 func (f *folder) verify(log *slog.Logger) error { return f.verifyWith(log, nil) }
 
-// verifyStopped is like verify, but for a folder that is inspected or recovered. It only logs damaged entries that the
-// newest snapshot covers. A running node cannot tolerate such entries, because it sends them to members that lag.
+// verifyStopped is like verify, but for a folder that is inspected or recovered. A damaged log entry is not an error here if
+// the newest snapshot covers it, and is only logged. A running node cannot tolerate such an entry, because it may have to
+// send the entry to a member that lags behind.
 func (f *folder) verifyStopped(log *slog.Logger) error {
 	return f.verifyWith(log, func(index uint64, err error) {
 		log.Warn("damaged log entry covered by snapshot", "index", index, "error", err)
@@ -59,12 +60,12 @@ func (f *folder) verifyWith(log *slog.Logger, covered func(index uint64, err err
 	return nil
 }
 
-// missingLog returns an error if a folder without a log should have one.
+// missingLog is called for a folder that has no log. It returns an error if the folder shows that a log once existed.
 func (f *folder) missingLog() error {
 	if cluster, joining := f.read(); cluster != "" && !joining {
 		return fmt.Errorf("%w: the node was a cluster member, but its log %s is missing", ErrDamaged, raftlog.Folder)
 	}
-	// These two are created just after the log.
+	// The snapshot folder and the format file are created after the log, so they cannot exist without it.
 	for _, later := range []string{snapshotsFolder, formatFile} {
 		if _, err := os.Lstat(filepath.Join(f.path, later)); err == nil {
 			return fmt.Errorf("%w: %s exists, but the log %s is missing", ErrDamaged, later, raftlog.Folder)

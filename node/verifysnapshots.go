@@ -123,8 +123,8 @@ func newer(a, b raft.SnapshotMeta) bool {
 // removal.
 var errFilesMissing = errors.New("snapshot files are missing")
 
-// readSnapshot checks a snapshot without applying it. For a damaged or incomplete snapshot, it returns the term and index
-// from the folder's name. An error that does not wrap ErrDamaged means that a file could not be read.
+// readSnapshot checks a snapshot without applying it. If the snapshot is damaged or incomplete, the returned term and index
+// come from the name of its folder. An error that does not wrap ErrDamaged means that a file could not be read.
 //
 // The Raft library orders snapshots by their meta.json alone. inPlace is true if the library cannot mistake a damaged
 // snapshot for a newer one. That is the case if meta.json is intact, or if it is invalid JSON, which the library skips.
@@ -156,7 +156,7 @@ func readSnapshotMeta(folder string, named raft.SnapshotMeta) (meta storedMeta, 
 		return meta, false, err
 	}
 	if err := json.Unmarshal(text, &meta); err != nil {
-		// The library ignores data after the JSON value.
+		// Unlike json.Unmarshal, the Raft library ignores data after the JSON value, so it may still accept this file.
 		inPlace := json.NewDecoder(bytes.NewReader(text)).Decode(new(storedMeta)) != nil
 		return meta, inPlace, fmt.Errorf("%w: invalid %s: %w", ErrDamaged, metaFile, err)
 	}

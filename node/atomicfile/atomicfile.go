@@ -1,6 +1,5 @@
-// Package atomicfile replaces files atomically: readers see the old or the new content, and
-// the new content survives a power failure. It imports no other package of this module,
-// since node, client and cluster use it.
+// Package atomicfile replaces files atomically: readers see the old or the new content, and the new content survives a power
+// failure. It imports no other package of this module, because the packages under node, client and cluster all depend on it.
 package atomicfile
 
 import (
@@ -11,8 +10,8 @@ import (
 	"syscall"
 )
 
-// Suffix ends the name of the temporary file that [Write] renames. A crash or a full disk
-// can leave one; the next Write to the same path reuses it.
+// Suffix is appended to a path to form the name of the temporary file that [Write] renames. A crash or a full disk can leave
+// that file behind. The next Write to the same path reuses it.
 const Suffix = ".new"
 
 // Write replaces the file at path, or creates it with mode 0600. Two processes must not
@@ -66,7 +65,7 @@ func MakeFolder(path string) (made []string, err error) {
 	return append(made, path), SyncFolder(parent)
 }
 
-// SyncFolder makes new and deleted names in a folder survive a power failure.
+// SyncFolder syncs a folder, so that the creation, renaming or deletion of its files survives a power failure.
 func SyncFolder(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

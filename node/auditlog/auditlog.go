@@ -24,17 +24,19 @@ const (
 	lastRetry  = 30 * time.Second
 )
 
-// batchRecords is the maximum number of records in one sync. It is more than a busy cluster creates during a sync.
+// batchRecords is the maximum number of records in one sync. A busy cluster creates fewer records than this while one sync
+// runs.
 const batchRecords = 4000
 
 // Config configures a [Shipper].
 type Config struct {
 	// Path is the path of the audit file, which is created with mode 0600.
 	Path string
-	// StateFile stores the position of the last written record, so that rotating the audit file causes neither gaps nor
-	// repetitions. It belongs in the node's data folder.
+	// StateFile is the path of a file that stores the position of the last written record. With that position, no record is
+	// skipped or repeated when the audit file is rotated. StateFile belongs in the node's data folder.
 	StateFile string
-	// FolderLost returns an error if StateFile must no longer be written. The function may be nil.
+	// FolderLost returns an error if the node's data folder was deleted or replaced. StateFile is then no longer written.
+	// FolderLost may be nil.
 	FolderLost func() error
 	// View returns the applied state.
 	View func() *fsm.View
@@ -52,7 +54,7 @@ type Shipper struct {
 
 	// last is the position of the last record that was written to disk.
 	last atomic.Pointer[audit.Head]
-	// restores is the number of restores that preceded the last written record.
+	// restores is how many times the cluster had been restored from a backup when the last record was written.
 	restores uint64
 	failure  atomic.Pointer[string]
 }
@@ -143,8 +145,8 @@ func (s *Shipper) ship(view *fsm.View) (more bool, err error) {
 	return more, s.recordWritten(batch)
 }
 
-// next returns the next batch of lines. After a restore it begins with a gap line and continues with the restored history,
-// whose record numbers can be lower than those in the file.
+// next returns the next batch of lines. After a restore, the batch begins with a line that marks a gap, followed by the
+// restored records. Their sequence numbers can be lower than the numbers that are already in the file.
 func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	last := *s.last.Load()
 	anchor := view.AuditAnchor()
@@ -169,7 +171,8 @@ func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	return appendRecords(view, lines, from)
 }
 
-// appendRecords appends the records from the given number on, until the batch is full. It reports whether there are more.
+// appendRecords appends records to lines, starting at the sequence number from, until the batch is full. It reports whether
+// there are more.
 func appendRecords(view *fsm.View, lines []audit.Line, from uint64) (_ []audit.Line, more bool) {
 	for r := range view.AuditRecords(from) {
 		if len(lines) >= batchRecords {
@@ -180,7 +183,8 @@ func appendRecords(view *fsm.View, lines []audit.Line, from uint64) (_ []audit.L
 	return lines, false
 }
 
-// gapAfter returns a gap if records after the last line were dropped, or if the history was replaced. Otherwise it returns nil.
+// gapAfter returns the gap to write after the file's last line, or nil if there is none. There is a gap if the cluster
+// dropped records before they were written to the file, or if the audit history was replaced.
 func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 	if anchor.Seq > last.Seq {
 		return &audit.Gap{
@@ -200,7 +204,7 @@ func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 	return nil
 }
 
-// recordWritten stores the last written record.
+// recordWritten updates the position, the metrics and the state file after a batch was written.
 func (s *Shipper) recordWritten(batch []audit.Line) error {
 	last := headOf(batch[len(batch)-1])
 	s.last.Store(&last)

@@ -7,7 +7,7 @@
 //   - The last line of the file determines where copying continues, also after a crash. The position that is stored with the
 //     node's data is used only if the file is new or empty, as after a rotation.
 //   - Lines are synced in batches. Opening the file removes an incomplete last line, and zeros that a power failure left.
-//     After a failed write the file is closed and opened again. If its last line is anything else than a record or a gap,
+//     After a failed write the file is closed and opened again. If its last line is neither a record nor a gap,
 //     the file is left unchanged, and the node does not start.
 //   - Before each batch, the shipper checks that the path still names the open file, so rotation by renaming works. Rotation
 //     with copytruncate can lose records, which shows as missing record numbers.

@@ -26,8 +26,8 @@ type output struct {
 	file *os.File
 }
 
-// reopen opens the audit file again and continues after its last record. If the file is empty, the position in the previous
-// file stays valid.
+// reopen opens the audit file again and continues after its last record. If the file is empty, as after a rotation, the
+// shipper continues after the last record that it wrote to the previous file.
 func (s *Shipper) reopen() error {
 	s.closeOutput()
 	out, last, err := openOutput(s.cfg.Path)

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// readState returns the position of the last written record and the number of restores before it. The file contains
-// "SEQ:HASH", followed by a space and that number if there was a restore. A missing file gives zero values.
+// readState returns the position of the last written record, and how many restores preceded that record. The state file
+// contains "SEQ:HASH", or "SEQ:HASH RESTORES" if there was a restore. If the file is missing, both results are zero.
 func readState(path string) (h audit.Head, restores uint64, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

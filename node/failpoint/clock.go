@@ -37,8 +37,8 @@ func (f Folder) offset(node string) time.Duration {
 
 func (f Folder) pace(node string) string { return filepath.Join(string(f), node+".pace") }
 
-// SlowClock makes the node's clock run slower by the given factor, from its next start on. The node then notices lost
-// connections late, and still considers itself the leader after the others have stopped doing so.
+// SlowClock makes the node's clock run slower by the given factor, beginning with the node's next start. The node then
+// notices lost connections late, so it can still believe that it leads after the other members have given up on it.
 func (f Folder) SlowClock(node string, times int) error {
 	return f.writeFile(f.pace(node), strconv.Itoa(times))
 }

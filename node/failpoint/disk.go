@@ -75,7 +75,7 @@ func (f Folder) writeFile(path, text string) error {
 	return nil
 }
 
-// write performs a write to the node's log with the configured fault.
+// write calls do to write to the node's log, and injects the fault that a test has configured, if any.
 func (f Folder) write(node string, do func() error) error {
 	text, err := os.ReadFile(f.log(node))
 	if err != nil {

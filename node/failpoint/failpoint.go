@@ -23,10 +23,10 @@ import (
 // Name identifies a point. It becomes part of a file name.
 type Name string
 
-// Variable is the environment variable that names the Folder.
+// Variable is the environment variable that holds the path of the [Folder].
 const Variable = "KEYSTEWARD_FAILPOINTS"
 
-// pollInterval is the time between two checks whether a stopped process may continue.
+// pollInterval is how often a stopped process checks whether it may continue.
 const pollInterval = 2 * time.Millisecond
 
 // Folder is the path of the folder through which tests and processes communicate.
@@ -77,7 +77,7 @@ func (f Folder) Release(n Name) error {
 	return nil
 }
 
-// reach stops the caller if the point is armed, until it is released.
+// reach blocks if the point is armed, and returns when the test releases the point.
 func (f Folder) reach(n Name) {
 	hit := f.hit(n, strconv.Itoa(os.Getpid()))
 	if os.Rename(f.armed(n), hit) != nil {

@@ -12,7 +12,7 @@ import (
 // Enabled reports whether this program was built with failpoints.
 const Enabled = true
 
-// Reach marks a point. If it is armed, Reach returns when it is released.
+// Reach marks a point in the code. If a test has armed the point, Reach blocks until the test releases it.
 func Reach(n Name) {
 	if folder := os.Getenv(Variable); folder != "" {
 		Folder(folder).reach(n)
@@ -29,7 +29,7 @@ func Armed(n Name) bool {
 	return err == nil
 }
 
-// Write performs a write to this node's log, with the configured fault.
+// Write calls do to write to this node's log, and injects the fault that a test has configured, if any.
 func Write(do func() error) error {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()
@@ -53,8 +53,8 @@ var thisNode atomic.Pointer[string]
 // SetNode sets the name of the node that this process runs.
 func SetNode(node string) { thisNode.Store(&node) }
 
-// Now returns the wall clock with the configured offset. It is for times that are stored or
-// compared with stored ones; durations are measured with time.Now.
+// Now returns the wall clock time, shifted by the offset from [Folder.SetClock]. Use it for times that are stored, or that
+// are compared with stored times. Use time.Now to measure durations.
 func Now() time.Time {
 	now := time.Now()
 	folder := os.Getenv(Variable)
@@ -82,7 +82,7 @@ func Entry(data []byte) []byte {
 	return slices.Concat(data, unknownField)
 }
 
-// ClockFactor returns how many times longer this node's Raft timeouts are.
+// ClockFactor returns the factor by which this node multiplies its Raft timeouts; see [Folder.SlowClock].
 func ClockFactor() int {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()

@@ -23,7 +23,7 @@ func (f Folder) ReleaseRequests(node string) error {
 	return nil
 }
 
-// awaitRelease returns when requests are not held.
+// awaitRelease blocks while HoldRequests is in effect for the node.
 func (f Folder) awaitRelease(node string) {
 	for {
 		if _, err := os.Lstat(f.holdFile(node)); err != nil {

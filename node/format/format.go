@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// ETHDigits is the number of decimal places between wei and ETH. GweiDigits is the number between wei and gwei, and also
-// between gwei and ETH.
+// One ETH is 10^ETHDigits wei. One gwei is 10^GweiDigits wei, and one ETH is 10^GweiDigits gwei.
 const (
 	ETHDigits  = 18
 	GweiDigits = 9
@@ -38,8 +37,8 @@ func Decimal(n *big.Int, places int) string {
 	return strings.TrimSuffix(strings.TrimRight(new(big.Rat).SetFrac(n, power(places)).FloatString(places), "0"), ".")
 }
 
-// Hundredths formats n divided by 10^places with two decimals. It rounds down unless roundUp is set, which suits an amount
-// to pay.
+// Hundredths formats n divided by 10^places with two decimals. It rounds down unless roundUp is set. Set roundUp for an
+// amount that must be paid.
 func Hundredths(n *big.Int, places int, roundUp bool) string {
 	hundredths, rest := new(big.Int).QuoRem(n, power(places-2), new(big.Int))
 	if roundUp && rest.Sign() > 0 {

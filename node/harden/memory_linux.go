@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hideMemory blocks debuggers and reads of /proc/PID/mem. It also blocks core dumps that are piped to a program, to which
-// the size limit for core files does not apply. Finally, it raises the limit of locked memory as far as allowed.
+// hideMemory blocks debuggers and reads of /proc/PID/mem. It also blocks core dumps that are piped to a program, because the
+// size limit for core files does not stop those. Finally, it raises the limit of locked memory as far as allowed.
 func hideMemory() error {
 	if limit := new(unix.Rlimit); unix.Getrlimit(unix.RLIMIT_MEMLOCK, limit) == nil && limit.Cur < limit.Max {
 		limit.Cur = limit.Max

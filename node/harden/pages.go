@@ -15,9 +15,9 @@ var unlocked = struct {
 	first  chan struct{}
 }{pages: make(map[*byte]bool), first: make(chan struct{})}
 
-// NewPages returns zeroed memory for secrets: whole pages with at least n bytes, outside of Go's heap, locked
-// against swapping and excluded from core dumps. Pages that cannot be locked are used anyway, since a validator must
-// keep signing; [Unlocked] reports them.
+// NewPages returns at least n bytes of zeroed memory for secrets. The memory consists of whole pages outside of Go's heap,
+// which are locked against swapping and excluded from core dumps. Pages that cannot be locked are used anyway, because a
+// validator must keep signing. [Unlocked] reports such pages.
 func NewPages(n int) []byte {
 	size := os.Getpagesize()
 	pages, err := mapLocked((max(n, 1) + size - 1) / size * size)

@@ -20,11 +20,11 @@ const maxTarget = 255
 
 var errHello = errors.New("invalid hello")
 
-// encodeHello returns the first bytes of a connection. They name the protocol and, except for the peer protocol, the ID of
-// the intended recipient, preceded by its length.
+// encodeHello returns the first bytes of a connection. The first byte selects the protocol. Except in the peer protocol, it
+// is followed by the length of the recipient's node ID and by that ID.
 //
 // Raft requests do not name their recipient. Without the ID, a node that lost its disk and restarted under a new ID would
-// answer requests for its old ID. Its vote, given with an empty log, could elect a leader that lacks committed entries.
+// answer requests for its old ID. Because its log is empty, its vote could elect a leader that lacks committed entries.
 func encodeHello(protocol byte, target string) ([]byte, error) {
 	if protocol == protocolPeer {
 		return []byte{protocol}, nil
@@ -101,7 +101,7 @@ func (a *protocolListener) Close() error {
 // Addr implements net.Listener.
 func (a *protocolListener) Addr() net.Addr { return advertised(a.link.address) }
 
-// advertised is a net.Addr with a host name.
+// advertised is the address at which other members reach this one, as a net.Addr. It can contain a host name.
 type advertised string
 
 // Network implements net.Addr.

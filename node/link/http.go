@@ -15,8 +15,8 @@ import (
 // attempt timed out, or the listener has no member certificate for the address.
 var ErrVacant = errors.New("no member there")
 
-// Client returns an HTTP client for the peer protocol. It keeps unused connections open for the idle time. If idle is 0, it
-// does not reuse connections.
+// Client returns an HTTP client for the peer protocol. idle is how long the client keeps an unused connection open. If idle
+// is 0, it does not reuse connections.
 func (k *Link) Client(idle time.Duration) *http.Client {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

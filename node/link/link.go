@@ -26,8 +26,8 @@ const (
 	// AckTimeout is how long sent data may stay unacknowledged before the connection is
 	// closed. The next dial resolves the name again.
 	AckTimeout = 2 * time.Second
-	// maxPending is how many connections may be waiting to be passed to a protocol. A further connection closes the oldest of
-	// them, so that clients that send no hello cannot block members.
+	// maxPending is how many incoming connections may be pending, that is, not yet passed to their protocol's listener. When
+	// one more arrives, the oldest pending connection is closed. So clients that send no hello cannot lock members out.
 	maxPending = 128
 	// maxAccepted is the maximum number of open incoming connections. Each member needs about ten.
 	maxAccepted = 1024
@@ -168,7 +168,8 @@ func (k *Link) accept() {
 	}
 }
 
-// register adds an incoming connection, or closes it and returns nil.
+// register starts tracking an incoming connection. If the link is closed or has too many connections, register closes the
+// connection and returns nil.
 func (k *Link) register(conn net.Conn) *linkConn {
 	c := &linkConn{Conn: conn, raw: conn, link: k, incoming: true}
 	if k.auth != nil {
@@ -196,7 +197,7 @@ func (k *Link) register(conn net.Conn) *linkConn {
 	return c
 }
 
-// dispatch passes a connection to the protocol in its hello.
+// dispatch reads a connection's hello, and passes the connection to the listener of the protocol that the hello selects.
 func (k *Link) dispatch(c *linkConn) {
 	defer k.dispatched(c)
 	_ = c.SetDeadline(time.Now().Add(helloTimeout))

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Refuses probes several times, because the port of an exiting process can stay open briefly after its connections have closed.
+// [Link.Refuses] connects several times, because the port of an exiting process can stay open briefly after its connections
+// have closed.
 const (
 	probes    = 3
 	probeTime = 10 * time.Millisecond
@@ -18,8 +19,8 @@ const (
 func (k *Link) RaftEnded() <-chan struct{} { return k.raftEnded }
 
 // Refuses reports whether a member's port refuses connections. A connection that the other side closes at once counts as
-// refused, because that is how a proxy in front of the port refuses. A timeout does not count, because the member may still
-// be running.
+// refused, because a proxy in front of a closed port behaves that way. A timeout does not count, because the member may
+// still be running.
 func (k *Link) Refuses(ctx context.Context, address string) bool {
 	for range probes {
 		conn, err := k.Dialer(ctx, address)

@@ -49,8 +49,8 @@ type stream struct {
 	ended  chan<- struct{} // ended may be nil.
 }
 
-// accepted is an incoming connection that signals on ended when it is closed. Raft closes a connection only after it has
-// answered the last request on it.
+// accepted is an incoming connection that notifies the channel ended when the connection is closed. Raft closes a connection
+// only after it has answered the last request on it.
 type accepted struct {
 	*linkConn
 	ended chan<- struct{}
@@ -65,7 +65,7 @@ func (a accepted) Close() error {
 	return a.linkConn.Close()
 }
 
-// Accept implements net.Listener. It returns only connections for this node.
+// Accept implements net.Listener. It closes connections whose hello is addressed to another node ID.
 func (s *stream) Accept() (net.Conn, error) {
 	for {
 		c, err := s.next()

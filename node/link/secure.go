@@ -36,8 +36,8 @@ func alpnOf(protocol byte) string {
 	return alpnPeer
 }
 
-// Security configures how members authenticate each other. They use TLS 1.3 with certificates on both sides, from
-// certificate authorities that are used for members only.
+// Security configures how members authenticate each other. They use mutual TLS 1.3. The certificates come from certificate
+// authorities that issue certificates to members only.
 type Security struct {
 	// Certificates are this node's certificate and the members' certificate authorities.
 	Certificates *pki.Source
@@ -45,7 +45,7 @@ type Security struct {
 	// Raft configuration, because a node that lost its disk is not a member until it has joined again.
 	Founders []string
 	// AllowHost reports whether a host that is not a known member may connect. It may be nil. It is needed because a node that
-	// was disconnected can have a leader that it does not know yet.
+	// was disconnected may not know yet that its new leader has become a member.
 	AllowHost func(host string) bool
 	Logger    *slog.Logger
 }
@@ -81,8 +81,9 @@ func newMemberAuth(s Security) *memberAuth {
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &g.Certificates.Current().Certificate, nil
 		},
-		// crypto/tls accepts any client certificate here, and verifyClient verifies it, so that the log can name a rejected
-		// certificate. Session tickets are disabled, because they would admit clients of a certificate authority that was removed.
+		// crypto/tls accepts any client certificate here, and verifyClient verifies it, so that the log can say which certificate
+		// was rejected. Session tickets are disabled, because a client could use one to connect after its certificate authority
+		// was removed.
 		ClientAuth:             tls.RequireAnyClientCert,
 		VerifyConnection:       g.verifyClient,
 		SessionTicketsDisabled: true,
@@ -91,8 +92,8 @@ func newMemberAuth(s Security) *memberAuth {
 	return g
 }
 
-// verifyClient accepts valid client certificates from the members' certificate authorities
-// that are issued for the host of a member.
+// verifyClient accepts a client certificate if it is valid, comes from one of the members' certificate authorities, and was
+// issued for the host of a member.
 func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
 	// crypto/tls itself does not reject clients that use no ALPN.
 	if s.NegotiatedProtocol == "" {
@@ -119,12 +120,12 @@ func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
 	return nil
 }
 
-// isAllowedHost reports whether a certificate is for a host that may have a member.
+// isAllowedHost reports whether AllowHost accepts one of the host names or IP addresses in a certificate.
 func (g *memberAuth) isAllowedHost(leaf *x509.Certificate) bool {
 	return g.AllowHost != nil && slices.ContainsFunc(namesOf(leaf), g.AllowHost)
 }
 
-// addresses returns the addresses of the founders and of the current members.
+// addresses returns the addresses of the current members and of the nodes that bootstrapped the cluster.
 func (g *memberAuth) addresses() []string {
 	g.mu.Lock()
 	members := g.members
@@ -143,7 +144,8 @@ func (g *memberAuth) addresses() []string {
 // Admitted returns the addresses whose hosts may connect with TLS.
 func (k *Link) Admitted() []string { return k.auth.addresses() }
 
-// Admit allows the hosts of the current members to connect, in addition to the founders. members returns their host:port.
+// Admit allows the hosts of the current members to connect, in addition to the hosts in [Security.Founders]. The function
+// members returns the host:port of each current member.
 func (k *Link) Admit(members func() []string) {
 	if g := k.auth; g != nil {
 		g.mu.Lock()

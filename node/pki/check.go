@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// warnBefore is how long before expiry the warnings begin. They begin later if that would be more than a third of the
-// certificate's lifetime.
+// warnBefore is how long before a certificate expires the warnings begin. For a short-lived certificate, they begin only in
+// the last third of its lifetime.
 const warnBefore = 14 * 24 * time.Hour
 
 // check returns an error if the certificate is unsuitable for its port. It ignores expiry.
@@ -35,7 +35,8 @@ func (m *Material) check(cfg Config, now time.Time) error {
 	return nil
 }
 
-// checkUsage returns an error unless the certificate allows each of uses. A certificate without extended key usages allows all.
+// checkUsage returns an error unless the certificate allows each of uses. A certificate without extended key usages allows
+// every use.
 func checkUsage(leaf *x509.Certificate, uses []x509.ExtKeyUsage, path string) error {
 	names := map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "server", x509.ExtKeyUsageClientAuth: "client"}
 	if len(leaf.ExtKeyUsage) == 0 && len(leaf.UnknownExtKeyUsage) == 0 {
@@ -54,7 +55,7 @@ func checkUsage(leaf *x509.Certificate, uses []x509.ExtKeyUsage, path string) er
 }
 
 // verifyChain verifies the certificate against the node's own certificate authorities. If that fails for the current time,
-// it tries the beginning of the certificate's validity, so that expiry alone is not an error.
+// it verifies again as of the time when the certificate became valid, so that expiry alone is not an error.
 func (m *Material) verifyChain(now time.Time) error {
 	intermediates := x509.NewCertPool()
 	for _, c := range m.chain[1:] {

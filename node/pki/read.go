@@ -34,7 +34,7 @@ type Files struct {
 	CA string
 }
 
-// Material is the content of the files at one time. It is immutable.
+// Material is the parsed content of the certificate files from one read. It is immutable.
 type Material struct {
 	// Certificate is the node's certificate. Its Leaf field is set.
 	Certificate tls.Certificate
@@ -46,7 +46,7 @@ type Material struct {
 	authorities []*x509.Certificate
 }
 
-// read reads the files and checks that they match.
+// read reads the files and checks that the certificate matches the private key.
 func (f Files) read() (*Material, error) {
 	certificate, err := readFile(f.Cert, 0)
 	if err != nil {
@@ -146,7 +146,8 @@ func readFile(path string, forbidden os.FileMode) ([]byte, error) {
 	return text, nil
 }
 
-// observe records the state of the files. It must be called before read, so that a change during the read is noticed later.
+// observe records the metadata of the files, in order to detect changes. It must be called before read, so that a change
+// during the read is noticed later.
 func (f Files) observe() *reload.Files {
 	seen := new(reload.Files)
 	seen.Add(f.Cert, f.Key, f.CA)

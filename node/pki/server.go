@@ -7,8 +7,8 @@ import (
 )
 
 // ServerConfig returns the configuration of an HTTPS server with TLS 1.3 (RFC 8446). If the source has certificate
-// authorities, clients may present a certificate, which is then verified. Session tickets are disabled, because they would
-// admit clients of a certificate authority that was removed.
+// authorities, clients may present a certificate, which is then verified. Session tickets are disabled, because a client
+// could use one to connect after its certificate authority was removed.
 func (s *Source) ServerConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,

@@ -17,7 +17,7 @@ import (
 const (
 	// reloadInterval is the minimum time between two checks of the files.
 	reloadInterval = reload.Interval
-	// The log repeats a problem after repeatBad, and a warning about an upcoming expiry after repeatSoon.
+	// A lasting problem is logged again every repeatBad. A warning about an upcoming expiry is logged again every repeatSoon.
 	repeatBad  = time.Hour
 	repeatSoon = 24 * time.Hour
 )
@@ -41,7 +41,8 @@ type Config struct {
 type Source struct {
 	cfg     Config
 	current atomic.Pointer[Material]
-	// server caches the server configuration for current. It is nil until it is first needed.
+	// server caches the TLS server configuration that was built from the current certificates. It is nil until it is first
+	// needed.
 	server atomic.Pointer[tls.Config]
 	// reloading is held while the files are checked and read.
 	reloading sync.Mutex
@@ -133,7 +134,8 @@ func (s *Source) reload() {
 	if !due {
 		return
 	}
-	// After an error, even unchanged files are read again, because a certificate may have become valid.
+	// After an error, the files are read again even if they are unchanged, because a certificate that was not valid yet may be
+	// valid now.
 	if seen.Changed() || failed {
 		s.replace(now)
 	}
@@ -175,7 +177,8 @@ func (s *Source) checkValidity(m *Material, now time.Time) error {
 	return fmt.Errorf("%w: %s", ErrFiles, detail)
 }
 
-// state returns the most important finding. An invalid certificate in use takes precedence over unusable new files.
+// state returns the code and the description of the most serious problem, or codeValid if there is none. If the certificate
+// in use is invalid, state reports that rather than a failed reload.
 func (s *Source) state() (code, detail string) {
 	code, detail = s.current.Load().validity(s.cfg, s.cfg.Now())
 	s.mu.Lock()
@@ -187,8 +190,8 @@ func (s *Source) state() (code, detail string) {
 	return code, detail
 }
 
-// State reports whether the certificates in use are valid, with details. New files that are
-// invalid are only mentioned in the details.
+// State reports whether the certificates in use are valid. If new files on disk are invalid, detail mentions that, but ok is
+// not affected.
 func (s *Source) State() (detail string, ok bool) {
 	code, detail := s.state()
 	return code + ": " + detail, code != codeExpired && code != codeEarly

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ErrDamaged says that data on disk differs from what the node wrote. The node must not
-// start: it could vote and lead without entries and votes that it confirmed.
+// ErrDamaged says that data on disk differs from what the node wrote. The node must not start, because it could vote and
+// lead while lacking entries or votes that it has acknowledged.
 var ErrDamaged = errors.New("data of this node is damaged")
 
 // These are the names of the stored values. Raft defines the first three. KeyNodeID holds the ID of the node that owns the log.
@@ -22,7 +22,7 @@ const (
 	KeyNodeID       = "KeystewardNodeID"
 )
 
-// ValueNames are the names of all values.
+// ValueNames lists the names of all values that are stored besides the log entries.
 var ValueNames = []string{KeyCurrentTerm, KeyLastVoteTerm, KeyLastVoteCand, KeyNodeID}
 
 // A key in the store is one of these letters, followed by the index of an entry (8 bytes, big endian) or the name of a value.
@@ -86,7 +86,7 @@ func readEntry(key, value []byte, l *raft.Log) error {
 	return nil
 }
 
-// AddChecksum returns a value followed by its checksum, as it is stored.
+// AddChecksum returns the stored form of a value: the value followed by its checksum.
 func AddChecksum(name, value []byte) []byte {
 	b := make([]byte, 0, len(value)+sumBytes)
 	return binary.BigEndian.AppendUint32(append(b, value...), valueSum(name, value))

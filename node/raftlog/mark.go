@@ -10,13 +10,13 @@ import (
 	"path/filepath"
 )
 
-// markFile is in the store's folder; Pebble ignores it.
+// markFile is the name of the file that holds the [mark]. It is in the store's folder, and Pebble ignores it.
 const markFile = "MARK"
 
-// mark records a lower bound of what was written, because Pebble cannot distinguish a log whose end was lost from a shorter
-// log. The mark is updated after each write, without a sync. So it survives a crash of the process, and after a power
-// failure it may be too low, but never too high. Before entries are deleted from the end of the log, the mark is lowered and
-// synced.
+// mark records a position that the log is known to have reached. It is needed because Pebble cannot tell whether a log has
+// lost its end or was always that short. The mark is updated after each write, without a sync. So the mark survives a crash
+// of the process. After a power failure it may be too low, but never too high. Before entries are deleted from the end of
+// the log, the mark is lowered and synced.
 type mark struct {
 	// last and lastTerm are the index and the term of the newest entry.
 	last, lastTerm uint64

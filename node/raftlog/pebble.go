@@ -11,26 +11,26 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// These sizes suit a store of some ten thousand entries, which are appended and deleted in order.
+// These sizes suit a store of tens of thousands of entries, which are appended and deleted in order.
 const (
 	// Pebble reserves twice memTableBytes on disk for the write-ahead log.
 	memTableBytes = 8 << 20
 	cacheBytes    = 4 << 20
 	openFiles     = 64
-	// partBytes is the size from which a batch takes no further entry. Pebble handles batches of half a memtable or more in a
-	// different way, which ends the process if the write fails.
+	// partBytes limits the size of a batch: once a batch has reached this size, no more entries are added. Pebble treats a
+	// batch of half a memtable or more specially, and ends the process if writing such a batch fails.
 	partBytes = memTableBytes / 4
-	// format is the version of Pebble's files. In this version, the write-ahead log distinguishes a last write that a crash
-	// interrupted from damage in the middle.
+	// format is the version of Pebble's files. With this version, Pebble can tell whether the last write to the write-ahead log
+	// was interrupted by a crash, or whether that log is damaged in the middle.
 	format = pebble.FormatWALSyncChunks
 )
 
-// neverStall is a threshold for pending flushes and compactions that is too high to be reached, so Pebble never stalls
-// writers. A stalled writer would wait forever if flushing fails, because Pebble retries a flush endlessly.
+// neverStall is the number of pending flushes or compactions at which Pebble stalls writers. It is too high ever to be
+// reached. A stalled writer would wait forever if flushing fails, because Pebble retries a flush endlessly.
 const neverStall = 1 << 10
 
-// openStore opens the store of a folder, which must exist if readOnly. Errors about damage
-// wrap ErrDamaged.
+// openStore opens the store in a folder. If readOnly is true, the store must already exist. Errors about damage wrap
+// ErrDamaged.
 func openStore(path string, readOnly bool, log *slog.Logger, fail func(error)) (*pebble.DB, error) {
 	return openOn(vfs.Default, path, readOnly, log, fail)
 }
@@ -96,8 +96,8 @@ func openUnless(backgroundErrors <-chan error, path string, options *pebble.Opti
 	}
 }
 
-// AsDamaged wraps an error of opening or reading a store in ErrDamaged. Errors of the operating system may be temporary and
-// are returned unchanged, unless they report a missing file.
+// AsDamaged marks an error from opening or reading a store as ErrDamaged. It returns operating system errors unchanged,
+// because they may be temporary. A missing file is the exception, and counts as damage.
 func AsDamaged(err error) error {
 	if err == nil || errors.Is(err, ErrDamaged) {
 		return err

@@ -25,7 +25,8 @@ var ErrNotFound = errors.New("not found")
 
 var errExtensions = errors.New("log entry extensions are not supported")
 
-// HeldFiles returns the files of the log that are never replaced while it is open.
+// HeldFiles returns the paths that are never replaced while the store is open. The node watches them to detect that its data
+// folder was deleted or replaced.
 func HeldFiles(dataDir string) []string {
 	path := filepath.Join(dataDir, Folder)
 	return []string{path, filepath.Join(path, markFile)}
@@ -33,8 +34,8 @@ func HeldFiles(dataDir string) []string {
 
 // Store is the Raft log on disk. Stored entries and values survive a power failure.
 //
-// The first failed write is reported to the fail function of Open, and nothing is written after it. Raft itself would ignore
-// the failure, so a node that cannot write could be elected leader again and again.
+// The first failed write is reported to the fail function that was passed to Open, and nothing is written after it. Raft
+// itself would ignore the failure, so a node that cannot write could be elected leader again and again.
 type Store struct {
 	path string
 	disk vfs.FS
@@ -185,7 +186,8 @@ func (s *Store) Close() error {
 
 func (s *Store) writeError(err error) error { return fmt.Errorf("write log %s: %w", s.path, err) }
 
-// change performs one write at a time, and none after a failure.
+// change calls do, which writes to the store, while holding the write lock. Once a write has failed, change returns that
+// error without calling do.
 func (s *Store) change(do func() error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -212,8 +214,8 @@ func (s *Store) LastIndex() (uint64, error) { return s.last.Load(), nil }
 // StoreLog implements raft.LogStore.
 func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. After a failure or a power failure, the first part of
-// a large batch may be stored.
+// StoreLogs implements raft.LogStore. A large batch is written in parts, so an error or a power failure can leave only its
+// first entries stored.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Expected holds the facts about a node against which [Verify] checks its log.
+// Expected describes the node whose log is verified. [Verify] checks that the log is consistent with these values.
 type Expected struct {
 	NodeID string
 	// SnapshotIndex and SnapshotTerm identify the newest snapshot. Both are 0 if there is none.
@@ -49,7 +49,7 @@ func Verify(dataDir string, want Expected, log *slog.Logger) (Found, error) {
 	return k.found, nil
 }
 
-// Read calls entry for each log entry of a stopped node, in order. The function may keep the entries.
+// Read calls entry for each log entry of a stopped node, in order. The callback may keep the entries.
 func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
 	return walk(filepath.Join(dataDir, Folder), log, func(key, value []byte) error {
 		l := &raft.Log{}
@@ -60,8 +60,8 @@ func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
 	}, func([]byte, []byte) error { return nil })
 }
 
-// walk reads the store in a folder, and calls entry for each log entry and value for each value. These functions must not
-// keep their arguments.
+// walk reads the store in a folder. It calls the function entry for each log entry, and the function value for each named
+// value, such as the current term. Neither function may keep its arguments.
 func walk(path string, log *slog.Logger, entry, value func(key, value []byte) error) error {
 	var failed firstError
 	db, err := openStore(path, true, log, failed.fail)
@@ -95,9 +95,9 @@ type verifier struct {
 	found Found
 	mark  mark
 
-	// run is the first index of the last run of consecutive entries.
+	// run is the index of the first entry after the last gap in the log, or of the very first entry if there is no gap.
 	run uint64
-	// markTerm is the term that the log has at the mark's index, or 0 if that entry was not found.
+	// markTerm is the term of the log entry at index mark.last, or 0 if that entry was not found.
 	markTerm uint64
 	voted    bool
 	owner    string

@@ -1,4 +1,4 @@
-// Package rafttest has the settings of all tests that run real Raft in their own process.
+// Package rafttest provides shared settings for tests that run real Raft nodes inside the test process.
 package rafttest
 
 import (
@@ -21,8 +21,8 @@ const Patience = time.Minute
 // membership need more processor time than a busy machine gives them, and lose their leaders.
 const parallelTests = "6"
 
-// RunManyAtOnce changes the default of -parallel, which is the number of processors. That number is
-// too low for tests that spend most of their time waiting for elections. Call it in TestMain.
+// RunManyAtOnce sets the default of -parallel to parallelTests. Go's default is the number of processors. That number is too
+// low for tests that spend most of their time waiting for elections. Call it in TestMain.
 func RunManyAtOnce() {
 	err := flag.Set("test.parallel", parallelTests)
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package reload picks up changes to certificates, CAs, tokens and other settings in files while a process runs. Files are
-// checked when they are used, so the package needs no goroutine. It works however a file is replaced: in place, by renaming,
-// or through a symbolic link as in Kubernetes.
+// checked when they are used, so the package needs no goroutine. It does not matter how a file is replaced: in place, by
+// renaming, or through a symbolic link as in Kubernetes.
 package reload
 
 import (
@@ -17,7 +17,8 @@ const Interval = time.Second
 
 var generation atomic.Uint64
 
-// All makes all files count as changed, even if their size and modification time are the same. It is called on SIGHUP.
+// All forces all tracked files to be read again, even if their size and modification time have not changed. It is called on
+// SIGHUP.
 func All() { generation.Add(1) }
 
 // Files remembers the metadata of files in order to detect changes. The zero value tracks no files.
@@ -61,8 +62,8 @@ func same(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
 }
 
-// Value holds the result of the last successful read of some files, so a file that is half written or invalid has no effect.
-// It is safe for concurrent use.
+// Value holds a value that was read from files. It keeps the result of the last successful read, so a file that is half
+// written or invalid has no effect. It is safe for concurrent use.
 type Value[T any] struct {
 	what string
 	log  *slog.Logger
@@ -76,8 +77,8 @@ type Value[T any] struct {
 	failure string
 }
 
-// Watch calls read once, and returns a [Value] that calls it again when the files change. read must add the files that it
-// uses to its argument. The parameter what names the files in log messages. log may be nil.
+// Watch calls read once, and returns a [Value] that calls it again when the files change. read must call [Files.Add] for
+// each file that it uses. The string what describes the files in log messages. log may be nil.
 func Watch[T any](what string, log *slog.Logger, read func(*Files) (T, error)) (_ *Value[T], err error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -90,7 +91,7 @@ func Watch[T any](what string, log *slog.Logger, read func(*Files) (T, error)) (
 	return v, nil
 }
 
-// Current returns the value, which is at most an [Interval] behind the files.
+// Current returns the value. A change to the files takes up to one [Interval] to show in the result.
 func (v *Value[T]) Current() T {
 	v.mu.Lock()
 	defer v.mu.Unlock()

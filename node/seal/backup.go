@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-// deriveBackups derives the secret that authenticates backups from the root key (HKDF-SHA256, RFC 5869). The keyring keeps
-// this secret, because the root key is cleared as soon as the keyring has been opened or changed.
+// deriveBackups derives a secret from the root key (HKDF-SHA256, RFC 5869). That secret authenticates backups. The keyring
+// keeps the derived secret, because the root key is cleared as soon as the keyring has been opened or changed.
 func (r *openedKeyring) deriveBackups() error {
 	secret, err := hkdf.Key(sha256.New, r.root, []byte(r.clusterID), "keysteward backups 1", KeySize)
 	if err != nil {
@@ -32,8 +32,8 @@ func (k *Keyring) backupKey(fileID string) (key backup.Key, err error) {
 	return key, err
 }
 
-// BackupKey returns the key that authenticates a backup of this state. It uses no key-encryption key, so backups continue
-// while those keys are unavailable. The error wraps [node.ErrSealed] if the state's keyring is not open.
+// BackupKey returns the key that authenticates a backup of this state. It does not use the key-encryption keys, so backups
+// still work while those keys are unavailable. The error wraps [node.ErrSealed] if the state's keyring is not open.
 func (s *Sealer) BackupKey(view *fsm.View, fileID string) (backup.Key, error) {
 	ring, err := s.Keyring(view)
 	if err != nil {
@@ -43,15 +43,16 @@ func (s *Sealer) BackupKey(view *fsm.View, fileID string) (backup.Key, error) {
 	same := ring == s.ring && bytes.Equal(s.ringRecord, view.Secret(fsm.SecretKeyring).GetSealed())
 	s.mu.Unlock()
 	if !same {
-		// The backup contains the keyring of the state. A key derived from any other keyring might not authenticate it.
+		// The backup will contain the keyring that is in view. A key that was derived from a different keyring might fail to
+		// authenticate the backup.
 		return backup.Key{}, errChanged
 	}
 	return ring.backupKey(fileID)
 }
 
 // OpenBackup returns the key of a backup. It decrypts the keyring in the manifest with one of this node's key-encryption
-// keys. The error wraps [backup.ErrForeign] if none of them opens that keyring. It wraps [node.ErrSealed] instead if one of
-// them is unavailable, because that key might have opened it.
+// keys. The error wraps [backup.ErrForeign] if none of these keys opens that keyring. If one of the keys is unavailable, the
+// error wraps [node.ErrSealed] instead, because the unavailable key might be the right one.
 func (s *Sealer) OpenBackup(ctx context.Context, m *backup.Manifest) (backup.Key, error) {
 	r, err := decryptKeyring(ctx, m.ClusterID, m.Keyring, s.keks)
 	switch {

@@ -38,7 +38,7 @@ var (
 	ErrLockedOut = errors.New("members would have no usable key-encryption key")
 )
 
-// changeTries is the maximum number of attempts at a change that conflicts with concurrent changes.
+// changeTries is how many times a change of the keyring is attempted if it keeps conflicting with concurrent changes.
 const changeTries = 4
 
 // change opens the keyring, lets edit modify it, and proposes the result. edit returns the name of the affected
@@ -79,8 +79,8 @@ func (s *Sealer) changeOnce(
 	if err != nil {
 		return err
 	}
-	// Keep the changed keyring in memory, so that this node need not decrypt it once the change is applied. If none of this
-	// node's keys opens the changed keyring, the node must become sealed, as any other member would.
+	// Keep the changed keyring in memory, so that this node need not decrypt it once the change is applied. Do so only if one
+	// of this node's keys can open the changed keyring. Otherwise the node must become sealed, as any other member would.
 	if s.canOpen(r.rec) {
 		s.mu.Lock()
 		s.prepared = &prepared{record: record, ring: &r.Keyring}
@@ -99,7 +99,7 @@ func (s *Sealer) changeOnce(
 	return nil
 }
 
-// canOpen reports whether one of this node's keys wraps the root key in a record.
+// canOpen reports whether one of this node's key-encryption keys can open the keyring in rec.
 func (s *Sealer) canOpen(rec record) bool {
 	return slices.ContainsFunc(s.Identities(), func(i Identity) bool {
 		_, ok := rec.Wraps[i.ID]
@@ -115,9 +115,9 @@ func (s *Sealer) Rotate(ctx context.Context, p Proposer, requester Requester) er
 	})
 }
 
-// Add wraps the root key for another key-encryption key. That key must be configured on this node, or have a public part
-// that a member has announced. The ID of such a key is the fingerprint of its public part, so the operator approves the key
-// by naming the ID. Adding a key that is already in the keyring has no effect.
+// Add wraps the root key for another key-encryption key. Either that key must be configured on this node, or a member must
+// have announced its public key. In the second case, the ID is the fingerprint of the public key, so by passing the ID the
+// operator approves exactly that key. Adding a key that is already in the keyring has no effect.
 //
 // The error wraps [ErrUnknownKey] if no member has the key, [ErrCannotWrap] if only other members can use it, and
 // [ErrRemoved] if it was removed earlier and force is false.
@@ -196,7 +196,7 @@ func Removed(view *fsm.View) []string {
 	return rec.Removed
 }
 
-// lockedOutMembers returns the members without a key that wraps the root key.
+// lockedOutMembers returns the IDs of the members that have no key-encryption key that can open the keyring in rec.
 func lockedOutMembers(view *fsm.View, rec record) []string {
 	var names []string
 	for m := range view.Members() {
@@ -219,8 +219,8 @@ type Verified struct {
 	Err error
 }
 
-// Verify tests whether each of this node's key-encryption keys opens the keyring, as it would have to after a restart. The
-// results are in the configured order of the keys.
+// Verify tests whether each of this node's key-encryption keys opens the keyring, which is what the node needs after a
+// restart. The results are in the configured order of the keys.
 func (s *Sealer) Verify(ctx context.Context, view *fsm.View) ([]Verified, error) {
 	rec, err := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed())
 	if err != nil {

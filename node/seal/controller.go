@@ -33,7 +33,7 @@ const (
 // KubeconfigID returns the record ID of a Kubernetes cluster's kubeconfig.
 func KubeconfigID(provider, cluster string) string { return provider + "/" + cluster }
 
-// CloudKeyID returns the record ID of a logical cloud's key in one generation.
+// CloudKeyID returns the record ID of a logical cloud's key. Each generation of the key has its own ID.
 func CloudKeyID(project, cloud string, generation uint64) string {
 	return project + "/" + cloud + "/" + strconv.FormatUint(generation, 10)
 }
@@ -44,7 +44,7 @@ const (
 	errorPause  = time.Second
 )
 
-// controllerRequester returns the requester that audit records name for the controller's own changes.
+// controllerRequester returns the requester that appears in the audit records of the controller's own changes.
 func controllerRequester() Requester {
 	return Requester{Caller: &fsmpb.Caller{Name: "keyring", Role: "duty"}}
 }
@@ -114,7 +114,7 @@ func (s *Sealer) createKeyring(ctx context.Context, p Proposer) error {
 	return s.Open(ctx, p.View())
 }
 
-// rotationDue reports whether the data key has reached its maximum use or age.
+// rotationDue reports whether the current data key must be rotated, because it was used too often or is too old.
 func (s *Sealer) rotationDue(view *fsm.View) bool {
 	status := view.Meta().GetSeal()
 	for _, t := range status.GetVersions() {

@@ -24,7 +24,7 @@ const dataKeyBytes = versionBytes + KeySize
 // encode returns the current version, followed by each version and its key in ascending order. The format is binary, because
 // a JSON encoder would leave copies of the keys in memory.
 func (d dataKeys) encode(current uint32) ([]byte, error) {
-	// The slice has its final capacity, because growing it would leave a copy of the keys in memory.
+	// Allocate the full capacity at once, because growing the slice would leave a copy of the keys in memory.
 	b := make([]byte, 0, versionBytes+len(d)*dataKeyBytes)
 	b = binary.BigEndian.AppendUint32(b, current)
 	for _, version := range d.versions() {

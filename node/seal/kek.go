@@ -13,7 +13,7 @@ const KeySize = 32
 // KEK is a key-encryption key, which wraps the root key. Its methods may be slow, because the key can be in another process
 // or on another machine. They stop waiting when the context ends.
 type KEK interface {
-	// Check returns why the key is unavailable, or nil.
+	// Check returns nil if the key is available, and otherwise an error that says why it is not.
 	Check(ctx context.Context) error
 	// Identify returns the key's identity in a cluster. The error wraps [ErrKEK] and says
 	// why the key is unavailable.
@@ -30,10 +30,11 @@ type Identity struct {
 	// ID consists of the kind, a colon and hex digits, as in "file:0123456789abcdef". The keyring lists the IDs of the keys
 	// that wrap its root key.
 	ID string
-	// Public is the public key with which other nodes can wrap the root key for this key ([WrapFor]). It is nil for a symmetric key.
+	// Public is the public half of an asymmetric key. Other nodes use it to wrap the root key ([WrapFor]). It is nil for a
+	// symmetric key.
 	Public []byte
-	// Version changes when the key changes but keeps its ID, as in a key management
-	// service. The root key is then wrapped again.
+	// Version changes when the key is rotated but keeps its ID, as happens in a key management service. The root key is then
+	// wrapped again.
 	Version string
 }
 
@@ -59,7 +60,7 @@ func joined(failures []error) (all error) {
 	return all
 }
 
-// ErrNotWrapped says that a keyring is not wrapped by this key-encryption key.
+// ErrNotWrapped says that the keyring has no copy of the root key that this key-encryption key can decrypt.
 var ErrNotWrapped = errors.New("key-encryption key does not open the keyring")
 
 // kinds maps each kind of key-encryption key to its constructor, which receives the text after "KIND:".

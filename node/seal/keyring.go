@@ -15,7 +15,7 @@ type Keyring struct {
 	clusterID string
 	current   uint32
 	keys      dataKeys
-	// backups is the secret from which the keys of backups and browser sessions are derived.
+	// backups is a secret derived from the root key. The keys for backups and for browser sessions are derived from it in turn.
 	backups *secretBytes
 }
 
@@ -33,8 +33,8 @@ func (k *Keyring) Seal(kind, id string, plaintext []byte) ([]byte, error) {
 	return sealed, nil
 }
 
-// Open decrypts the result of Seal. The error wraps [ErrOpen] unless the kind and the ID are the same as for Seal. The
-// caller clears the plaintext.
+// Open decrypts the result of Seal. The kind and the ID must be the ones that were passed to Seal, or the error wraps
+// [ErrOpen]. The caller clears the plaintext.
 func (k *Keyring) Open(kind, id string, sealed []byte) ([]byte, error) {
 	if len(sealed) < versionBytes {
 		return nil, fmt.Errorf("decrypt %s %s: %w", kind, id, ErrOpen)
@@ -66,7 +66,7 @@ func (k *Keyring) opensAll(state *fsmpb.SealState) bool {
 	return true
 }
 
-// The receivers below are values, so that a copy of a keyring is redacted too.
+// The methods below have value receivers, so that a copy of a keyring is redacted too.
 
 // String redacts the keys.
 func (k Keyring) String() string { return "Keyring([redacted])" }

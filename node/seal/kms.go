@@ -18,8 +18,8 @@ import (
 const kmsTimeout = 3 * time.Second
 
 // kmsKEK is a key in a cloud service or a hardware module, reached through a plugin of the Kubernetes KMS v2 protocol. The
-// protocol has no additional data. So the plugin encrypts a random key, and that key encrypts the root key with additional
-// data.
+// protocol does not support additional authenticated data. So the plugin encrypts only a random key, and this package uses
+// the random key to encrypt the root key with the additional data.
 type kmsKEK struct {
 	// name determines the key ID, so it must be the same on all nodes that share the key.
 	name string
@@ -77,7 +77,8 @@ func (k kmsKEK) Identify(ctx context.Context, _ string) (Identity, error) {
 	return Identity{ID: k.id(), Version: status.GetKeyId()}, nil
 }
 
-// Wrap implements KEK. It has the plugin decrypt the result immediately, to detect a plugin that can only encrypt.
+// Wrap implements KEK. It immediately asks the plugin to decrypt what the plugin has just encrypted, to detect a plugin that
+// can only encrypt.
 func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte) ([]byte, error) {
 	key := make([]byte, KeySize)
 	defer clear(key)

@@ -29,8 +29,8 @@ type kmsClient struct {
 	timeout time.Duration
 }
 
-// dial calls use with a client, and closes the connection afterwards. Calls are rare, and a new connection for each use also
-// reaches a plugin that has restarted.
+// dial calls use with a client, and closes the connection afterwards. Calls are rare, so connecting each time is cheap, and
+// it still works after the plugin has restarted.
 func (k kmsKEK) dial(use func(kmsClient) error) (err error) {
 	conn, err := grpc.NewClient("passthrough:///plugin",
 		// There is no TLS, because the file mode of the socket controls access.
@@ -80,7 +80,7 @@ func quote(text string) string {
 	return fmt.Sprintf("%q", text)
 }
 
-// status returns the status of a healthy plugin, with its current key ID.
+// status returns the plugin's status, which includes its current key ID. It fails if the plugin is unhealthy.
 func (c kmsClient) status(ctx context.Context) (answer *kmsapi.StatusResponse, err error) {
 	err = c.call(ctx, "status", func(ctx context.Context) (err error) {
 		answer, err = c.api.Status(ctx, &kmsapi.StatusRequest{})
@@ -114,7 +114,7 @@ func (c kmsClient) encrypt(ctx context.Context, request *kmsapi.EncryptRequest) 
 	return answer, nil
 }
 
-// decrypt returns the random key, which the caller clears.
+// decrypt asks the plugin to decrypt the random key that protects the root key. The caller clears the result.
 func (c kmsClient) decrypt(ctx context.Context, request *kmsapi.DecryptRequest) ([]byte, error) {
 	var answer *kmsapi.DecryptResponse
 	err := c.call(ctx, "decrypt", func(ctx context.Context) (err error) {

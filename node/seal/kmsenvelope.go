@@ -39,8 +39,8 @@ func (e kmsEnvelope) request() *kmsapi.DecryptRequest {
 	return &kmsapi.DecryptRequest{Ciphertext: e.Ciphertext, KeyId: e.KeyID, Annotations: e.Annotations, Uid: uuid.NewString()}
 }
 
-// bind adds the plugin's data to the additional data, so that parts of two envelopes cannot
-// be combined.
+// bind returns the additional authenticated data for Sealed: the caller's data plus all other fields of the envelope. So
+// parts of two envelopes cannot be combined.
 func (e kmsEnvelope) bind(to []byte) []byte {
 	e.Sealed = nil
 	head, _ := json.Marshal(e) //nolint:errchkjson // bytes and strings; map keys are sorted
@@ -77,7 +77,7 @@ func decodeEnvelope(b []byte) (kmsEnvelope, error) {
 	return e, nil
 }
 
-// checkEncrypted checks the bounds of the protocol.
+// checkEncrypted checks the result of a plugin's encryption against the limits of the KMS protocol.
 func checkEncrypted(ciphertext []byte, keyID string, annotations map[string][]byte) error {
 	if len(ciphertext) == 0 || len(ciphertext) > kmsMaxCiphertext {
 		return fmt.Errorf("ciphertext of %d bytes, expected 1 to %d", len(ciphertext), kmsMaxCiphertext)

@@ -10,15 +10,15 @@ import (
 	"strings"
 )
 
-// errNoCluster rejects an empty cluster ID, with which a keyring would not be bound to one cluster.
+// errNoCluster says that the cluster ID is empty. Without that ID, a keyring would not be bound to one cluster.
 var errNoCluster = errors.New("keyring without a cluster ID")
 
 // ErrCannotWrap says that this node cannot wrap the root key for a key-encryption key, because the key is not available on
 // this node and has no public part.
 var ErrCannotWrap = errors.New("this node cannot encrypt for key-encryption key")
 
-// openedKeyring is a keyring with its root key, which is in memory only while the keyring
-// is opened or changed.
+// openedKeyring is a keyring together with its decrypted root key. The root key is in memory only while the keyring is being
+// opened or changed.
 type openedKeyring struct {
 	Keyring
 
@@ -56,7 +56,8 @@ func newRoot() []byte {
 	return root
 }
 
-// decryptKeyring decrypts a keyring with the first of keks that opens it. The caller clears the root key with zero.
+// decryptKeyring decrypts a keyring with the first of keks that opens it. The caller must call the result's zero method to
+// clear the root key.
 func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks []KEK) (*openedKeyring, error) {
 	if clusterID == "" {
 		return nil, errNoCluster
@@ -79,8 +80,8 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 	return nil, fmt.Errorf("open keyring: %w", joined(failures))
 }
 
-// spelling returns a passphrase key in the spelling whose ID the record lists; see spelledAs. The IDs that wrap the root key
-// take precedence over the removed IDs. Other kinds of keys are returned unchanged.
+// spelling picks the byte encoding of a passphrase whose key ID appears in the record; see spelledAs. It prefers an ID that
+// wraps the root key to an ID that was removed. Other kinds of keys are returned unchanged.
 func (r record) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
 	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID, slices.Collect(maps.Keys(r.Wraps))...)
 }
@@ -158,8 +159,8 @@ func (r *openedKeyring) wrapFor(to Identity) error {
 	return nil
 }
 
-// wrapEither wraps the root key for the given key-encryption key. It prefers the public part, which needs no device. A key
-// without a public part must be one of keks.
+// wrapEither wraps the root key for the given key-encryption key. It uses the public key if there is one, because that needs
+// no device. Otherwise the key must be one of keks.
 func (r *openedKeyring) wrapEither(ctx context.Context, to Identity, keks []KEK) error {
 	if len(to.Public) > 0 {
 		return r.wrapFor(to)
@@ -187,7 +188,7 @@ func (r *openedKeyring) rotate() {
 }
 
 // rotateRootKey creates a new root key and wraps it for every key-encryption key that is still in the record. It fails if
-// this node cannot wrap for one of them.
+// one of those keys is unavailable on this node and has no public part.
 func (r *openedKeyring) rotateRootKey(ctx context.Context, keks []KEK) error {
 	r.zero()
 	r.root = newRoot()

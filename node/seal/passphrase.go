@@ -20,8 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// The Argon2id parameters are the second recommendation of RFC 9106, section 4. They are part of the salt, so other
-// parameters give another key and ID.
+// The Argon2id parameters are the second recommendation of RFC 9106, section 4. They are part of the salt, so changing them
+// changes the key and its ID.
 const (
 	argonPasses   = 3
 	argonMemory   = 64 << 10 // The unit is KiB.
@@ -33,18 +33,20 @@ const (
 // contains the cluster ID, so that the same passphrase gives a different key in each cluster.
 type passphraseKEK struct {
 	path string
-	// busy is a lock that can be awaited with a context. It guards caches and allows one derivation at a time, which bounds the
-	// memory use.
+	// busy is a lock. It is a channel so that a context can cancel the wait. It guards the field caches and allows one
+	// derivation at a time, which bounds the memory use.
 	busy chan struct{}
-	// spelling is the index of the spelling in use, among those that load returns.
+	// spelling selects which byte encoding of the passphrase is used. It is an index into the result of load.
 	spelling int
-	// caches holds the derived keys by the index of their spelling.
+	// caches holds the derived keys for each byte encoding of the passphrase, under the same index as spelling.
 	caches map[int]*derivedKeys
 }
 
-// derivedKeys caches the last derivation, which takes 64 MiB and about a quarter of a second.
+// derivedKeys caches the result of the last key derivation, because a derivation takes 64 MiB and about a quarter of a
+// second.
 type derivedKeys struct {
-	// pepper is the random HMAC key of fingerprint. Without it, the fingerprint cannot be used to guess the passphrase.
+	// pepper is the random HMAC key with which fingerprint is computed. Someone who has only the fingerprint cannot use it to
+	// test guesses of the passphrase.
 	pepper [KeySize]byte
 	// fingerprint identifies the passphrase and the cluster ID of the last derivation.
 	fingerprint [sha256.Size]byte
@@ -62,7 +64,8 @@ func newPassphrase(path string) (KEK, error) {
 }
 
 // load reads the passphrase and returns its spellings: the byte sequences that encode the same text ([textfile.Spellings]).
-// The NFC form comes first, and saved is the index of the spelling in the file. The caller clears the spellings.
+// The NFC form comes first. saved is the index of the spelling that the file itself contains. The caller clears the
+// spellings.
 func (p passphraseKEK) load() (spellings [][]byte, saved int, err error) {
 	raw, err := readSecret(p.path)
 	if err != nil {
@@ -91,8 +94,8 @@ func (p passphraseKEK) load() (spellings [][]byte, saved int, err error) {
 	return spellings, max(0, saved), nil
 }
 
-// spelledAs returns a passphrase key in the spelling that has one of these IDs. If no spelling matches, or the key is of
-// another kind, it returns kek unchanged.
+// spelledAs tries each spelling (byte encoding) of a passphrase, and returns the key whose ID is in ids. If no spelling
+// matches, or if kek is not a passphrase, it returns kek unchanged.
 //
 // Earlier versions derived the key from the bytes of the file without normalizing them. Such a key keeps its ID, so that
 // members that run those versions can open every later keyring.
@@ -113,8 +116,8 @@ func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KE
 	return kek
 }
 
-// with calls use with the derived key and its ID. It derives them again only if the file or
-// the cluster has changed. use must not keep the key.
+// with passes the derived key and its ID to the function use. It derives them again only if the passphrase or the cluster ID
+// has changed. use must not keep the key.
 func (p passphraseKEK) with(ctx context.Context, clusterID string, use func(key []byte, id string) error) error {
 	if clusterID == "" {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, errNoCluster)
@@ -183,7 +186,8 @@ func (p passphraseKEK) Check(context.Context) error {
 	return err
 }
 
-// Identify implements KEK. The ID comes from the Argon2id result, so it offers no cheaper way to guess the passphrase.
+// Identify implements KEK. The ID is derived from the Argon2id output, so testing a guessed passphrase against the ID still
+// costs a full Argon2id run.
 func (p passphraseKEK) Identify(ctx context.Context, clusterID string) (identity Identity, err error) {
 	err = p.with(ctx, clusterID, func(_ []byte, id string) error {
 		identity.ID = id

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// sealTries is the maximum number of attempts at a command that the state machine refuses because its data key is outdated.
+// sealTries is how many times a command is attempted if the state machine keeps refusing it because its data key is
+// outdated.
 const sealTries = 5
 
 const sealPause = 100 * time.Millisecond

@@ -11,7 +11,7 @@ import (
 // record is the keyring as it is stored in the state.
 type record struct {
 	Version int `json:"version"`
-	// Wraps holds the wrapped root key for each key-encryption key, by the ID of that key.
+	// Wraps maps the ID of each key-encryption key to the copy of the root key that it has encrypted.
 	Wraps map[string]wrap `json:"wraps"`
 	// Keys holds the data keys, encrypted with the root key.
 	Keys []byte `json:"keys"`
@@ -87,7 +87,7 @@ func decodeFirst(b []byte) (record, error) {
 
 // additionalData returns the additional data with which the data keys are encrypted. It covers the cluster ID, the removed
 // IDs, and the ID, public part and version of each key-encryption key. So a party that can write the record but lacks the
-// root key cannot insert its own public key, for which the next root key would then be wrapped.
+// root key cannot insert its own public key. If it could, the next root key would be encrypted for that party.
 func (r record) additionalData(clusterID string) []byte {
 	if r.Version == firstKeyring {
 		return additional("data-keys", clusterID)

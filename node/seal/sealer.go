@@ -45,7 +45,7 @@ import (
 type Sealer struct {
 	keks []KEK
 	log  *slog.Logger
-	// The data key is rotated after maxUses encryptions, or after maxAge of cluster time.
+	// The data key is rotated after maxUses encryptions, or when it is maxAge old. The age is measured in cluster time.
 	maxUses uint64
 	maxAge  time.Duration
 
@@ -53,11 +53,11 @@ type Sealer struct {
 	mu sync.Mutex
 	// ring is the keyring that was opened last, or nil.
 	ring *Keyring
-	// restores is the number of restores in the state for which ring was opened.
+	// restores is how many times the cluster had been restored from a backup when ring was opened.
 	restores uint64
 	// ringRecord is the record from which ring was opened.
 	ringRecord []byte
-	// tried is the record of the last attempt to open a keyring, and failure is the error of that attempt.
+	// tried is the keyring record that the sealer last tried to open. failure is the error of that attempt, or nil.
 	tried   []byte
 	failure error
 	// unusable says why no KEK is available to create the first keyring. It is meaningful only if checked is true.
@@ -65,9 +65,10 @@ type Sealer struct {
 	checked  bool
 	// prepared is the last change that this node proposed, or nil.
 	prepared *prepared
-	// identities holds the last known identity of each of keks. An entry is empty if the key was never identified.
+	// identities has one entry for each key in keks: its last known identity. An entry is empty if the key was never
+	// identified.
 	identities []Identity
-	// unavailable holds the error of each of keks at the last check.
+	// unavailable has one entry for each key in keks: the error from the last check of that key, or nil.
 	unavailable []error
 }
 
@@ -78,7 +79,7 @@ type prepared struct {
 }
 
 const (
-	// defaultMaxUses is half of the 2^32 messages for which one key is safe with random nonces.
+	// defaultMaxUses is half of the safe limit: with random nonces, one AES-GCM key can encrypt 2^32 messages.
 	defaultMaxUses = 1 << 31
 	defaultMaxAge  = 90 * 24 * time.Hour
 
@@ -126,8 +127,9 @@ func (s *Sealer) Usable(view *fsm.View) (string, bool) {
 
 // Keyring returns the opened keyring of this state. The error wraps [node.ErrSealed] and says why the keyring is not open.
 //
-// While a changed keyring is being opened, Keyring returns the previous one if that has all data keys in use. A secret that
-// is encrypted with an older data key is either refused by the state machine or re-encrypted later.
+// While a changed keyring is being opened, Keyring returns the previous keyring, provided that it contains every data key
+// that the stored secrets use. A secret that is encrypted with an older data key is either refused by the state machine or
+// re-encrypted later.
 func (s *Sealer) Keyring(view *fsm.View) (*Keyring, error) {
 	record := view.Secret(fsm.SecretKeyring).GetSealed()
 	s.mu.Lock()
@@ -257,7 +259,7 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 		view := views()
 		changed := view.WatchSecrets()
 		err := s.Open(ctx, view)
-		// Log the state first, because identify can take seconds.
+		// Log the state before calling identify, which can take seconds.
 		loggedState = s.logState(ctx, err, loggedState)
 		s.identify(ctx, view)
 		pause := checkInterval

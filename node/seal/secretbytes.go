@@ -64,7 +64,7 @@ func (s *secretBytes) destroy() {
 
 const redacted = "[redacted]"
 
-// The receivers below are values, so that a copy is redacted too.
+// The methods below have value receivers, so that a copy is redacted too.
 
 // String redacts the secret.
 func (secretBytes) String() string { return redacted }

@@ -7,8 +7,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// SessionKey returns the key of browser sessions. All unsealed members derive the same key. It changes with the root key,
-// and reveals no other key (HKDF-SHA256). Errors come from [Sealer.Keyring].
+// SessionKey returns the key of browser sessions. All unsealed members derive the same key. The key changes when the root
+// key changes. It is derived with HKDF-SHA256, so it reveals no other key. Errors come from [Sealer.Keyring].
 func (s *Sealer) SessionKey(view *fsm.View) (key []byte, err error) {
 	ring, err := s.Keyring(view)
 	if err != nil {

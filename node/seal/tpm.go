@@ -22,7 +22,8 @@ type tpmKEK struct {
 	// device is the path of a device, or unix:PATH for the socket of a software TPM.
 	device  string
 	timeout time.Duration
-	// busy is a lock that can be awaited with a context. It allows one use at a time, because a TPM has memory for few keys.
+	// busy is a lock. It is a channel so that a context can cancel the wait. Only one goroutine may use the TPM at a time,
+	// because a TPM has memory for only a few keys.
 	busy chan struct{}
 }
 
@@ -39,7 +40,7 @@ type loadedKey struct {
 	point  *ecdh.PublicKey
 }
 
-// with loads the key, calls use, and unloads it.
+// with loads the key into the TPM, passes it to the function use, and then unloads the key.
 func (t tpmKEK) with(ctx context.Context, use func(key *loadedKey) error) error {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
@@ -119,8 +120,8 @@ func (k *loadedKey) Curve() ecdh.Curve { return ecdh.P256() }
 // PublicKey implements ecdh.KeyExchanger.
 func (k *loadedKey) PublicKey() *ecdh.PublicKey { return k.point }
 
-// ECDH implements ecdh.KeyExchanger in the TPM. The response is encrypted in a session that
-// only this TPM can decrypt, so that it cannot be read on the bus.
+// ECDH implements ecdh.KeyExchanger. The TPM performs the key exchange. Its response is encrypted with a session key, so
+// that the shared secret cannot be read on the bus.
 func (k *loadedKey) ECDH(theirs *ecdh.PublicKey) ([]byte, error) {
 	// The encoding is uncompressed: the byte 4, then x, then y.
 	point := theirs.Bytes()
@@ -156,7 +157,8 @@ func (t tpmKEK) Check(ctx context.Context) error {
 	return t.with(ctx, func(*loadedKey) error { return nil })
 }
 
-// Identify implements KEK. The ID is the SHA-256 of the key's public area, from which the TPM also forms its name for the key.
+// Identify implements KEK. The ID is the SHA-256 hash of the key's public area (TPMT_PUBLIC). The TPM derives its own name
+// for the key from the same hash.
 func (t tpmKEK) Identify(ctx context.Context, _ string) (identity Identity, err error) {
 	err = t.with(ctx, func(key *loadedKey) error {
 		identity = tpmIdentity(key.point)

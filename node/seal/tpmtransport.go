@@ -26,8 +26,7 @@ const (
 
 var errTPMAnswer = errors.New("invalid TPM response")
 
-// openTPM opens a TPM whose commands end with the context. It waits while another process
-// uses the TPM.
+// openTPM opens a TPM. Commands to the TPM are abandoned when the context ends. It waits while another process uses the TPM.
 func openTPM(ctx context.Context, device string) (transport.TPMCloser, error) {
 	open := openDevice
 	path, socket := strings.CutPrefix(device, "unix:")

@@ -21,8 +21,8 @@ const (
 )
 
 // tpmTemplate returns the template from which the TPM derives the key. The key is created in the TPM, cannot leave it, and
-// only decrypts. It is unrestricted, as ECDH requires. The unique field makes it differ from the storage root key that all
-// programs share. Any change to the template gives a different key.
+// only decrypts. It is unrestricted, as ECDH requires. The template's Unique field makes the key differ from the storage
+// root key that all programs share. Any change to the template gives a different key.
 func tpmTemplate() tpm2.TPMTPublic {
 	ours := sha256.Sum256([]byte("keysteward key-encryption key, version 1"))
 	return tpmPublic(ours[:], make([]byte, coordinate))
@@ -49,14 +49,13 @@ func tpmPublic(x, y []byte) tpm2.TPMTPublic {
 	}
 }
 
-// publicArea encodes the public area of the key at this point, as a TPM does.
+// publicArea returns the public area (TPMT_PUBLIC) for a public key, encoded in the same way as by a TPM.
 func publicArea(point *ecdh.PublicKey) []byte {
 	b := point.Bytes()
 	return tpm2.Marshal(tpmPublic(b[1:1+coordinate], b[1+coordinate:]))
 }
 
-// pointOf returns the public key, if everything else in the public area matches the
-// template.
+// pointOf extracts the public key from a TPM's public area. It fails unless all other fields of the area match the template.
 func pointOf(public *tpm2.TPMTPublic) (*ecdh.PublicKey, error) {
 	unique, err := public.Unique.ECC()
 	if err != nil {
@@ -88,9 +87,9 @@ func tpmIdentity(point *ecdh.PublicKey) Identity {
 	return Identity{ID: "tpm:" + hex.EncodeToString(sum[:]), Public: public}
 }
 
-// tpmPointOf returns the public key that another node announced. It checks that the public part is the template with a point
-// on the curve, and that its digest matches the ID. It cannot prove that the private key is in a TPM; the operator confirms
-// that by adding the key.
+// tpmPointOf returns the public key that another node announced. It checks that the announced public area matches the
+// template, that its point is on the curve, and that its hash matches the ID. It cannot prove that the private key is in a
+// TPM; the operator confirms that by adding the key.
 func tpmPointOf(to Identity) (*ecdh.PublicKey, error) {
 	public := to.Public
 	// The public area ends with the two coordinates, each preceded by a length of two bytes.

@@ -14,8 +14,8 @@ func For(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// UnlessCalled waits until the duration d has passed, the context ends, or it receives from the channel, which may be nil.
-// It reports whether the whole duration has passed.
+// UnlessCalled waits until the duration d has passed, the context ends, or the given channel is signaled. The channel may be
+// nil. It reports whether the whole duration has passed.
 func UnlessCalled(ctx context.Context, d time.Duration, called <-chan struct{}) (byTime bool) {
 	select {
 	case <-time.After(d):

@@ -39,8 +39,9 @@ type Store struct {
 
 var _ raft.StableStore = (*Store)(nil)
 
-// Open opens the store of a data folder. The store must exist; see [Create]. Every value is written to copied before it is
-// written to the store. fail receives the error of the first failed write, and of every failed read.
+// Open opens the store of a data folder. The store must exist; see [Create]. The parameter copied is a second store that
+// keeps a copy: every value is written there first. fail receives the error of the first failed write, and of every failed
+// read.
 func Open(dataDir string, copied raft.StableStore, fail func(error)) (*Store, error) {
 	s := &Store{path: filepath.Join(dataDir, File), copy: copied, fail: fail}
 	if err := exists(s.path); err != nil {
@@ -123,7 +124,7 @@ func (s *Store) GetUint64(name []byte) (uint64, error) {
 	return raftlog.Number(name, value)
 }
 
-// Close closes the file, but not the copy.
+// Close closes the file. It does not close the store that keeps the copy.
 func (s *Store) Close() error {
 	if s.db == nil {
 		return nil

@@ -14,7 +14,7 @@ import (
 // Mark is the byte-order mark in UTF-8.
 const Mark = "\ufeff"
 
-// invalid stands for bytes that do not encode a character.
+// invalid is the value that the decoder uses for bytes that do not encode a character.
 const invalid rune = -1
 
 type encoding struct {

@@ -22,7 +22,8 @@ var (
 
 const maxPlainName = 15
 
-// Quote quotes an invalid name for an error, unless it could be a token or key in the wrong place.
+// Quote quotes an invalid name for use in an error message. If the name could be a token or a key that was pasted into the
+// wrong place, Quote returns only its length.
 func Quote(name string) string {
 	if len(name) <= maxPlainName && plainName.MatchString(name) {
 		return strconv.Quote(name)
@@ -30,8 +31,8 @@ func Quote(name string) string {
 	return fmt.Sprintf("(%d characters, not shown)", utf8.RuneCountInString(name))
 }
 
-// JSONError replaces an error of package json, which can quote the input, with an error that gives only the kind of mistake
-// and its position in text. Pass nil as text for a stream. The original error is not wrapped.
+// JSONError rewrites an error from package json, because such errors can quote the input. The new error gives only the kind
+// of mistake and its position in text. Pass nil as text if the input was a stream. The original error is not wrapped.
 func JSONError(err error, text []byte) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && !strings.HasPrefix(syntax.Error(), "unexpected end") {
 		return fmt.Errorf("invalid JSON: unexpected character%s", position(text, syntax.Offset))
@@ -39,7 +40,7 @@ func JSONError(err error, text []byte) error {
 		return fmt.Errorf("unexpected end of JSON%s: the text is empty or incomplete", Line(text, len(bytes.TrimRight(text, " \t\r\n"))-1))
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		// For a number, Value continues with its digits, which must not be shown.
+		// Keep only the first word of Value. For a number, the rest contains the digits, which must not be shown.
 		kind, _, _ := strings.Cut(wrong.Value, " ")
 		return fmt.Errorf("invalid JSON: unexpected %s for %s%s", kind, cmp.Or(wrong.Field, "the value"), position(text, wrong.Offset))
 	}
@@ -61,7 +62,7 @@ func Line(text []byte, offset int) string {
 	return fmt.Sprintf(" at line %d", bytes.Count(text[:offset], []byte("\n"))+1)
 }
 
-// memberAt returns the offset of the first member with this quoted name, or -1.
+// memberAt returns the offset of the first JSON object key that equals the quoted name, or -1.
 func memberAt(text []byte, name string) int {
 	for from := 0; ; {
 		i := bytes.Index(text[from:], []byte(name))
@@ -75,8 +76,8 @@ func memberAt(text []byte, name string) int {
 	}
 }
 
-// ItemLine works like [Line] for an element of a JSON array. member is the name of the array in a valid JSON object, and
-// item is the index of the element, starting at 0.
+// ItemLine works like [Line] for an element of a JSON array. text must be a valid JSON object. member is the key of the
+// array, and item is the index of the element, starting at 0.
 func ItemLine(text []byte, member string, item int) string {
 	start := memberAt(text, strconv.Quote(member))
 	if start < 0 {

@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// PEM decodes a file with certificates or keys into new memory, in the form that package pem expects. Comments between the
-// blocks can be in any code page (RFC 7468). Errors wrap ErrEncoding.
+// PEM converts the content of a certificate or key file to the form that package pem expects, and returns it in a new slice.
+// Comments between the blocks can be in any code page (RFC 7468). Errors wrap ErrEncoding.
 func PEM(raw []byte) ([]byte, error) {
 	text, err := Document(raw)
 	defer clear(text)

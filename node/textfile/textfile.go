@@ -52,10 +52,9 @@ func ReadAll(r io.Reader, name string, limit int) ([]byte, error) {
 	return raw, nil
 }
 
-// Decode returns the text in UTF-8, in new memory. It accepts UTF-8 with and without a
-// byte-order mark, and UTF-16 and UTF-32 with one. Trailing line ends and blank lines are removed;
-// other trailing blanks are kept, since they can be part of a password. Errors are ErrEmpty
-// or wrap ErrEncoding.
+// Decode converts raw to UTF-8 and returns it in a new slice. It accepts UTF-8 with and without a byte-order mark, and
+// UTF-16 and UTF-32 with one. Trailing line ends and blank lines are removed; other trailing blanks are kept, since they can
+// be part of a password. Errors are ErrEmpty or wrap ErrEncoding.
 func Decode(raw []byte) ([]byte, error) {
 	text, err := new(decoder).all(raw)
 	if err != nil {
@@ -68,8 +67,8 @@ func Decode(raw []byte) ([]byte, error) {
 	return text, nil
 }
 
-// Document decodes the input of a parser. It accepts the same encodings as [Decode], but converts every line ending to LF
-// and trims nothing. Errors wrap ErrEncoding.
+// Document converts raw to UTF-8 for a parser, such as a JSON or YAML parser. It accepts the same encodings as [Decode], but
+// converts every line ending to LF and trims nothing. Errors wrap ErrEncoding.
 func Document(raw []byte) ([]byte, error) { return (&decoder{unixLines: true}).all(raw) }
 
 // ReadDocument reads a file of at most MaxDocument bytes and decodes it with [Document]. Errors name the file.

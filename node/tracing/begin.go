@@ -19,8 +19,8 @@ func Continue(ctx context.Context, t trace.Tracer, name string, options ...trace
 	return t.Start(ctx, name, options...)
 }
 
-// End ends a span. If err is not nil, it records the reason. It does not record the error's text, which can contain data of
-// a request.
+// End ends a span. If err is not nil, End marks the span as failed, with reason as the description. It does not record the
+// error's text, which can contain data from a request.
 func End(span trace.Span, err error, reason string) {
 	if err != nil && span.IsRecording() {
 		span.SetStatus(codes.Error, reason)

@@ -38,7 +38,7 @@ func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter,
 	if err != nil {
 		return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_CERTIFICATE: %w", ErrConfig, err)
 	}
-	// A redirect would take the headers, which can hold an API key, to another server.
+	// Do not follow redirects. They would send the headers, which can contain an API key, to another server.
 	client := &http.Client{
 		Transport: transport, Timeout: s.timeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

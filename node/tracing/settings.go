@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// ErrConfig is wrapped by errors of flags and environment variables.
+// ErrConfig is wrapped by all errors about invalid tracing flags or environment variables.
 var ErrConfig = errors.New("tracing")
 
 // settings configures the exporter. The values come from the environment variables in the OpenTelemetry specification
@@ -31,7 +31,7 @@ const (
 // readSettings reads the exporter's settings, and returns nil if no spans are to be exported. endpoint takes precedence over
 // the environment variables.
 func readSettings(endpoint string, env func(string) string) (*settings, error) {
-	// A variable for traces takes precedence over the variable for all signals.
+	// OTEL_EXPORTER_OTLP_TRACES_NAME takes precedence over the general variable OTEL_EXPORTER_OTLP_NAME.
 	of := func(name string) string {
 		if v := env("OTEL_EXPORTER_OTLP_TRACES_" + name); v != "" {
 			return v

@@ -16,7 +16,8 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// Forms returns the text in each encoding and with each line ending that editors and shells use, by the name of the form.
+// Forms returns the text in each encoding and with each line ending that editors and shells use. The map's keys describe the
+// variants.
 func Forms(t testing.TB, text string) map[string]string {
 	t.Helper()
 	text = strings.TrimSuffix(text, "\n") + "\n"
@@ -50,8 +51,8 @@ const (
 	markedNumber = "9182736455463728190918273645"
 )
 
-// Broken returns invalid files of all formats, by name. Each has a marked secret where a parser
-// would quote it.
+// Broken returns invalid files of all formats, by name. Each file contains a recognizable secret at a place that a parser's
+// error message would quote.
 func Broken() map[string]string {
 	const (
 		kube    = "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"
