@@ -1,8 +1,9 @@
 // Package chain reads blocks, receipts, nonces and the deposit contract from execution clients
 // over JSON-RPC. [Clients] selects one of several and fails over to another.
 //
-// One client serves a whole pass of the deposit controller, because receipts, nonces and events are consistent only within
-// one client. Before a block counts as final or a deposit as lost, the other clients are asked too.
+// The deposit controller uses the same client for a whole pass (one iteration of its loop), because receipts, nonces and
+// events from different clients may be inconsistent. Before a block counts as final or a deposit as lost, the other clients
+// are asked too.
 package chain
 
 import (
@@ -39,7 +40,7 @@ type Client struct {
 	Host string // Host is used in logs and metrics.
 }
 
-// Dial returns a client for the address. The first request connects.
+// Dial returns a client for the address. It does not connect; the connection is made with the first request.
 func Dial(ctx context.Context, address string) (*Client, error) {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -56,8 +57,8 @@ func Dial(ctx context.Context, address string) (*Client, error) {
 // Close closes idle connections.
 func (c *Client) Close() { c.rpc.Close() }
 
-// Batch makes the calls and stores each result or error in its call. It returns a reason to wait if a request failed, so
-// that at least one call has neither a result nor an error.
+// Batch makes the calls and stores each result or error in its call. If an HTTP request fails or leaves a call unanswered,
+// Batch returns a reason to wait.
 func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 	if err := c.batch(ctx, calls); err != nil {
 		return waiting.For(waiting.ChainUnreachable,
@@ -66,7 +67,7 @@ func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 	return nil
 }
 
-// batch is Batch with an error that does not name the client.
+// batch works like Batch, but returns a plain error that does not mention the client.
 func (c *Client) batch(ctx context.Context, calls []rpc.BatchElem) error {
 	for chunk := range slices.Chunk(calls, batchCalls) {
 		if err := c.request(ctx, chunk); err != nil {
@@ -118,8 +119,8 @@ func WithoutURL(err error) error {
 	return err
 }
 
-// Block has the fields of a block header that are needed here. The hash is read instead of computed, because computing it
-// would need the header fields of every future fork.
+// Block has the fields of a block header that are needed here. The hash is taken from the client's response. Computing it
+// would require all header fields, including those that future forks add.
 type Block struct {
 	Number  hexutil.Uint64 `json:"number"`
 	Hash    common.Hash    `json:"hash"`
@@ -136,8 +137,7 @@ type Receipt struct {
 	Logs        Logs           `json:"logs"`
 }
 
-// Logs are the logs of a response. Decoding fails if one of them is null, which callers would
-// dereference.
+// Logs are the logs in a response. Decoding fails if a log is null, so that callers never dereference a nil pointer.
 type Logs []*types.Log
 
 var errNullLog = errors.New("log is null")
@@ -168,7 +168,7 @@ func GetReceipt(tx common.Hash, result **Receipt) rpc.BatchElem {
 	return rpc.BatchElem{Method: "eth_getTransactionReceipt", Args: []any{tx}, Result: result}
 }
 
-// GetNonce reads the number of an account's transactions up to a block, by its number or tag.
+// GetNonce reads how many transactions an account had sent as of a block. at is the block's number or tag.
 func GetNonce(account common.Address, at any, result *hexutil.Uint64) rpc.BatchElem {
 	if n, ok := at.(uint64); ok {
 		at = hexutil.Uint64(n)

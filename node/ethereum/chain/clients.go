@@ -14,12 +14,13 @@ import (
 )
 
 const (
-	// maxLag is how many blocks a client may be behind the highest head. New blocks do not
+	// maxLag is how many blocks a client may lag behind the most advanced client. Some lag is normal, because new blocks do not
 	// reach all clients at the same time.
 	maxLag = 3
 	// probeTimeout is the timeout of the requests that go to every client in each pass.
 	probeTimeout = 3 * time.Second
-	// A client that failed is skipped for a growing time between these limits, because a client that hangs delays the pass.
+	// A client that failed is skipped for a while, because a client that hangs would delay every pass. The backoff starts at
+	// minBackoff and doubles with each failure, up to maxBackoff.
 	minBackoff = 5 * time.Second
 	maxBackoff = time.Minute
 )
@@ -45,8 +46,8 @@ type endpoint struct {
 	logged  bool          // logged is set once problem was logged.
 }
 
-// NewClients prepares all clients without connecting. Clients on the same host get a number in their names, because the rest
-// of their URLs is secret.
+// NewClients prepares all clients without connecting. Messages identify a client only by scheme and host, because the rest
+// of its URL is secret. So if several clients share a host, a number is appended to tell them apart.
 func NewClients(ctx context.Context, urls []string, log *slog.Logger, now func() time.Time, m *Metrics) (*Clients, error) {
 	s := &Clients{log: log, metrics: m, now: now}
 	hosts := make(map[string]int)
@@ -112,7 +113,7 @@ func (s *Clients) use(e *endpoint) {
 	s.metrics.showUsed(s.list, e)
 }
 
-// probe checks the clients whose backoff has expired. If none of them is usable, it checks the others too.
+// probe checks the clients that are not in backoff. If none of them is usable, it also checks the clients in backoff.
 func (s *Clients) probe(ctx context.Context, contract [20]byte) {
 	now := s.now()
 	var due, failed []*endpoint
@@ -168,8 +169,8 @@ func (s *Clients) skipLagging() {
 	}
 }
 
-// SwitchClient skips the client in use if it caused one of the reasons, because another client may work. If no other client
-// is usable, the skipped one is used again.
+// SwitchClient stops using the current client if one of the reasons points to a fault of that client, because another client
+// may work. If no other client is usable, Choose selects the same client again.
 func (s *Clients) SwitchClient(reasons ...*waiting.Reason) {
 	if s.current == nil || len(s.list) == 1 {
 		return

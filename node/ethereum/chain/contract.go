@@ -119,8 +119,8 @@ func DepositCount(output []byte) (uint64, bool) {
 	return binary.LittleEndian.Uint64(count), true
 }
 
-// CheckContract verifies that the contract's address has code that counts deposits as the deposit
-// contract does.
+// CheckContract verifies that the configured address has a contract, and that this contract answers get_deposit_count like
+// the deposit contract.
 func (c *Client) CheckContract(ctx context.Context, network validator.Network) error {
 	contract := common.Address(network.DepositContract)
 	var code, output hexutil.Bytes

@@ -19,27 +19,29 @@ import (
 // History is the result of comparing a chain with the replicated state.
 type History struct {
 	Known bool // Known is set if the state has a funding account on this chain.
-	// Confirmed is the newest block that the state records as final and that the chain contains, or 0.
+	// Confirmed is the number of the newest block that the state records as final and that was found on the chain. It is 0 if
+	// there is no such block.
 	Confirmed uint64
 }
 
-// finalizedBlock is a block that the replicated state knows as final.
+// finalizedBlock is a block that is final according to the replicated state.
 type finalizedBlock struct {
 	number uint64
 	hash   common.Hash
-	reason string // reason tells in errors how the block is known to be final.
+	reason string // reason says how the block is known to be final. It is used in error messages.
 	now    *Block // now is the block that the chain has at this number.
 }
 
-// HistoryChecker detects that a chain was reset: a new chain can have the same genesis block,
-// but not the blocks that were final.
+// HistoryChecker detects that a chain was reset. After a reset, the chain can have the same genesis block as before, but it
+// lacks the blocks that were final.
 type HistoryChecker struct {
 	finalDeposits uint64 // finalDeposits is the number of final deposits when newest was determined.
 	newest        *fsmpb.Deposit
 }
 
-// Check verifies the genesis block and the blocks that were final. It also verifies that the chain reaches the block that
-// was final when the open deposits were signed. If Check fails, no other data from this chain may be used.
+// Check verifies that the chain has the expected genesis block and the blocks that the state records as final. It also
+// verifies that the chain is long enough: it must reach every block that was final when an open (not yet final) deposit was
+// signed. If Check fails, the caller must not use any data from this chain.
 func (m *HistoryChecker) Check(ctx context.Context, c *Client, network validator.Network, view *fsm.View, s Status) (History, error) {
 	h := History{}
 	chainID := network.ChainID
@@ -89,7 +91,7 @@ func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []fi
 	return newest, nil
 }
 
-// holesky is the genesis hash of a network that go-ethereum no longer has.
+// holesky is the genesis hash of the Holesky test network, which go-ethereum no longer defines.
 var holesky = common.HexToHash("0xb5f7f912443c940f21fd611f12828d75b534364ed9e95ca4e307729a4661bde4")
 
 // publicGenesis maps chain IDs of public networks to genesis hashes.
@@ -97,8 +99,8 @@ var publicGenesis = map[uint64]common.Hash{
 	1: params.MainnetGenesisHash, 11155111: params.SepoliaGenesisHash, 17000: holesky, 560048: params.HoodiGenesisHash,
 }
 
-// checkGenesis compares the genesis block with the known one of a public network, and with the one that was recorded with
-// the funding account.
+// checkGenesis verifies the hash of the client's genesis block. The hash must match the one that was recorded with the
+// funding account. On a public network, it must also match the network's well-known hash.
 func checkGenesis(url string, network validator.Network, view *fsm.View, genesis *Block) error {
 	got := genesis.Hash
 	if want, public := publicGenesis[network.ChainID]; public && got != want {
@@ -123,13 +125,14 @@ func MissingFinalBlock(url string, s Status, block string) *waiting.Reason {
 		url, uint64(s.Head.Number), block)
 }
 
-// MissingBlock returns the reason to wait if the client does not return a block that is not beyond its head.
+// MissingBlock returns the reason to wait for a client that fails to return a block although its chain is long enough.
 func (c *Client) MissingBlock(number uint64) *waiting.Reason {
 	return waiting.For(waiting.ChainUnreachable, "execution client %s does not return block %d, although its chain is long enough",
 		c.URL, number)
 }
 
-// signedAfter returns the newest block that was final when one of the open deposits was signed.
+// signedAfter returns the highest final block that was recorded with a transaction of an open deposit. Each transaction
+// records the block that was final when it was signed.
 func signedAfter(view *fsm.View, chainID uint64) (number uint64) {
 	for d := range OpenDeposits(view) {
 		if d.GetChainId() == chainID {

@@ -12,8 +12,8 @@ import (
 	"github.com/ethereum/go-ethereum/rpc"
 )
 
-// codeMaxAge is how long the hash of the contract's code is cached. The code cannot change,
-// but the URL can begin to lead to another chain.
+// codeMaxAge is how long the hash of the contract's code is cached. The code itself cannot change, but the server behind the
+// URL can switch to another chain.
 const codeMaxAge = 10 * time.Minute
 
 // facts identify a chain. They are equal for all clients of one chain.

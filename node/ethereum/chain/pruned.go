@@ -21,10 +21,11 @@ func IsPruned(err error) bool {
 	return errors.As(err, &e) && e.ErrorCode() == codePruned
 }
 
-// MayBePruned reports whether a healthy client can lack the block with this number.
+// MayBePruned reports whether the block is so old that a healthy client may have dropped it.
 func (s Status) MayBePruned(number uint64) bool { return number+keptBlocks < uint64(s.Head.Number) }
 
-// AllButPruned is All, except that the results of calls for dropped blocks stay unset.
+// AllButPruned works like All, but tolerates calls that fail because the client has dropped the block. The results of those
+// calls stay unset.
 func (c *Client) AllButPruned(ctx context.Context, calls ...rpc.BatchElem) error {
 	if err := c.Batch(ctx, calls); err != nil {
 		return err

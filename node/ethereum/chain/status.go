@@ -21,8 +21,8 @@ type Status struct {
 // IsFinal reports whether the block with this number can no longer change.
 func (s Status) IsFinal(number uint64) bool { return s.HasFinal && number <= s.Final }
 
-// ReadStatus reads the chain's status and checks the chain ID. It sends the caller's calls in the same batch. The calls in
-// must have to succeed, while those in may are allowed to fail.
+// ReadStatus reads the chain's status and checks the chain ID. The parameters must and may are additional calls to send in
+// the same batch. ReadStatus fails if a call in must fails, but ignores failed calls in may.
 func (c *Client) ReadStatus(
 	ctx context.Context, network validator.Network, confirmations uint64, must, may []rpc.BatchElem,
 ) (s Status, err error) {
@@ -56,8 +56,8 @@ func (c *Client) ReadStatus(
 	return s, nil
 }
 
-// finalBlock returns the newest final block: the finalized one, or on a custom network the one
-// with enough confirmations. The block itself is the first confirmation.
+// finalBlock returns the number of the newest final block. Normally that is the finalized block. If confirmations is set (on
+// custom networks only), it is the newest block with that many confirmations. The head block has one confirmation.
 func finalBlock(head uint64, finalized *Block, confirmations uint64) (uint64, bool) {
 	if confirmations > 0 {
 		return max(head+1, confirmations) - confirmations, head+1 >= confirmations

@@ -41,7 +41,8 @@ type BeaconState struct {
 	events     int // events is the number of the chain's events that the state includes.
 }
 
-// NewBeacon starts a beacon node with validators and pending deposits of other parties.
+// NewBeacon starts a beacon node with the given numbers of validators and pending deposits. None of them belongs to the
+// cluster.
 func NewBeacon(c *Chain, validators, pending uint64) *Beacon {
 	b := &Beacon{chain: c, state: BeaconState{Fork: "fulu", validators: make(map[validator.PublicKey]validator.Credentials, validators)}}
 	for i := range validators + pending {

@@ -156,7 +156,7 @@ func (c *Chain) PayAt(key *ecdsa.PrivateKey, nonce uint64, to common.Address, we
 	require.NoError(c.t, c.Client.SendTransaction(c.t.Context(), tx))
 }
 
-// History adds deposits of another party, each in its own block.
+// History makes the given number of third-party deposits, each in its own block.
 func (c *Chain) History(deposits int) {
 	c.t.Helper()
 	for i := range deposits {

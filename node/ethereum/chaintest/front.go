@@ -14,14 +14,15 @@ import (
 	"github.com/ethereum/go-ethereum/core/types"
 )
 
-// Front is a proxy for an execution client. Its two hooks receive the methods of every request, one before the request is
-// forwarded and one after the response. If a hook returns false, the proxy breaks the connection.
+// Front is a proxy for an execution client. It has two hooks, which receive the method names of every request. One runs
+// before the request is forwarded, and the other after the response has arrived. If a hook returns false, the proxy breaks
+// the connection.
 type Front struct {
 	URL    string
 	mu     sync.Mutex
 	before func(methods []string) bool
 	after  func(methods []string) bool
-	pruned uint64 // pruned is the first block whose history is kept.
+	pruned uint64 // pruned is the oldest block that Prune has kept.
 	refuse func(call Call) bool
 	change func(call Call, result json.RawMessage) json.RawMessage
 }
@@ -86,7 +87,7 @@ func (f *Front) Changing(change func(call Call, result json.RawMessage) json.Raw
 	f.change = change
 }
 
-// forward applies Refusing, Changing and Prune.
+// forward sends a request to the client, and injects the faults that were set with Refusing, Changing and Prune.
 func (f *Front) forward(socket string, body []byte) (json.RawMessage, error) {
 	f.mu.Lock()
 	refuse := f.refuse
@@ -159,7 +160,7 @@ func forward(socket string, body []byte) (json.RawMessage, error) {
 	return answer, err
 }
 
-// Forget removes the logs for which keep returns false from responses.
+// Forget filters the responses to eth_getLogs: a log is removed if keep returns false for it.
 func (f *Front) Forget(keep func(*types.Log) bool) {
 	f.Changing(func(call Call, result json.RawMessage) json.RawMessage {
 		if call.Method != "eth_getLogs" {

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Signer is an external signer with AccountKey(1).
+// Signer is a simulated external signer for the account of AccountKey(1).
 type Signer struct {
 	Asked  atomic.Int32
 	Answer func(ctx context.Context, n int, tx *types.Transaction) (*types.Transaction, error)
@@ -41,7 +41,7 @@ func Honest(_ context.Context, _ int, tx *types.Transaction) (*types.Transaction
 	return types.SignTx(tx, types.LatestSignerForChainID(tx.ChainId()), AccountKey(1))
 }
 
-// ServeSigner serves the account over HTTP.
+// ServeSigner serves the signer over HTTP and returns its URL.
 func ServeSigner(t *testing.T, a *Signer) (url string) {
 	t.Helper()
 	server := rpc.NewServer()

@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// anchorRetry is the time between attempts to move the anchor while the index can work without a new one.
+	// anchorRetry is the time between attempts to move the anchor (see Index.Anchor). It applies only while the index can work
+	// without a new anchor.
 	anchorRetry = 5 * time.Minute
-	// lookBack is the number of blocks, ending at the anchor, that are searched for the last event.
+	// lookBack is how many blocks countAt searches for the most recent event.
 	lookBack = 500
 )
 
@@ -39,8 +40,8 @@ func (x *Index) wasComplete() bool {
 	return slices.ContainsFunc(x.read, func(c checkpoint) bool { return c.counted })
 }
 
-// needsAnchor reports whether the index lacks events that the beacon state can replace. An index
-// that has all events, and keeps up, does not depend on a beacon node.
+// needsAnchor reports whether the index should skip ahead and rely on the beacon state for the events that it lacks. An
+// index that has all events and keeps up with the chain does not need a beacon node.
 func (x *Index) needsAnchor(e chain.Status) (needs, wasComplete bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -50,8 +51,8 @@ func (x *Index) needsAnchor(e chain.Status) (needs, wasComplete bool) {
 	return needs && !x.cfg.Now().Before(x.anchorAfter), wasComplete
 }
 
-// skipHistory moves the start of the index to the block after the beacon node's finalized one. It does so only if the index
-// needs an anchor and the beacon state has all deposits.
+// skipHistory makes the index start right after the block that the beacon node has finalized, so that older blocks need not
+// be read. It does so only if needsAnchor returns true and the beacon state has all deposits.
 func (x *Index) skipHistory(ctx context.Context, c *chain.Client, e chain.Status) error {
 	if x.cfg.Beacon == nil {
 		return nil
@@ -80,7 +81,8 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status)
 	}
 	at, err := x.countAt(ctx, c, state.block)
 	if err != nil {
-		// The head becomes the anchor instead. Lookups then wait until that block is finalized.
+		// The number of deposits at the finalized block is unknown, so the head becomes the anchor instead. Lookups in the beacon
+		// state must wait until that block is finalized.
 		at, err = x.countAt(ctx, c, e.Head)
 		if err != nil {
 			return err
@@ -98,9 +100,10 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status)
 	return x.toReason(x.advance(nil, at, nil))
 }
 
-// countAt returns a checkpoint with the number of deposits up to a block. It asks the contract, but execution clients keep
-// the state of only a few blocks. Without that state, it derives the number from the last event. If the client omitted a
-// later event, the next event or count reveals the gap.
+// countAt returns a checkpoint with the number of deposits up to block b. It first asks the contract. That can fail, because
+// execution clients keep the state of only a few blocks. In that case, countAt derives the number from the index of the most
+// recent event. If the client has omitted events, the number is too low, and the next event or the contract's count reveals
+// the gap.
 func (x *Index) countAt(ctx context.Context, c *chain.Client, b *chain.Block) (checkpoint, error) {
 	at := checkpoint{number: uint64(b.Number), hash: b.Hash, counted: true}
 	contract := x.cfg.Network.DepositContract

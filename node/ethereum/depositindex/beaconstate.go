@@ -15,7 +15,7 @@ import (
 // Beacon reads the finalized state of a beacon node. Its errors are reasons to wait. They wrap errors.ErrUnsupported if the
 // state does not have all deposits.
 type Beacon interface {
-	// FinalBlock returns the state's execution block. The number is 0 if it is unknown.
+	// FinalBlock returns the execution block of the finalized state. number is 0 if only the hash is known.
 	FinalBlock(ctx context.Context) (number uint64, hash [32]byte, err error)
 	// Pending calls the function once for every deposit in the state's queue.
 	Pending(ctx context.Context, each func(validator.DepositData)) error
@@ -26,11 +26,12 @@ type Beacon interface {
 // maxAnswers limits the number of entries in beaconState.answers.
 const maxAnswers = 200_000
 
-// beaconState covers all deposits up to a block. A deposit only ever moves from the queue to the validators. So no deposit
-// is missed if the block, the queue and the validators are read in this order, even from different finalized states.
+// beaconState is what the beacon node knows about the deposits up to a block. The data is read in this order: the block, the
+// deposit queue, the validators. A deposit only ever moves from the queue to the validators. So this order misses no
+// deposit, even if the finalized state advances between the reads.
 type beaconState struct {
 	block   *chain.Block
-	newest  uint64 // newest is the latest block whose state the queue can have been read from.
+	newest  uint64 // newest is an upper bound: the queue was read at this block or an earlier one.
 	pending map[validator.PublicKey]queued
 	answers map[validator.PublicKey]*Event // answers caches lookups. The value is nil for a key without a deposit.
 }
@@ -94,9 +95,9 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 	return block, nil
 }
 
-// Earlier returns the deposits that the beacon state has for the keys. Together with the result of Seen, they are all
-// deposits of these keys. They are final. Their Place has no hashes, and its block number is only an upper bound. Without an
-// anchor, the result is empty.
+// Earlier returns the deposits that the beacon state has for the keys. Earlier and Seen together cover all deposits of a
+// key. The returned deposits are final. Their Place has no hashes, and its block number is only an upper bound. The result
+// is empty if the index does not use the beacon state (see Anchor).
 func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
 	found := make(map[validator.PublicKey]*Event)
 	if len(keys) == 0 || x.Anchor() == 0 {
@@ -122,8 +123,8 @@ func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.
 	return found, nil
 }
 
-// CheckBeacon returns an error while the beacon node on which Earlier depends is unusable. Earlier itself does not notice
-// such a failure for keys whose results it has cached.
+// CheckBeacon returns an error if Earlier depends on a beacon node and that node is unusable. Earlier itself does not notice
+// the failure when it answers from its cache.
 func (x *Index) CheckBeacon(ctx context.Context, c *chain.Client) error {
 	x.beaconMu.Lock()
 	defer x.beaconMu.Unlock()

@@ -38,8 +38,8 @@ func (c *countResult) count() (uint64, error) {
 	return n, nil
 }
 
-// decodeEvents decodes the events of a range and returns the index of the next event. Their
-// indexes must be consecutive, which detects missing events.
+// decodeEvents decodes the events of a range of blocks, and returns the index that the next event must have. The contract
+// numbers its events consecutively, so a skipped index means that an event is missing. gap describes the first such event.
 func (x *Index) decodeEvents(url string, q *eventQuery) (events []Event, next uint64, gap *waiting.Reason) {
 	slices.SortFunc(q.logs, func(a, b *types.Log) int {
 		return cmp.Or(cmp.Compare(a.BlockNumber, b.BlockNumber), cmp.Compare(a.Index, b.Index))
@@ -95,9 +95,9 @@ func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting
 	return &waiting.Reason{Code: waiting.EventsIncomplete, Detail: text}
 }
 
-// recordGap records that an event is missing, and normally returns w, so that the next update repeats the request. The event
-// may also be in blocks that are already indexed. So when another client reports the gap, or after readAgainAfter, recordGap
-// drops the checkpoints since the previous event and returns nil. Those blocks are then read again.
+// recordGap records that an event is missing. It normally returns w, and the next update repeats the request. But the event
+// may also be in blocks that are already indexed. So if a second client reports the gap, or readAgainAfter has passed,
+// recordGap drops the checkpoints since the previous event and returns nil. Those blocks are then read again.
 func (x *Index) recordGap(client string, w *waiting.Reason) error {
 	now := x.cfg.Now()
 	first := x.gap == nil
@@ -122,8 +122,8 @@ func (x *Index) recordGap(client string, w *waiting.Reason) error {
 	return x.toReason(x.keepCheckpoints(kept))
 }
 
-// Before returns the number of deposits before the start block, which no lookup can find. The number is 0 with an anchor.
-// Without one, it is known once the index has been complete.
+// Before returns the number of deposits that were made before the start block. No lookup can find these deposits. If the
+// index uses the beacon state, the number is 0. Otherwise the number is known only after the index has caught up once.
 func (x *Index) Before() (deposits uint64, known bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -14,12 +14,12 @@ type Config struct {
 	RPC []string
 	// Network is a public or a custom network.
 	Network validator.Network
-	// Confirmations is the depth at which a block of a custom network is final: 1 is the head
-	// block. 0 means the chain's finalized block.
+	// Confirmations is how many confirmations make a block final on a custom network. With 1, the head block is final at once.
+	// With 0, the chain's own finalized block is used.
 	Confirmations uint64
-	// StartBlock is the first block to index. It is 0, the block in which the deposit contract was created, or a later block
-	// before which no key of this cluster's seed has a deposit. For a later block, the execution client must have the
-	// contract's state in the block before it.
+	// StartBlock is the first block to index. It is normally 0 or the block in which the deposit contract was created. A later
+	// block is safe only if no key of this cluster's seed has a deposit before it. In that case, the execution client must
+	// still have the contract's state at block StartBlock-1.
 	StartBlock uint64
 	// Beacon is optional. With it, old blocks need not be read: see [Index.Anchor].
 	Beacon Beacon

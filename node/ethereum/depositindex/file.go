@@ -20,10 +20,10 @@ import (
 // errDamagedIndex means that the file has to be replaced. It can be rebuilt from the chain.
 var errDamagedIndex = errors.New("damaged deposit index")
 
-// indexFormat is the beginning of rowIdentity. A file with another one is replaced.
+// indexFormat is the prefix of the value that is stored under rowIdentity. A file with a different prefix is replaced.
 const indexFormat = "deposit-events 1, "
 
-// These are the buckets of the file, and the rows of bucketAbout.
+// These are the names of the file's buckets, and the keys of the rows (key-value pairs) in bucketAbout.
 var (
 	bucketAbout  = []byte("about")
 	bucketBlocks = []byte("blocks")
@@ -32,13 +32,13 @@ var (
 	rowIdentity = []byte("identity") // rowIdentity has indexFormat followed by chainIdentity.String.
 	rowStart    = []byte("start")    // rowStart has the first indexed block.
 	rowBase     = []byte("base")     // rowBase has the number of events before the first indexed block.
-	rowAnchor   = []byte("anchor")   // rowAnchor has Index.Anchor. It is valid only if rowStart is the next block.
+	rowAnchor   = []byte("anchor")   // rowAnchor has Index.Anchor. It is valid only if rowStart equals the anchor plus 1.
 	rowFinal    = []byte("final")    // rowFinal has the checkpoint row of the newest known final block.
 	rowSum      = []byte("sum")      // rowSum has the rowsSum of all other rows, and the number of events.
 )
 
-// indexFile is the bbolt file. Every change is one transaction, so a checkpoint exists only with
-// all events before it.
+// indexFile is the bbolt file of the index. Every change is one transaction, so a checkpoint is never stored without the
+// events that it covers.
 type indexFile struct {
 	path  string
 	db    *bbolt.DB
@@ -146,7 +146,7 @@ func (f *indexFile) view(do func(*bbolt.Tx) error) error {
 	return nil
 }
 
-// change is one transaction. It updates the sum of all rows and the number of events.
+// change is one write transaction. It keeps the file's checksum (rowsSum) and its number of events up to date.
 type change struct {
 	tx     *bbolt.Tx
 	sum    rowsSum
@@ -201,8 +201,8 @@ func (c *change) delete(bucket, key []byte) error {
 	return b.Delete(key)
 }
 
-// rowsSum is the sum of the SHA-256 hashes of all rows, modulo 2^256. The sum does not depend on the order of the rows, so a
-// change updates it without reading other rows.
+// rowsSum is the checksum of the file: the sum of the SHA-256 hashes of all key-value pairs, modulo 2^256. The sum does not
+// depend on their order, so a write can update it without reading the rest of the file.
 type rowsSum [4]uint64
 
 func (s *rowsSum) add(bucket, key, value []byte) {

@@ -5,11 +5,11 @@
 // numbers them without gaps, which proves that none is missing: the numbers are consecutive, and
 // at the head the next number is the contract's own count.
 //
-// With a beacon node the index begins after a finalized block, its anchor (anchor.go). Deposits up
-// to there are looked up in the beacon state (beaconstate.go).
+// If a beacon node is configured, the index skips old blocks and begins after a finalized block, called the anchor
+// (anchor.go). Deposits up to the anchor are looked up in the beacon state (beaconstate.go).
 //
-// An event stays in the index after a reorg, because an unnecessary event only prevents a deposit.
-// Callers ignore it once its block is replaced by a final one.
+// An event stays in the index even if a reorg removes its block. That is safe, because a stale event can only prevent a
+// deposit. Callers ignore the event once a different block at the same height is final.
 //
 // The events are stored in a bbolt file together with checkpoints. A checkpoint is a block up to which all events are
 // indexed, and it is written in one transaction with its events. The index keeps the newest 128 checkpoints, and one per
@@ -48,14 +48,14 @@ type Index struct {
 	path     string
 	scratch  string // scratch is a temporary folder, used if no path is configured. Close deletes it.
 	file     *indexFile
-	identity string // identity names the chain and the contract; see rowIdentity.
+	identity string // identity identifies the chain and the contract; see rowIdentity.
 	events   uint64
 	base     uint64       // base is the number of events before the start block.
 	baseErr  error        // baseErr says why base is unknown. base is 0 in that case.
 	read     []checkpoint // read has the checkpoints in ascending order.
 	final    *checkpoint  // final is the newest known final block.
 	anchor   uint64
-	spans    map[string]*span // spans has the request size for each client URL.
+	spans    map[string]*span // spans has the number of blocks per request, by client URL.
 	gapAsked []string         // gapAsked has the clients that were asked for the missing event since gapSince.
 	version  uint64           // version grows with every change of the file.
 	head     uint64           // head is the number of the newest known block.
@@ -229,7 +229,7 @@ func (x *Index) replace() error {
 	return x.open()
 }
 
-// toReason turns an error of the file into a reason to wait; nil stays nil.
+// toReason turns an error from the index file into a reason to wait. It returns nil if err is nil.
 func (x *Index) toReason(err error) error {
 	if err == nil {
 		return nil
@@ -347,8 +347,8 @@ func (x *Index) recordResult(e chain.Status, err error) {
 	}
 }
 
-// dropOldCheckpoints is called after a checkpoint was added, and drops at most one old checkpoint. It keeps the newest
-// recentCheckpoints, and one per maxBlocks blocks before them.
+// dropOldCheckpoints thins out old checkpoints. It is called after a checkpoint was added, and drops at most one. The newest
+// checkpoints are all kept (see recentCheckpoints). Of the older ones, it keeps one for every maxBlocks blocks.
 func dropOldCheckpoints(read []checkpoint) (kept, dropped []checkpoint) {
 	at := len(read) - recentCheckpoints
 	if at < 1 {

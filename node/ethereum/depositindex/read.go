@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// recentCheckpoints is the number of newest checkpoints that are all kept, to find where a reorg began.
+// recentCheckpoints is how many of the newest checkpoints are always kept. They are used to find where a reorg began.
 const recentCheckpoints = 128
 
 // ReadTo updates the index up to the head block of e, with a limited number of requests. It reports whether the index has
@@ -57,8 +57,8 @@ func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (
 	x.mu.Lock()
 	last := x.last()
 	if !last.counted && len(x.read) > 0 {
-		// The checkpoint was not the head when it was read, so it was not compared with the contract's count. Without it, the next
-		// update reads its blocks again.
+		// This checkpoint was not the head when it was read, so it was never compared with the contract's deposit count. Dropping
+		// the checkpoint makes the next update read its blocks again.
 		err := x.keepCheckpoints(len(x.read) - 1)
 		x.mu.Unlock()
 		return false, x.toReason(err)
@@ -82,8 +82,8 @@ func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (
 type eventQuery struct {
 	version  uint64
 	from, to uint64
-	isHead   bool // isHead also requests the contract's count in the last block.
-	isFirst  bool // isFirst also requests the contract's count before the first block.
+	isHead   bool // isHead is set if the range ends at the head. The deposit count at the head is then requested too.
+	isFirst  bool // isFirst is set if the deposit count before the start block is requested too.
 	final    *chain.Block
 
 	refused       bool // refused is set if the client rejected the range, which may be too large.
@@ -195,7 +195,7 @@ func (x *Index) storeResponse(url string, q *eventQuery) error {
 		}
 	}
 	if gap != nil {
-		// The events are valid and are stored. Only the checkpoint is left out.
+		// An event is missing, so no checkpoint is written. The events that did arrive are valid and are stored.
 		err := x.write(func(c *change) error { return putEvents(c, events) }, func() { x.noteAdded(events) })
 		return errors.Join(x.toReason(err), x.recordGap(url, gap))
 	}

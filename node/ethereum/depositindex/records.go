@@ -40,7 +40,7 @@ type checkpoint struct {
 	hash   common.Hash
 	// next is the number of events up to this block, which is the index of the next event.
 	next uint64
-	// counted is set if next is also the contract's own count, so no event is missing.
+	// counted is set if next was found to equal the contract's own deposit count, which proves that no event is missing.
 	counted bool
 }
 

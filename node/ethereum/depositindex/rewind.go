@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// rewind drops the checkpoints that a reorg has removed from the chain, and returns the newest final block. If the chain
-// lacks a block that was final, it is a different chain, which handleOtherChain deals with.
+// rewind drops the checkpoints that a reorg has removed from the chain, and returns the newest final block. If even a final
+// block is missing, the client is on a different chain, and rewind calls handleOtherChain.
 func (x *Index) rewind(ctx context.Context, c *chain.Client, e chain.Status, h chain.History) (final *chain.Block, err error) {
 	for {
 		x.mu.Lock()
@@ -46,7 +46,7 @@ func (x *Index) rewind(ctx context.Context, c *chain.Client, e chain.Status, h c
 	}
 }
 
-// newestBelow returns the newest checkpoint up to the head.
+// newestBelow returns the newest checkpoint whose block number is at most head, or nil if there is none.
 func (x *Index) newestBelow(head uint64) *checkpoint {
 	for i := len(x.read) - 1; i >= 0; i-- {
 		if x.read[i].number <= head {
@@ -56,8 +56,8 @@ func (x *Index) newestBelow(head uint64) *checkpoint {
 	return nil
 }
 
-// dropAfter drops the checkpoints after last, and last too if its block has changed. It returns
-// true if there was nothing to drop.
+// dropAfter drops the checkpoints that are newer than the checkpoint last. It drops last as well if a reorg has replaced its
+// block. It returns true if there was nothing to drop.
 func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, url string, e chain.Status) (done bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -94,10 +94,10 @@ func (x *Index) keepCheckpoints(kept int) error {
 	}, func() { x.read = x.read[:kept:kept] })
 }
 
-// handleOtherChain handles a chain that lacks a block that the index knows as final. The replicated state decides which side
-// is wrong. If the state confirms a final block of this chain that is at least as new, or does not know the chain, the index
-// was built from a wrong client and all blocks are read again. Otherwise the chain was reset, and the result is a reason to
-// wait.
+// handleOtherChain is called when the client's chain lacks a block that the index has recorded as final. The replicated
+// state decides whether the index or the client is wrong. The index is wrong if the state confirms a final block of the
+// client's chain at the same height or above, or if the state has no record of the chain. All blocks are then read again.
+// Otherwise the chain was reset, and handleOtherChain returns a reason to wait.
 func (x *Index) handleOtherChain(
 	c *chain.Client, version uint64, known checkpoint, now *chain.Block, e chain.Status, h chain.History,
 ) error {

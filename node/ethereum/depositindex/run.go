@@ -15,8 +15,9 @@ import (
 // progressInterval is the minimum time between log lines about progress.
 const progressInterval = 10 * time.Second
 
-// Run updates the index until ctx ends, and then returns nil. It runs on leaders and followers. It does not index a chain
-// that contradicts the node's applied state, which view returns. Without an execution client it returns at once.
+// Run updates the index until ctx ends, and then returns nil. It runs on leaders and followers. view returns the node's
+// applied state; Run does not index a chain that contradicts this state. If no execution client is configured, Run returns
+// at once.
 func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 	if !x.cfg.Configured() {
 		return nil

@@ -7,7 +7,7 @@ const (
 	// fewEvents, it covers twice as many.
 	manyEvents = 2_000
 	fewEvents  = 500
-	// holdRequests is the number of requests after a refusal until a longer range is tried again.
+	// holdRequests is how many requests must succeed after a client has refused a range, before a longer range is tried.
 	holdRequests = 100
 )
 
@@ -16,7 +16,7 @@ type span struct {
 	blocks uint64
 	before uint64 // before is the value of blocks before the current series of refusals, or 0.
 	failed bool   // failed is set if even a single block was refused, so the range was not the cause.
-	hold   int    // hold is the number of requests until blocks may grow again.
+	hold   int    // hold is how many more requests must succeed before the span may grow again.
 }
 
 func (x *Index) spanOf(client string) *span {

@@ -28,9 +28,10 @@ const (
 	maxPageSize = 64 << 10
 )
 
-// verifyIndexFile reads every row and compares the sum of the rows with the stored sum. bbolt does not verify its pages.
-// After a damaged page it reads unmapped memory, loops, or panics in the goroutine in which it searches for free pages. So
-// this function must reject every file on which that search would fail.
+// verifyIndexFile checks the file before bbolt opens it. It reads every key-value pair and compares their checksum with the
+// stored one. This is necessary because bbolt does not verify its pages. On a damaged page, bbolt reads unmapped memory,
+// loops, or panics in the goroutine that searches for free pages. So this function must reject every file on which that
+// search would fail.
 func verifyIndexFile(path string) error {
 	file, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -64,7 +65,7 @@ type verifier struct {
 	events   uint64
 	written  []byte // written is the value of rowSum.
 	last     []byte // last is the previous key in the same bucket.
-	floor    []byte // floor is the lower bound that the branch pages above set for the next key.
+	floor    []byte // floor is the lower bound for the next key. It comes from the parent branch pages.
 }
 
 func damaged(format string, args ...any) error {
@@ -184,7 +185,8 @@ func (v *verifier) page(page, bucket []byte) error {
 	return nil
 }
 
-// branch reads the page below an entry of a branch page. A wrong key would hide rows from lookups.
+// branch checks the key in an entry of a branch page, and then reads the entry's child page. The key matters because a wrong
+// one would hide rows from lookups.
 func (v *verifier) branch(entry []byte, i int, bucket []byte) error {
 	position := uint64(binary.LittleEndian.Uint32(entry))
 	keySize := uint64(binary.LittleEndian.Uint32(entry[4:]))
@@ -199,7 +201,7 @@ func (v *verifier) branch(entry []byte, i int, bucket []byte) error {
 	return v.tree(binary.LittleEndian.Uint64(entry[8:]), bucket)
 }
 
-// row adds a row to the sum. If the row holds a bucket, it reads that bucket instead.
+// row adds a key-value pair to the checksum. If the value is a bucket, row reads the contents of that bucket instead.
 func (v *verifier) row(bucket, key, value []byte, isBucket bool) error {
 	if isBucket {
 		last := v.last

@@ -54,8 +54,8 @@ func (p *pass) onChain(d transaction) bool {
 	return d.GetChainId() == p.cfg.Network.ChainID && len(d.GetAccount()) == 20
 }
 
-// otherAccounts returns the calls that read the nonces of former funding accounts that still have open transactions. The map
-// receives the results.
+// otherAccounts returns calls that read the nonces of former funding accounts. It includes only accounts with transactions
+// that are not final yet. The calls store their results in the returned map.
 func (p *pass) otherAccounts() (map[common.Address]*hexutil.Uint64, []rpc.BatchElem) {
 	used := make(map[common.Address]*hexutil.Uint64)
 	var calls []rpc.BatchElem
@@ -71,7 +71,8 @@ func (p *pass) otherAccounts() (map[common.Address]*hexutil.Uint64, []rpc.BatchE
 }
 
 // checkNonces returns a reason to wait if the funding account's nonces on the chain contradict the state. The state was read
-// before the chain, and only this session signs. So a higher nonce on the chain belongs to another program.
+// before the chain, and only this leader signs transactions. So if the chain has a higher nonce than the state, another
+// program has used the account.
 func (p *pass) checkNonces() *waiting.Reason {
 	account := p.account(p.view)
 	if account == nil {
@@ -88,8 +89,8 @@ func (p *pass) checkNonces() *waiting.Reason {
 			"or set an account that only Keysteward uses (--funding-keystore)",
 			address, p.chain.pending-1, next)
 	}
-	// Every nonce that is allocated, but unused on the chain, must belong to a transaction that is not final. Otherwise the
-	// chain has lost a final transaction.
+	// If the state has allocated a nonce that the chain has not used, the transaction with that nonce cannot be final. If the
+	// state has no such unfinished transaction, the chain has lost a final one.
 	open := make(map[uint64]bool)
 	for _, d := range openTransactions(p.view) {
 		if p.ours(d) {

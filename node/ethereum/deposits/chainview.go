@@ -21,7 +21,7 @@ import (
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
-// chainView is what a pass has read of the chain in one request.
+// chainView is the data that the controller reads from the chain at the start of a pass, in one request.
 type chainView struct {
 	chain.Status
 
@@ -29,9 +29,11 @@ type chainView struct {
 	balance *big.Int      // balance is the funding account's balance in wei.
 	code    hexutil.Bytes // code is the funding account's code, normally empty.
 	headAge time.Duration
-	// latest and pending are the funding account's next nonce, without and with its pending transactions.
+	// latest is the funding account's next nonce if only included transactions are counted. pending also counts the pending
+	// transactions.
 	latest, pending uint64
-	// used has the next unused nonce of the funding account, and of each former one that has open transactions.
+	// used has the next unused nonce of each account. It covers the funding account, and former funding accounts with
+	// transactions that are not final yet.
 	used map[common.Address]uint64
 }
 
@@ -132,8 +134,8 @@ func (p *pass) readEvents(ctx context.Context) (err error) {
 // finalInterval is the number of blocks between recorded final blocks.
 const finalInterval = 32
 
-// recordFinal records a final block in the state before anything is signed. With that block, later leaders and the indexes
-// of all nodes detect a different chain that has the same genesis block.
+// recordFinal records a final block in the state before anything is signed. Later leaders and each node's deposit index
+// compare their chain with this block. That way they detect a different chain even if it has the same genesis block.
 func (p *pass) recordFinal(ctx context.Context) error {
 	view := p.session.View()
 	final := p.chain.Final

@@ -17,11 +17,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// maxLosses is the number of losses after which a deposit is not signed again. Each loss can cost gas.
+// maxLosses is how often a deposit may be lost before the controller gives up on it. A deposit is lost if its transaction
+// reverts or another transaction uses its nonce. Each loss can cost gas.
 const maxLosses = 3
 
-// chooseKeys returns the keys to deposit for now: those with the oldest planned deposits, within the limits. It returns no
-// keys while a check of the account, the chain or the settings fails.
+// chooseKeys returns the keys whose deposits should be signed in this pass. It takes the oldest planned deposits first, as
+// many as the limits allow. It returns no keys while a check of the account, the chain or the settings fails.
 func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, error) {
 	if w := cmp.Or(p.checkHealth(), p.checkNonces(), p.stopped(view), p.checkSettings(view), p.checkSeedUse()); w != nil {
 		return nil, w
@@ -68,7 +69,8 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 }
 
 // checkTerms returns a reason to wait if this leader's flags forbid the withdrawal address or the amount that a pool has set
-// for the key. The flags decide, so that an admin's credential is not enough to redirect the funding account's ETH.
+// for the key. The flags override the pool's settings, so that an admin's credential alone cannot redirect the funding
+// account's ETH.
 func (p *pass) checkTerms(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
 	t := view.TermsOf(k)
 	switch {
@@ -83,8 +85,8 @@ func (p *pass) checkTerms(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Rea
 	return nil
 }
 
-// accountInDoubt reports whether the account's next nonce must not be used, either because a restore left it uncertain or
-// because of a reason to wait that an earlier step has added.
+// accountInDoubt reports whether it is unsafe to use the funding account's next nonce. That is the case if a restore has
+// left the nonce uncertain, or if an earlier step of this pass has found a transaction that it cannot account for.
 func (p *pass) accountInDoubt(view *fsm.View) bool {
 	return p.account(view).GetUnsettled() || slices.ContainsFunc(p.reasons, func(w *waiting.Reason) bool {
 		return !w.OtherAccount && (w.Code == waiting.ForeignTransaction || w.Code == waiting.EventMissing || w.Code == waiting.ReceiptsMissing)

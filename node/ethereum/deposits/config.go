@@ -27,10 +27,11 @@ import (
 // pending transactions of one account.
 const DefaultInFlight = 16
 
-// MaxInFlight is the maximum of Config.InFlight. A signed deposit takes less than 1 KiB of log.
+// MaxInFlight is the maximum of Config.InFlight. A signed deposit takes less than 1 KiB in the Raft log.
 const MaxInFlight = 512
 
-// MaxStartIndex is the maximum of Config.StartIndexes. It leaves indexes for new keys below 2^32, the limit of EIP-2333.
+// MaxStartIndex is the highest value allowed in Config.StartIndexes. EIP-2333 limits key indexes to 2^32, and this maximum
+// leaves room for new keys below that limit.
 const MaxStartIndex = 4_000_000_000
 
 // DefaultMaxFeeGwei is the default maximum fee in gwei per gas.
@@ -54,7 +55,7 @@ type Config struct {
 	depositindex.Config
 	// Withdrawal is required with a funding account.
 	Withdrawal Withdrawal
-	// AllowedOwners are the withdrawal addresses that pools and top-ups may have, besides that of Withdrawal.
+	// AllowedOwners are the withdrawal addresses that pools and top-ups may use, in addition to the address in Withdrawal.
 	AllowedOwners []common.Address
 	// Judge reports what the beacon chain did with a withdrawal, exit or consolidation request. It is nil without a beacon
 	// node.
@@ -77,12 +78,12 @@ type Config struct {
 	ReplaceAfter uint64
 	// MaxPerDay is the maximum number of deposits within 24 hours of cluster time; 0 is no limit.
 	MaxPerDay int
-	// SpareKeys is the number of keys to keep ready beyond those that requests have reserved, from 0 to fsm.MaxSpareKeys. Both
-	// free keys and keys with pending deposits count.
+	// SpareKeys is how many keys to keep ready in addition to those that requests have reserved, from 0 to fsm.MaxSpareKeys. A
+	// key counts as spare if it is free or if its deposit is still pending.
 	SpareKeys int
 	// Off disables new deposits. Signed ones are still sent, replaced and tracked.
 	Off bool
-	// Funding signs for the funding account. With Off it can be [funding.None].
+	// Funding signs for the funding account. It can be [funding.None] if Off is set.
 	Funding funding.Signer
 	// Tracer is optional.
 	Tracer trace.Tracer
@@ -91,8 +92,8 @@ type Config struct {
 	// Metrics is optional.
 	Metrics prometheus.Registerer
 
-	// shortSearch limits the search for existing deposits as if the chain had none for unknown keys. Tests that share a chain
-	// set it.
+	// shortSearch turns off the wide search for existing deposits (see needsWideSearch). It is set by tests that share one
+	// chain.
 	shortSearch bool
 }
 
@@ -185,8 +186,8 @@ func (c Config) checkCounts() error {
 	return nil
 }
 
-// checkNetwork rejects a custom network that can be confused with a public one: its deposits
-// would be signed for the wrong fork version, and lost.
+// checkNetwork rejects a custom network that has the name or chain ID of a public one. Deposits on such a network could be
+// signed for the wrong fork version, and their ETH would be lost.
 func (c Config) checkNetwork() error {
 	n := c.Network
 	if n.ChainID == 0 || n.DepositContract == ([20]byte{}) {

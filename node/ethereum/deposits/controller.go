@@ -48,18 +48,19 @@ type Controller struct {
 	historyChecker chain.HistoryChecker
 	reported       time.Time    // reported is the time of the last status proposal.
 	failures       int          // failures counts consecutive failed passes.
-	named          []indexRange // named has the ranges of Config.StartIndexes that remain to be searched.
+	named          []indexRange // named has the ranges of key indexes that searchNamed still has to search.
 	head           headWatch
 	thirdParty     thirdPartySearch
-	// importsChecked is the final block at the last search for missing deposits of imported keys.
+	// importsChecked is the block that was final when checkImports last completed.
 	importsChecked uint64
-	// waivedFrom is the final block from which that search again includes the keys whose deposit check was waived.
+	// waivedFrom throttles checkImports: keys whose deposit check was waived are not looked up again until this block is final.
 	waivedFrom uint64
-	// offersChecked has the final block and the number of offered keys that awaited a deposit at the last lookup of those keys.
+	// offersChecked lets checkOffered skip its lookup if nothing has changed. It has two values from the last lookup: the
+	// number of the final block, and the number of keys that were waiting for an external payer's deposit.
 	offersChecked [2]uint64
-	// judgedAt is the final block at the last request for verdicts on stake changes.
+	// judgedAt is the block that was final when judgeChanges last asked for the results of stake changes.
 	judgedAt uint64
-	// includedLogged has the deposits whose inclusion was logged and that are not final yet.
+	// includedLogged prevents repeated "deposit included" log lines. A key is removed when its deposit is final.
 	includedLogged map[validator.PublicKey]bool
 }
 
@@ -89,8 +90,8 @@ func New(cfg Config, seeds SeedSource) (*Controller, error) {
 // Index returns the deposit index that the controller checks before signing.
 func (c *Controller) Index() *depositindex.Index { return c.index }
 
-// Run makes passes until ctx ends, and returns nil. Errors appear in the deposit status and are
-// retried. A controller runs in one session at a time.
+// Run repeats the control loop until ctx ends, and then returns nil. Failed steps are retried, and their errors appear in
+// the deposit status. A controller runs in only one leadership session at a time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
 	c.thirdParty = thirdPartySearch{}
@@ -118,8 +119,9 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	return nil
 }
 
-// waitForWork waits for the poll interval. After a successful pass it returns earlier if the state has changed since view
-// and there is work. It always waits for a part of the interval, so that one pass handles requests that arrive together.
+// waitForWork pauses between two passes, normally for the poll interval. After a successful pass, it returns early if the
+// state has changed since view was taken and there is work to do. It always waits at least a tenth of the interval, so that
+// requests that arrive together are handled in one pass.
 func (c *Controller) waitForWork(ctx context.Context, s Session, view *fsm.View, failed error) {
 	const minPart = 10 // The minimum wait is a tenth of the poll interval.
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Poll)
@@ -203,9 +205,10 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 	return p.report(ctx)
 }
 
-// steps returns the steps that need a chain. While a restore is open, no deposit is planned, declared lost or attributed to
-// a third party. The history that the restore lost may explain what is on the chain. Signed deposits are still sent and
-// replaced, because the nonces can be recovered only after these deposits are final.
+// steps returns the steps that need an execution client. While a restore from a backup is open, no deposit is planned,
+// declared lost or attributed to a third party. The reason is that the backup lacks the cluster's latest actions, which may
+// explain what is on the chain. Signed deposits are still sent and replaced, because the nonces can be recovered only after
+// these deposits are final.
 func (p *pass) steps() []func(context.Context) error {
 	if p.view.RestoreOpen() {
 		return []func(context.Context) error{
@@ -234,10 +237,10 @@ func (p *pass) reportFailure(ctx context.Context, err error) error {
 	return errors.Join(err, p.report(ctx))
 }
 
-// addReason adds a reason without ending the pass.
+// addReason records a reason why deposits wait. The pass continues.
 func (p *pass) addReason(w *waiting.Reason) { p.reasons = append(p.reasons, w) }
 
-// addIfReason adds err if it is a reason to wait, and returns any other error.
+// addIfReason calls addReason and returns nil if err is a *waiting.Reason. It returns any other error unchanged.
 func (p *pass) addIfReason(err error) error {
 	if w := (*waiting.Reason)(nil); errors.As(err, &w) {
 		p.addReason(w)

@@ -33,8 +33,9 @@
 //	in flight  PLANNED    KIND_LOST       watch          No attempt can succeed anymore (invariant 5).
 //	PLANNED    (retired)  KIND_FOREIGN    retireForeign  A third party's deposit for the key is final.
 //
-// The state machine itself plans deposits, when a request or the spare keys need them. A planned key whose deposit is older
-// than the search for existing deposits is adopted instead of retired.
+// The state machine itself plans deposits when it needs keys for a request or as spare keys. A planned key may turn out to
+// have a deposit that was made before the search for existing deposits. Such a key is not retired but adopted: the cluster
+// takes it over with that deposit.
 //
 // # Invariants
 //

@@ -19,8 +19,8 @@ const (
 	// gasLimit is the gas limit of a deposit. Because of the contract's Merkle tree, the cost depends on the number of earlier
 	// deposits. It ranges from 65,000 to 166,000 gas, and is 261,000 for the contract's first deposit.
 	gasLimit = 400_000
-	// maxEstimate is the highest gas estimate that is accepted. It is below gasLimit, because deposits that are included first
-	// can raise the cost.
+	// maxEstimate is the highest gas estimate that is accepted. It leaves a margin below gasLimit, because the cost can rise if
+	// other deposits are included before this one.
 	maxEstimate = 350_000
 	// minTip is the minimum tip in wei per gas. Execution clients reject transactions without a tip.
 	minTip = params.GWei
@@ -34,8 +34,8 @@ type fees struct {
 	capWei, tipWei *big.Int
 }
 
-// feesNow returns fees that suffice until the base fee has doubled, but at most maxWei per gas. It returns a reason to wait
-// if maxWei does not cover the current base fee and tip.
+// feesNow returns the fees for a new transaction. They are high enough even if the base fee doubles, but are capped at
+// maxWei per gas. It returns a reason to wait if maxWei does not cover the current base fee and tip.
 func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
 	limit := new(big.Int).SetUint64(maxWei)
 	tip := maxBig(w.tip, big.NewInt(minTip))
@@ -54,8 +54,8 @@ func feesOf(w chainView, maxWei uint64) fees {
 	return fees{capWei: minBig(capWei.Add(capWei, tip), new(big.Int).SetUint64(maxWei)), tipWei: tip}
 }
 
-// affordable returns the longest prefix of keys whose deposits the balance covers, in addition to the transactions in
-// flight.
+// affordable returns as many keys from the start of the list as the funding account can pay for. The cost of transactions
+// that are signed but not yet included is set aside first.
 func (p *pass) affordable(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
 	reserved, err := p.reserved(p.session.View())
 	if err != nil {

@@ -17,8 +17,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// retireFrontRun retires the deposit's key if an earlier valid deposit has other withdrawal credentials, which means that
-// the validator belongs to another party. The deposit must be in a final block that the index includes.
+// retireFrontRun retires the deposit's key if the deposit was front-run: an earlier valid deposit for the same key has
+// different withdrawal credentials, so the validator belongs to another party. d must be in a final block, and the index
+// must have reached that block.
 func (p *pass) retireFrontRun(ctx context.Context, d *fsmpb.Deposit) error {
 	view := p.session.View()
 	key := validator.PublicKey(d.GetPubkey())

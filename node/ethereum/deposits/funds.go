@@ -90,7 +90,7 @@ func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	if proto.Equal(was, is) {
 		return false
 	}
-	// Operators check the balance when the last transaction in flight is included, so that change is recorded sooner.
+	// Operators check the balance once all transactions are included, so this change is recorded without the usual long delay.
 	settled := is.GetInFlightWei() == "0" && was.GetInFlightWei() != "0"
 	if was.GetMaxPerDay() != is.GetMaxPerDay() || was.GetDepositsOff() != is.GetDepositsOff() || since >= gasInterval ||
 		(settled || was.GetWaiting() != is.GetWaiting()) && since >= countInterval {

@@ -39,8 +39,8 @@ func (p *pass) setSpareKeys(ctx context.Context) error {
 	return nil
 }
 
-// generate derives missing keys. The command contains the index of its first key, so the state
-// machine rejects an outdated one.
+// generate derives the keys that are missing for requests and as spare keys. Each GenerateKeys command contains the index of
+// its first key, so the state machine can reject a command that is based on an outdated state.
 func (p *pass) generate(ctx context.Context) error {
 	if p.view.Secret(fsm.SecretSeed) == nil {
 		p.addReason(seedMissing())

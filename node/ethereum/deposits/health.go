@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// stalledAfter is the age of the head block at which the chain counts as stalled. It equals 15 slots.
+// stalledAfter is how old the head block may get before the chain counts as stalled. It equals 15 beacon chain slots.
 const stalledAfter = 3 * time.Minute
 
 // headWatch has the hash of the head block and the time from which its age is counted.
@@ -19,8 +19,8 @@ type headWatch struct {
 }
 
 // watchHead computes the age of the head block. On a public network it uses the block's timestamp. A custom network may
-// create blocks only on demand and with arbitrary timestamps, so there the age is the time for which open transactions have
-// waited for a new block.
+// create blocks only on demand and with arbitrary timestamps. There, the age is how long unfinished transactions have been
+// waiting for a new block.
 func (p *pass) watchHead() {
 	now := p.cfg.Now()
 	head := p.chain.Head

@@ -22,7 +22,7 @@ func (p *pass) checkImports(ctx context.Context) error {
 	if p.chain.Final != p.importsChecked {
 		keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING))
 		if p.chain.Final >= p.waivedFrom {
-			// Nothing waits for keys whose check was waived, so their lookups are limited to one chunk per block on average.
+			// Keys whose deposit check was waived are not urgent. Their lookups are throttled to about importChunk keys per block.
 			keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED))
 			p.waivedFrom = p.chain.Final + uint64(len(keys))/importChunk
 		}
@@ -47,7 +47,8 @@ func (p *pass) lookUpImports(ctx context.Context, keys []*fsmpb.Key) error {
 	}
 	c := &fsmpb.ObserveImports{}
 	for i, k := range keys {
-		// A validator status also proves a deposit. The index lacks genesis validators and deposits before its start block.
+		// A key that has a validator status must have a deposit, even if none was found. The index lacks genesis validators and
+		// deposits before its start block.
 		if stakes[i] != nil || k.GetValidatorStatus() != "" {
 			c.Deposited = append(c.Deposited, k.GetPubkey())
 		} else if k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING {

@@ -18,8 +18,8 @@ func (p *pass) disabled(view *fsm.View) *waiting.Reason {
 		"deposits are disabled on the leader (--deposits off): planned deposits wait, and requests are filled only with free keys")
 }
 
-// dailyLimit returns how many more deposits the daily limit allows now, and the reason to wait that applies to any further
-// deposit. The times of earlier deposits are in the replicated state, so the limit survives restarts and leader changes.
+// dailyLimit returns how many more deposits the daily limit allows now. limitReached is the reason to report once these are
+// used up. The times of earlier deposits are in the replicated state, so the limit survives restarts and leader changes.
 func (p *pass) dailyLimit(view *fsm.View) (left int, limitReached *waiting.Reason) {
 	limit := p.cfg.MaxPerDay
 	if limit == 0 {

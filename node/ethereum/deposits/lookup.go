@@ -35,11 +35,11 @@ func (p *pass) stakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.St
 	for i, key := range keys {
 		switch {
 		case stakes[i] != nil:
-			// An event is preferred to the beacon state, because it also names the transaction.
+			// The index has an event for the key. The event is preferred to the beacon state, because it has the transaction hash.
 		case earlier[key] != nil:
 			stakes[i] = stakeOf(*earlier[key])
 		case pending[i] != 0 && notFinal == nil:
-			// Block 0 means that no deposit is pending, because the genesis block has no deposits.
+			// The key has a deposit that is not final yet. Block 0 can stand for "none", because the genesis block has no deposits.
 			notFinal = &pendingDeposit{at: i, block: pending[i]}
 		}
 	}

@@ -12,12 +12,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// offerGap is the number of consecutive offered indexes without a deposit after which the search ends. It exceeds the size
-// of a batch, because a whole batch may be unpaid.
+// offerGap ends the search for offered keys (keys whose deposits an external party is asked to pay). The search stops after
+// this many consecutive key indexes without a deposit. The gap is larger than a batch of offered keys, because a whole batch
+// may be unpaid.
 const offerGap = fsm.MaxOffer + 240
 
-// watchOffers tracks the deposits that external payers make for offered keys. A reason to wait here does not hold up the
-// cluster's own deposits.
+// watchOffers tracks the deposits for offered keys, which an external party pays instead of the funding account. If this
+// step has to wait, the cluster's own deposits still continue.
 func (p *pass) watchOffers(ctx context.Context) error {
 	view := p.session.View()
 	if !p.indexed || !p.searched(view, p.chain.Genesis) {
@@ -29,8 +30,8 @@ func (p *pass) watchOffers(ctx context.Context) error {
 	return p.addIfReason(p.searchOffered(ctx, p.session.View()))
 }
 
-// checkOffered records the first valid deposit of each offered key. It repeats the lookup when the final block or the number
-// of awaited keys has changed.
+// checkOffered records the first valid deposit of each key that waits for an external payer. It repeats the lookup only when
+// the final block or the number of such keys has changed.
 func (p *pass) checkOffered(ctx context.Context, view *fsm.View) error {
 	var awaited []*fsmpb.FoundKey
 	for k := range view.AwaitedKeys() {
@@ -53,9 +54,9 @@ func (p *pass) checkOffered(ctx context.Context, view *fsm.View) error {
 	return nil
 }
 
-// searchOffered searches for deposits of offered keys that the state does not know. Such keys were offered in the history
-// that a restore lost, or by an earlier cluster with this seed. The search derives thousands of keys, so it begins only when
-// a pool has an external payer.
+// searchOffered searches the chain for keys that were offered to an external payer but are missing from the state. Such keys
+// were offered after the backup that was restored, or by an earlier cluster with the same seed. The search derives thousands
+// of keys, so it begins only when a pool has an external payer.
 func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
 	offers := view.Meta().GetOffers()
 	if offers.GetSearchDone() ||
@@ -108,8 +109,8 @@ func (p *pass) unknownKeys(ctx context.Context, view *fsm.View, indexes []uint64
 	return unknown, err
 }
 
-// firstDeposits returns each key that has a valid deposit in a final block, together with its first such deposit. notFinal
-// is the first of the other keys that has a deposit in a block that is not final yet.
+// firstDeposits returns each key that has a valid deposit in a final block, together with its first such deposit. Some of
+// the remaining keys may have a deposit that is not final yet; notFinal is the first of those keys.
 func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
 	keys := make([]validator.PublicKey, len(list))
 	for i, f := range list {
@@ -141,9 +142,9 @@ func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found
 	return found, notFinal, nil
 }
 
-// stakeInState returns the stake of a validator that was found in the beacon state. The owner may have changed the
-// credentials since the deposit, for example to compounding. So the result has the credentials with which the key was
-// offered, if those can have become the current ones.
+// stakeInState returns the stake of a validator that was found in the beacon state. The beacon state has only the current
+// withdrawal credentials, and the owner may have changed them since the deposit, for example to compounding. If the current
+// credentials could result from such a change, the stake gets the original ones that the payer was asked to use.
 func (p *pass) stakeInState(e depositindex.Event) *fsmpb.Stake {
 	view := p.session.View()
 	if t := view.TermsOf(view.Key(e.Key[:])); t != nil && validator.Credentials(t.GetCredentials()).CanBecome(e.Credentials) {

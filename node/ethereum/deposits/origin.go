@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// handledDeposit is a deposit and the transaction that a step handled.
+// handledDeposit is a deposit that was just signed or sent, together with its transaction.
 type handledDeposit struct {
 	pubkey  []byte
 	attempt *fsmpb.Attempt

@@ -18,7 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// claim is an observation that is proposed only after a final block proves it.
+// claim is a suspected outcome of a deposit: that it is final, or that it is lost. The outcome is proposed to the state
+// machine only after a final block has confirmed it.
 type claim struct {
 	deposit *fsmpb.Deposit
 	kind    fsmpb.Observation_Kind
@@ -26,14 +27,15 @@ type claim struct {
 	block   *chain.Receipt // block is the deposit's receipt. It is nil if another transaction used the nonce.
 }
 
-// evidence is the data for checking claims.
+// evidence is the data from the chain that isProven needs to check claims.
 type evidence struct {
 	blocks map[uint64]*chain.Block            // blocks has the chain's current blocks by number.
 	nonces map[common.Address]*hexutil.Uint64 // nonces has each account's nonce in the newest final block.
 	events bool                               // events is set if the index is complete up to the head.
 }
 
-// prove returns the observations of proven claims. The others are left to a later pass.
+// prove checks the claims against the final chain, and returns an observation for each claim that is confirmed. The other
+// claims are left to a later pass.
 func (p *pass) prove(ctx context.Context, claims []claim) ([]*fsmpb.Observation, error) {
 	if len(claims) == 0 || !p.chain.HasFinal {
 		return nil, nil
@@ -92,7 +94,7 @@ func (p *pass) readEvidence(ctx context.Context, claims []claim) (evidence, erro
 		return e, err
 	}
 	if len(e.nonces) > 0 || slices.ContainsFunc(claims, func(c claim) bool { return c.kind == fsmpb.Observation_KIND_FINAL }) {
-		// The index is updated now, because it may have been read before a reorg.
+		// Update the index first, because a reorg may have happened since its last update.
 		err := p.readEvents(ctx)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) {
 			p.addReason(w) // The pass continues.
@@ -126,7 +128,7 @@ func (p *pass) checkOtherClients(ctx context.Context, c claim) *waiting.Reason {
 		p.client.URL, c.deposit.GetPubkey(), other)
 }
 
-// isProven reports whether a claim is proven.
+// isProven reports whether the final chain confirms the claim. If it does not, isProven may also return a reason to wait.
 func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waiting.Reason, error) {
 	if c.block != nil {
 		now := e.blocks[uint64(c.block.BlockNumber)]
@@ -137,7 +139,8 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 		if !e.events {
 			return false, nil, nil
 		}
-		// A front-run key must be retired first, because KIND_FINAL frees every key that is not retired.
+		// Retire a front-run key before KIND_FINAL is proposed, because that observation makes the key available to pods unless it
+		// is retired.
 		err := p.retireFrontRun(ctx, c.deposit)
 		return err == nil, nil, p.addIfReason(err)
 	}
@@ -148,7 +151,8 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 	anchor := p.index.Anchor()
 	first := c.deposit.GetAttempts()[0]
 	if anchor > first.GetFinalBlock() {
-		// The deposit was signed before the anchor, so it may be in a block that the index does not cover.
+		// The index starts after the anchor block, and the deposit was signed before that. So the deposit may be in a block that
+		// the index does not cover.
 		switch exists, err := p.inBeaconState(ctx, c.deposit.GetPubkey()); {
 		case err != nil:
 			return false, nil, p.addIfReason(err)
@@ -166,9 +170,10 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 	return p.neverIncluded(ctx, c.deposit)
 }
 
-// neverIncluded reports whether the key's DepositEvents confirm the loss of a deposit whose nonce another transaction used.
-// An event from one of the deposit's own transactions disproves the loss, unless a reorg has replaced its block. An event
-// from a third party delays the decision until its block is final; retireForeign then retires the key.
+// neverIncluded is called when another transaction seems to have used the deposit's nonce. It reports whether the key's
+// DepositEvents confirm that the deposit is lost. An event from one of the deposit's own transactions shows that it is not
+// lost, unless a reorg has replaced the event's block. An event from a third party delays the decision until its block is
+// final; retireForeign then retires the key.
 func (p *pass) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *waiting.Reason, error) {
 	seen, err := p.index.Seen(validator.PublicKey(d.GetPubkey()))
 	if err != nil {

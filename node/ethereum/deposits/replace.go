@@ -16,9 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// replaceStuck signs and logs a replacement, with the same nonce and higher fees, for every
-// transaction that is pending for too long. All attempts are tracked, because any
-// of them can be included.
+// replaceStuck signs a replacement for every transaction that has been pending for too long, and commits it to the Raft log.
+// The replacement has the same nonce and higher fees. The earlier transactions are still tracked, because any of them can be
+// the one that is included.
 func (p *pass) replaceStuck(ctx context.Context) error {
 	reserved, err := p.reserved(p.view)
 	if err != nil {
@@ -47,9 +47,9 @@ func (p *pass) replaceStuck(ctx context.Context) error {
 	return nil
 }
 
-// stuck lists the transactions that need a replacement, ordered by nonce. Their newest attempt has been pending for
-// ReplaceAfter blocks. In addition, it either is next in line for the account, or its fee cap is below the current base fee
-// plus the minimum tip.
+// stuck lists the transactions that need a replacement, ordered by nonce. A transaction is stuck if its newest attempt has
+// been pending for ReplaceAfter blocks, and one of two conditions is met: the attempt has the account's next nonce on the
+// chain, or its fee cap is below the current base fee plus the minimum tip.
 func (p *pass) stuck() []transaction {
 	var list []transaction
 	head := uint64(p.chain.Head.Number)
@@ -94,7 +94,8 @@ func (p *pass) bump(d transaction) (fees, *waiting.Reason) {
 	return fees{capWei: capWei, tipWei: tip}, nil
 }
 
-// replacementFee returns the fee plus an eighth, rounded up. Execution clients require an increase of a tenth or an eighth.
+// replacementFee returns the fee raised by 12.5%, rounded up. Execution clients accept a replacement only if its fees are
+// higher by 10% or 12.5%, depending on the client.
 func replacementFee(wei uint64) *big.Int {
 	n := new(big.Int).SetUint64(wei)
 	eighth := new(big.Int).Add(n, big.NewInt(7))

@@ -13,8 +13,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// noncesUncertain reports whether, when this pass began, transactions from the history that a restore lost could still be
-// pending. The search for their deposits must use events that were read after all those transactions became final.
+// noncesUncertain reports whether a restore had left the next nonce of an account unknown when this pass began. If so,
+// transactions that were signed after the backup may still be pending. The search for existing deposits must then wait,
+// because it needs events that were read after all those transactions became final.
 func (p *pass) noncesUncertain() bool {
 	if !p.view.RestoreOpen() {
 		return false
@@ -28,17 +29,19 @@ func (p *pass) noncesUncertain() bool {
 	return false
 }
 
-// nonces has an account's transaction counts in the head block, with pending transactions, and in the final block.
+// nonces has three transaction counts of an account: at the head block (latest), including pending transactions (pending),
+// and at the newest final block (final).
 type nonces struct {
 	account                *fsmpb.Account
 	latest, pending, final hexutil.Uint64
 }
 
-// recoverNonces records the next nonce of each account that a restore left uncertain. That nonce is known when all
-// transactions of the account are final and all logged deposits are included.
+// recoverNonces records the next nonce of each account for which a restore has left it uncertain. The nonce is known once
+// all of the account's transactions on the chain are final, and the chain includes every deposit that the state records as
+// signed.
 func (p *pass) recoverNonces(ctx context.Context) error {
 	if p.view.RestoreOpen() {
-		p.thirdParty = thirdPartySearch{} // What looks like a third-party deposit may come from the lost history.
+		p.thirdParty = thirdPartySearch{} // An apparent third-party deposit may be one that this cluster made after the backup.
 	}
 	var list []*nonces
 	var calls []rpc.BatchElem
@@ -104,7 +107,7 @@ func (p *pass) recoverNonce(ctx context.Context, n *nonces) error {
 	return nil
 }
 
-// reportUnconfirmed adds the reason to wait if only the operator's confirmation is missing.
+// reportUnconfirmed adds a reason to wait if a restore needs nothing more than the operator's confirmation.
 func (p *pass) reportUnconfirmed(context.Context) error {
 	if view := p.session.View(); view.RestoreOpen() && len(view.RestoreMissing()) == 0 {
 		p.addReason(waiting.For(waiting.RestoreUnconfirmed, "the restore of a backup is not confirmed: compare the running validators with "+
@@ -113,7 +116,8 @@ func (p *pass) reportUnconfirmed(context.Context) error {
 	return nil
 }
 
-// dropLossClaims drops claims of lost deposits during a restore: the lost history may explain them.
+// dropLossClaims removes the claims that a deposit is lost while a restore is open. A deposit may only appear lost because
+// the backup lacks what the cluster did afterwards.
 func (p *pass) dropLossClaims(claims []claim) []claim {
 	if !p.view.RestoreOpen() {
 		return claims

@@ -50,8 +50,9 @@ func (p *pass) stopAccount(ctx context.Context, account *fsmpb.Account) error {
 	return nil
 }
 
-// skipForeignNonces skips the nonces that another program used, as far as they are final and an operator has confirmed them.
-// After that it ends the pass, because the state that the pass has read is outdated.
+// skipForeignNonces advances the account's next nonce past the nonces that another program used. It skips only nonces whose
+// transactions are final and that an operator has confirmed. It then ends the pass, because the state that the pass has read
+// is outdated.
 //
 // AdvanceNonce contains the old and the new next nonce. So if it races with a SignDeposits command, the state machine
 // rejects the command that is logged later.

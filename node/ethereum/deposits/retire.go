@@ -11,12 +11,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// retireForeign retires planned keys that have a final third-party deposit. If that deposit is older than the search for
-// existing deposits, it adopts the key instead. In both cases the key's request gets another key.
+// retireForeign retires keys whose deposit is only planned but that already have a final third-party deposit. If that
+// deposit was made before the search for existing deposits, the key is adopted instead: the cluster takes it over with that
+// deposit. In both cases, the request that reserved the key gets another one.
 func (p *pass) retireForeign(ctx context.Context) error {
 	view := p.session.View()
 	if !p.searched(view, p.chain.Genesis) {
-		return nil // Until the search is complete, a deposit may be an existing one of this seed.
+		return nil // Until searchSeed is done, an unknown deposit may come from an earlier use of this seed.
 	}
 	earlier, err := p.earlierDeposits(ctx, view)
 	if err != nil {
@@ -54,7 +55,7 @@ func (p *pass) retireForeign(ctx context.Context) error {
 func (p *pass) earlierDeposits(ctx context.Context, view *fsm.View) (map[validator.PublicKey]*depositindex.Event, error) {
 	var keys []validator.PublicKey
 	if p.indexed {
-		// With an incomplete index, a recent deposit would look like an old one.
+		// The keys are looked up only if the index is up to date. Otherwise a recent deposit would be mistaken for an old one.
 		for d := range view.ToSign() {
 			keys = append(keys, validator.PublicKey(d.GetPubkey()))
 		}

@@ -30,9 +30,9 @@ func (p *pass) searched(view *fsm.View, genesis *chain.Block) bool {
 		(genesis == nil || common.BytesToHash(s.GetGenesisHash()) == genesis.Hash)
 }
 
-// searchSeed searches for existing deposits of the seed's keys before any key is used: the seed may
-// have been used before, and validators may be running with its keys. Keys with a deposit are
-// adopted. The search needs a complete index. It is repeated if an earlier start block is set.
+// searchSeed searches for existing deposits of the seed's keys before any key is used. The seed may have been used before,
+// and validators may be running with its keys. Keys with a deposit are adopted: the cluster takes them over without
+// depositing again. The search needs a complete index. It is repeated if the operator sets an earlier start block.
 func (p *pass) searchSeed(ctx context.Context) error {
 	view := p.session.View()
 	if p.searched(view, p.chain.Genesis) || view.Secret(fsm.SecretSeed) == nil {
@@ -70,7 +70,7 @@ func (p *pass) searchSeed(ctx context.Context) error {
 	return nil
 }
 
-// searchNext searches the next indexes of the plan and reports whether there are more.
+// searchNext searches the next chunk of key indexes from searchPlan, and reports whether the search should continue.
 func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []indexRange) (more bool, err error) {
 	view := p.session.View()
 	meta := view.Meta()
@@ -88,7 +88,7 @@ func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []ind
 	for i, f := range found {
 		if len(c.GetFound()) > 0 && indexes[i] != s.GetNextIndex() {
 			notFinal = nil
-			break // The key that was found extends the plan, so the next call must search the skipped indexes first.
+			break // Finding a key adds indexes to the plan. The next call must search those before it jumps ahead.
 		}
 		s.NextIndex = indexes[i] + 1
 		if f != nil {
@@ -151,7 +151,7 @@ func (p *pass) searchProgress(old *fsmpb.SeedSearch) *fsmpb.SeedSearch {
 	return s
 }
 
-// adopt records the search's progress and the keys found.
+// adopt records the progress of the search in the state, together with the keys that were found to have a deposit.
 func (p *pass) adopt(ctx context.Context, c *fsmpb.AdoptKeys) error {
 	_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_AdoptKeys{AdoptKeys: c}})
 	if err != nil {

@@ -20,8 +20,8 @@ func namedRanges(starts []uint64) []indexRange {
 	return ranges
 }
 
-// searchNamed searches for existing deposits from the indexes that the operator has named, once per process. Deposits do not
-// wait for this search, because each key is checked before its deposit is signed.
+// searchNamed searches for existing deposits, starting at each key index in Config.StartIndexes. It does so once per
+// process. New deposits do not wait for this search, because each key is checked before its deposit is signed.
 func (p *pass) searchNamed(ctx context.Context) error {
 	view := p.session.View()
 	if len(p.named) == 0 || !p.indexed || !p.searched(view, p.chain.Genesis) || !canAdoptMore(view) {
@@ -75,7 +75,7 @@ func canAdoptMore(view *fsm.View) bool {
 	return view.Accepts(&fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{}}}) == nil
 }
 
-// adoptMore adopts keys that the first search did not find. The keys must be ordered by index.
+// adoptMore records keys that have an existing deposit but that searchSeed did not find. The keys must be ordered by index.
 func (p *pass) adoptMore(ctx context.Context, found []*fsmpb.FoundKey) error {
 	for chunk := range slices.Chunk(found, searchChunk) {
 		_, err := p.session.Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_AdoptMoreKeys{AdoptMoreKeys: &fsmpb.AdoptMoreKeys{Found: chunk}}})

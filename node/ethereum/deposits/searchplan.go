@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// gapLimit is the number of consecutive indexes without a deposit that ends a range of keys (BIP-44). wideGap replaces it
-	// if the chain has deposits for unknown keys.
+	// The search assumes that a range of used keys has ended after gapLimit consecutive indexes without a deposit (BIP-44). If
+	// the chain has deposits for keys that the cluster does not know, the search uses wideGap instead.
 	gapLimit = 20
 	wideGap  = 1024
-	// skipGap is the gap limit for the keys of a history that a restore has lost. It is large because a pod that was deleted
-	// before its deposits were made leaves a gap of as many keys as it requested.
+	// skipGap is the gap limit when searching for keys that were generated after the backup that was restored. It is large
+	// because those keys can have long gaps: if a pod was deleted before its deposits were made, all the keys that it requested
+	// are left without a deposit.
 	skipGap = 2048
-	// lastUsualStart is the highest index at which the search expects a range to begin.
+	// lastUsualStart is the highest key index that usualStarts suggests as the start of a range.
 	lastUsualStart = 1_000_000
 )
 
@@ -42,18 +43,18 @@ func usualStarts() []indexRange {
 	return starts
 }
 
-// searchPlan returns the ranges of key indexes to search. found is the index after the last key with a deposit so far, or 0.
-// The ranges can overlap, and they include all generated keys.
+// searchPlan returns the ranges of key indexes to search. found is the highest index at which a deposit was found so far,
+// plus 1; it is 0 if none was found. The ranges can overlap, and they include all generated keys.
 func searchPlan(meta *fsmpb.Meta, holes []indexRange, found uint64, wide bool) []indexRange {
 	end := max(found+gapLimit, meta.GetNextIndex())
 	r := meta.GetRestore()
 	if r.GetOpen() {
-		// Another cluster, now lost too, may have been restored from the same backup. It would have generated keys from the same
-		// index on.
+		// The same backup may have been restored before, into a cluster that is now lost too. That cluster would have generated
+		// keys starting at the same index as this one.
 		end = max(end, meta.GetNextIndex()+generateChunk)
 	}
-	// A restore skips the indexes that the lost history may have used. That history used them in order, so the search of the
-	// skipped range ends after a gap of skipGap.
+	// A restore skips the key indexes that the old cluster may have used after the backup. The old cluster used them in order,
+	// so the search in the skipped range can stop after skipGap indexes without a deposit.
 	plan := []indexRange{{0, min(end, max(r.GetFirstIndex(), found)+skipGap)}, {r.GetNextIndex(), end}}
 	for _, hole := range holes {
 		plan = without(plan, indexRange{max(hole.from, found) + skipGap, hole.to})
@@ -64,14 +65,14 @@ func searchPlan(meta *fsmpb.Meta, holes []indexRange, found uint64, wide bool) [
 	}
 	plan = append(append(plan, indexRange{found, found + wideGap}), usualStarts()...)
 	if found > 0 {
-		// An earlier cluster with this seed would have continued here after a restore.
+		// If an earlier cluster with this seed was restored from a backup, its keys continue about IndexLeap indexes later.
 		plan = append(plan, indexRange{found + fsm.IndexLeap - generateChunk, found + fsm.IndexLeap + generateChunk})
 	}
 	return plan
 }
 
-// earlierRestores returns the ranges in which the lost history would have continued if it had restores of its own. Each such
-// restore skipped [fsm.IndexLeap] indexes after those that were used until then.
+// earlierRestores returns the ranges of key indexes that the old cluster would have used if it was itself restored after the
+// backup was taken. Each such restore skipped [fsm.IndexLeap] indexes beyond the last one in use.
 func earlierRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	first := r.GetFirstIndex()
 	used := (max(found, first) - first) % fsm.IndexLeap
@@ -82,8 +83,9 @@ func earlierRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	return ranges
 }
 
-// holesOf returns the long ranges without keys that end at an adopted key. The cluster has skipped
-// them, and searching them could delay a restore for days.
+// holesOf returns long ranges of unused key indexes. It considers only ranges that are followed by an adopted key (one that
+// was found with an existing deposit). The cluster has skipped these ranges, and searching them could delay a restore for
+// days.
 func holesOf(view *fsm.View) (holes []indexRange) {
 	keys := slices.SortedFunc(view.Keys(nil), func(a, b *fsmpb.Key) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
 	next := uint64(0)
@@ -119,11 +121,11 @@ func nextIndexes(ranges []indexRange, first uint64, limit int) []uint64 {
 	return indexes
 }
 
-// needsWideSearch reports whether the chain may have deposits for the seed's keys at any index. If the chain has no deposits
-// for unknown keys, as on a development chain, thousands of keys need not be derived.
+// needsWideSearch reports whether the search must also try distant key indexes, which means deriving thousands of keys. That
+// is unnecessary if the cluster already knows the key of every deposit on the chain, as on a development chain.
 func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
 	if p.cfg.shortSearch || view.RestoreOpen() && view.Meta().GetRestore().GetFirstIndex() > 0 {
-		return false, nil // After a restore, the lost history used the indexes that follow the keys in the backup.
+		return false, nil // After a restore, the missing keys directly follow the keys in the backup.
 	}
 	return p.hasUnknownDeposits(view)
 }

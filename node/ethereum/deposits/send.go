@@ -16,15 +16,15 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// outgoing is a logged transaction that the client does not have.
+// outgoing is a signed transaction from the replicated state that the execution client does not have yet.
 type outgoing struct {
 	of      transaction
 	attempt *fsmpb.Attempt
 }
 
-// send submits the logged transactions that the client does not have, ordered by nonce. The bytes
-// come from the applied state only, so sending them late or repeatedly is harmless: the chain
-// executes one transaction per nonce.
+// send submits the signed transactions that the execution client does not have, ordered by nonce. It takes them only from
+// the applied state. Sending them late or repeatedly is therefore harmless, because the chain executes only one transaction
+// per nonce.
 func (p *pass) send(ctx context.Context) error {
 	out := p.outgoing()
 	calls := make([]rpc.BatchElem, len(out))

@@ -43,14 +43,14 @@ func (p *pass) checkSettings(view *fsm.View) *waiting.Reason {
 	return p.checkEarlierDeposits()
 }
 
-// compareSettings returns a reason to wait if another member has other deposit settings. Only an
-// operator can know which ones are right. Members without settings make no deposits.
+// compareSettings returns a reason to wait if another member's deposit settings differ from the leader's. Only an operator
+// can know which settings are right. Members without settings are ignored, because they make no deposits.
 func (p *pass) compareSettings(view *fsm.View) *waiting.Reason {
 	ours := p.cfg.DepositSettings()
 	self := view.Meta().GetSessionNode()
 	var others []string
 	for m := range view.Members() {
-		// This node's record can still be from before its restart.
+		// Skip this node itself, because its record in the state may predate its last restart.
 		if m.GetNodeId() == self || m.GetDepositSettings() == "" || m.GetDepositSettings() == ours {
 			continue
 		}
@@ -74,9 +74,9 @@ func difference(a, b string) (onlyA, onlyB string) {
 	return without(a, b), without(b, a)
 }
 
-// checkEarlierDeposits returns a reason to wait if the contract has deposits before the start block. These are not in the
-// index, so their keys would get a second deposit. Only an operator can know that none of them is for this seed. While the
-// index is incomplete it returns nil, because nothing is signed then anyway.
+// checkEarlierDeposits returns a reason to wait if the contract has deposits before the start block. The index lacks these
+// deposits, so their keys could get a second one. Only an operator can know that none of them belongs to a key of this seed.
+// While the index is incomplete, the function returns nil, because nothing is signed then anyway.
 func (p *pass) checkEarlierDeposits() *waiting.Reason {
 	cfg := p.cfg
 	if !p.indexed || cfg.StartBlock == 0 || cfg.UnusedBefore {

@@ -32,8 +32,8 @@ type payment struct {
 	wei   *big.Int // wei is the value of the call.
 }
 
-// sign checks the next deposits in order, signs a transaction for each with the account's next
-// nonces, and logs the signed bytes. It does not send them.
+// sign checks the oldest planned deposits and signs a transaction for each, using the account's next nonces. It commits the
+// signed bytes to the Raft log, but does not send them.
 func (p *pass) sign(ctx context.Context) error {
 	if p.cfg.Off {
 		return nil
@@ -145,7 +145,7 @@ func (p *pass) signAll(ctx context.Context, payments []payment, nonce uint64, fe
 	for _, pay := range payments {
 		attempt, err := p.attempt(ctx, pay, nonce+uint64(len(signed)), fees)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) && len(signed) > 0 {
-			p.addReason(w) // The deposits that were signed before the failure are still logged.
+			p.addReason(w) // The deposits that were signed before the failure are still committed.
 			break
 		}
 		if err != nil {

@@ -51,8 +51,8 @@ func (p *pass) expireChanges(ctx context.Context) error {
 	return nil
 }
 
-// signChanges signs and logs planned stake changes. It does not send them. A change that cannot be paid now fails instead of
-// waiting, because an operator is waiting for the result and can repeat the change.
+// signChanges signs planned stake changes and commits them to the Raft log. It does not send them. A change that cannot be
+// paid now fails instead of waiting, because an operator is waiting for the result and can repeat the change.
 func (p *pass) signChanges(ctx context.Context) error {
 	view := p.session.View()
 	planned := changesIn(view, fsmpb.StakeChange_STATE_PLANNED)
@@ -123,7 +123,8 @@ func (p *pass) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
 	if !p.ours(s) {
 		return fmt.Errorf("it was planned for funding account 0x%x on chain %d, which the leader does not use", s.GetAccount(), s.GetChainId())
 	}
-	// The target of a consolidation has the same owner as its source.
+	// The change's credentials are valid for the receiver too, because the source and the target of a consolidation have the
+	// same owner.
 	if _, err := p.StakePlanner().CheckReceiver(view, s.GetOperation(), validator.Credentials(s.GetCredentials())); err != nil {
 		return err
 	}

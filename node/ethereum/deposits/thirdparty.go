@@ -22,19 +22,19 @@ import (
 const (
 	// scanPass is the number of keys to look up in the index per pass.
 	scanPass = 20_000
-	// maxFindings limits the number of findings that are kept in memory.
+	// maxFindings limits how many third-party deposits are kept in memory.
 	maxFindings = 10_000
-	// updatePass is the number of findings to check with the execution client per pass.
+	// updatePass is how many third-party deposits are checked with the execution client in one pass.
 	updatePass = 64
 )
 
-// finding is a third-party deposit for a key of the cluster.
+// finding is a third-party deposit that was found for one of the cluster's keys.
 type finding struct {
 	depositindex.Place
 
 	key     validator.PublicKey
-	checked bool // checked is set once the signature was checked, which makes secret valid.
-	secret  bool // secret is set if the key's secret signed the deposit. A top-up needs no such signature.
+	checked bool // checked is set once the signature was checked. Until then, the field secret has no meaning.
+	secret  bool // secret is set if the deposit was signed with the validator's secret key. A top-up needs no such signature.
 	final   bool
 }
 
@@ -55,7 +55,8 @@ func (s *thirdPartySearch) recheck(key validator.PublicKey) {
 	s.again[key] = true
 }
 
-// addIndexed schedules a lookup of the keys with new events. After an overflow it restarts the scan of all keys.
+// addIndexed schedules a lookup of the keys that have new events. overflow means that there were too many such keys to list,
+// so the scan of all keys starts over.
 func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool) {
 	if overflow {
 		s.next = nil
@@ -66,15 +67,17 @@ func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool
 	}
 }
 
-// findThirdParty searches for third-party deposits for keys in any state: another party may use
-// the same seed. Imported and offered keys are excluded, because their owners may add to the stake.
+// findThirdParty searches for third-party deposits for the cluster's keys, which can reveal that another party uses the same
+// seed. It checks keys in every state. It skips imported keys and keys that an external party pays for, because their owners
+// may add to the stake.
 func (p *pass) findThirdParty(ctx context.Context) error {
 	s := &p.thirdParty
 	added, overflow := p.index.Drain()
-	// The state is read after the events, so it has every deposit of this cluster that is among them.
+	// Read the state after the events. That way, if an event comes from one of this cluster's own deposits, the state already
+	// has that deposit.
 	view := p.session.View()
 	if !p.searched(view, p.chain.Genesis) {
-		p.thirdParty = thirdPartySearch{} // Until the search is complete, the events may be existing deposits of this seed.
+		p.thirdParty = thirdPartySearch{} // Until searchSeed is done, the events may come from an earlier use of this seed.
 		return nil
 	}
 	s.addIndexed(added, overflow)
@@ -112,7 +115,7 @@ func (p *pass) scanKeys(view *fsm.View, limit int) error {
 	return nil
 }
 
-// findDeposits adds the third-party deposits for a key to the findings.
+// findDeposits looks up a key's events in the index, and remembers those that are third-party deposits.
 func (p *pass) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 	if k == nil || k.GetImported() || fsm.IsOfferedIndex(k) {
 		return nil
@@ -134,18 +137,19 @@ func (p *pass) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 	return nil
 }
 
-// paidByUs reports whether the transaction belongs to the key's deposit or to a top-up, or is the
-// existing deposit for which the key was adopted.
+// paidByUs reports whether the cluster can account for a deposit event. That is the case if the event comes from the
+// cluster's own deposit or top-up for the key, or if it is the existing deposit with which the key was adopted.
 func paidByUs(view *fsm.View, k *fsmpb.Key, at depositindex.Place) bool {
 	if s := k.GetAdopted(); common.BytesToHash(s.GetTxHash()) == (common.Hash{}) && at.BlockNumber <= s.GetBlockNumber() {
-		return true // The key was adopted from the beacon state, which does not name transactions.
+		return true // The key was adopted from the beacon state, which has no transaction hashes.
 	}
 	tx := at.TxHash
 	return bytes.Equal(k.GetAdopted().GetTxHash(), tx[:]) || isAttempt(view.Deposit(k.GetPubkey()), tx) ||
 		view.IsStakeChange(k.GetPubkey(), tx[:])
 }
 
-// updateFindings drops findings whose blocks were reorganized, and checks and logs new ones.
+// updateFindings reviews the third-party deposits that were found. It drops those that a reorg has removed, and checks and
+// logs the new ones.
 func (p *pass) updateFindings(ctx context.Context, view *fsm.View) error {
 	var unchecked []*finding
 	asked := 0
@@ -174,8 +178,8 @@ func (p *pass) updateFindings(ctx context.Context, view *fsm.View) error {
 	return p.checkSignatures(ctx, unchecked)
 }
 
-// checkSignatures determines for each finding whether the key's secret signed it. It reads the events from the execution
-// client, because the index has no signatures.
+// checkSignatures determines whether each third-party deposit was signed with the validator's secret key. It reads the
+// events from the execution client, because the index has no signatures.
 func (p *pass) checkSignatures(ctx context.Context, unchecked []*finding) error {
 	logs := make([]chain.Logs, len(unchecked))
 	calls := make([]rpc.BatchElem, len(unchecked))
@@ -187,10 +191,11 @@ func (p *pass) checkSignatures(ctx context.Context, unchecked []*finding) error 
 	}
 	for i, f := range unchecked {
 		if calls[i].Error != nil && !f.final {
-			continue // A reorg may have replaced the finding's block.
+			continue // A reorg may have replaced the deposit's block.
 		}
 		f.secret = slices.ContainsFunc(logs[i], p.signedDeposit(f))
-		// Earlier versions recorded the deposit of a front-run key as final without retiring the key.
+		// Check for front-running here too, because earlier versions of Keysteward marked such a deposit as final without retiring
+		// the key.
 		if d := p.session.View().Deposit(f.key[:]); f.secret && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			if err := p.retireFrontRun(ctx, d); err != nil {
 				return err
@@ -203,8 +208,8 @@ func (p *pass) checkSignatures(ctx context.Context, unchecked []*finding) error 
 	return nil
 }
 
-// signedDeposit returns a function that reports whether a log is this finding with a valid
-// signature.
+// signedDeposit returns a predicate for logs. A log matches if it has the transaction and public key of the third-party
+// deposit f, and its deposit signature is valid.
 func (p *pass) signedDeposit(f *finding) func(*types.Log) bool {
 	return func(log *types.Log) bool {
 		if log.TxHash != f.TxHash {
@@ -222,7 +227,7 @@ func (f *finding) code() waiting.Code {
 	return waiting.PaidByOthers
 }
 
-// meaning explains the finding to an operator.
+// meaning explains to an operator what the third-party deposit means and what to do.
 func (f *finding) meaning() string {
 	if f.secret {
 		return "it is signed with the key's secret, so the same seed is in use elsewhere, or another party repeated a deposit of this cluster: " +
@@ -232,8 +237,9 @@ func (f *finding) meaning() string {
 		"(keysteward deposits verify lists all deposits)"
 }
 
-// checkSeedUse stops new deposits while a third-party deposit that was signed with a key's secret is not final. Once it is
-// final, waiting no longer helps: the key is either retired or already has both deposits.
+// checkSeedUse returns a reason to wait if a third-party deposit was signed with the secret key of one of the cluster's
+// validators and is not final yet. Once that deposit is final, waiting no longer helps: the key is either retired or already
+// has both deposits.
 func (p *pass) checkSeedUse() *waiting.Reason {
 	for _, f := range p.findings() {
 		if f.secret && !f.final {
@@ -245,7 +251,7 @@ func (p *pass) checkSeedUse() *waiting.Reason {
 	return nil
 }
 
-// findings returns the checked findings, oldest first.
+// findings returns the third-party deposits whose signatures have been checked, oldest first.
 func (p *pass) findings() []*finding {
 	var list []*finding
 	for _, f := range p.thirdParty.found {
@@ -259,8 +265,9 @@ func (p *pass) findings() []*finding {
 	return list
 }
 
-// reportThirdParty adds reasons for third-party deposits. They come last, because deposits for other keys continue.
-// Third-party deposits for retired keys appear only in the metrics.
+// reportThirdParty adds the third-party deposits that were found to the reasons for the deposit status. These reasons have
+// the lowest priority, because deposits for other keys continue. Third-party deposits for retired keys appear only in the
+// metrics.
 func (p *pass) reportThirdParty() {
 	view := p.session.View()
 	all := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}

@@ -62,7 +62,7 @@ func (p *pass) contractOf(t transaction) common.Address {
 	return p.cfg.Network.DepositContract
 }
 
-// replacementOf returns the command that logs a replacement transaction.
+// replacementOf returns the command that adds a replacement transaction to the replicated state.
 func replacementOf(t transaction, a *fsmpb.Attempt) *fsmpb.Command {
 	if s, ok := t.(*fsmpb.StakeChange); ok {
 		return signedChange(s, a)

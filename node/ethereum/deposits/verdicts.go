@@ -52,7 +52,7 @@ func (p *pass) judge(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict,
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_UNKNOWN, Reason: "the leader has no beacon node (--beacon-api) for its chain"}, nil
 	}
 	if !p.chain.IsFinal(s.GetBlockNumber()) {
-		// The change was recorded as final through another execution client, and this one is behind.
+		// The change was recorded as final while another execution client was in use. The current client has not caught up yet.
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_AWAITED}, nil
 	}
 	var included, final *chain.Block

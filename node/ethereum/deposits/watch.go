@@ -127,8 +127,8 @@ func (p *pass) readTxStatuses(ctx context.Context) ([]txStatus, error) {
 	return statuses, nil
 }
 
-// assess returns the consequences of a status: an observation, a claim that has to be proven first,
-// a reason to wait, or none of them.
+// assess decides what follows from the status of a deposit's transactions. It can return an observation to record at once, a
+// claim that a final block must confirm before it is recorded, and a reason to wait. Each result may be nil.
 func (p *pass) assess(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
 	if s.deposit.GetState() == fsmpb.DepositState_DEPOSIT_STATE_MINED {
 		return p.assessIncluded(s)

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// watchChanges records the outcome of stake changes once it is final. Until then they stay
-// pending, so after a reorg they are sent again.
+// watchChanges records the outcome of each stake change once that outcome is final. Until then the change stays pending, so
+// its transaction is sent again after a reorg.
 func (p *pass) watchChanges(ctx context.Context) error {
 	for _, s := range changesIn(p.view, fsmpb.StakeChange_STATE_PENDING) {
 		if !p.onChain(s) || s.GetAttempts()[0].GetNonce() >= p.chain.used[common.Address(s.GetAccount())] {
@@ -68,8 +68,9 @@ func (p *pass) includedOutcome(ctx context.Context, r *chain.Receipt) (*fsmpb.Fi
 	return outcome, nil
 }
 
-// unknownOutcome handles a used nonce without a receipt. That does not prove that the change was
-// not executed: the client may lack the receipt, or a restore may have lost a replacement.
+// unknownOutcome handles a stake change whose nonce is used although none of its transactions has a receipt. The change may
+// still have been executed: the client may lack the receipt, or a restore may have lost the record of a replacement
+// transaction.
 func (p *pass) unknownOutcome(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {
 	account := common.Address(s.GetAccount())
 	nonce := s.GetAttempts()[0].GetNonce()

@@ -33,8 +33,8 @@ const (
 	// signerTimeout is the timeout for one signature, which a person may have to approve. clef's own limit over HTTP is 30
 	// seconds.
 	signerTimeout = 25 * time.Second
-	// refusalPause is the time between a refusal and the next request, so that a person is not
-	// asked in every pass.
+	// refusalPause is how long to wait after the signer has refused before asking it again. Without the pause, a person who
+	// approves the requests would be asked over and over.
 	refusalPause = 30 * time.Second
 	// codeTimedOut is the error code of go-ethereum's servers for a timeout.
 	codeTimedOut = -32002
@@ -51,11 +51,11 @@ type External struct {
 	timeout      time.Duration
 	RefusalPause time.Duration
 
-	slot chan struct{}            // slot is full while a request is open.
-	clef *external.ExternalSigner // clef is nil unless the signer is clef. Only the open request uses it.
+	slot chan struct{}            // slot is a semaphore that allows one request at a time.
+	clef *external.ExternalSigner // clef is nil unless the signer is clef. Only the request in progress uses it.
 
 	mu           sync.Mutex
-	late         *signRequest // late is a request that has timed out but is still open.
+	late         *signRequest // late is a request that has timed out but is still running.
 	refusal      error
 	refusedUntil time.Time // refusedUntil is the time until which refusal is returned without a new request.
 }
@@ -123,11 +123,11 @@ func (f *External) SignTx(ctx context.Context, tx *types.Transaction, chainID *b
 
 var errStillOpen = errors.New("an earlier request is still open")
 
-// ask starts a request when the previous one has ended.
+// ask waits until the previous request has ended, and then starts a new one.
 //
-// The library's calls do not support a context. So each runs in a goroutine, at most one at a
-// time, until the signer responds or the connection fails. A late response is dropped, which is
-// safe: only logged transactions are sent.
+// go-ethereum's client for clef does not take a context. So each request runs in a goroutine, at most one at a time, until
+// the signer responds or the connection fails. A late response is dropped. That is safe, because a transaction is sent only
+// after it has been committed to the Raft log.
 func (f *External) ask(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*signRequest, error) {
 	if err := f.blocked(); err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func (f *External) ask(ctx context.Context, tx *types.Transaction, chainID *big.
 	return q, nil
 }
 
-// blocked returns why no request is sent now, nil if one can be.
+// blocked returns the error that prevents a new request, or nil if a request can be sent.
 func (f *External) blocked() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -165,8 +165,8 @@ func (f *External) blocked() error {
 	return nil
 }
 
-// failure converts err into an error that contains no secrets of the endpoint. It quotes and shortens the signer's message,
-// because that message goes into the log and the replicated state.
+// failure converts err into an error that does not reveal the credentials in the endpoint's URL. It quotes and shortens the
+// signer's message, because that message goes into the log and the replicated state.
 func (f *External) failure(ctx context.Context, err error) error {
 	var answer rpc.Error
 	switch {

@@ -63,8 +63,9 @@ func FromKeystore(keyFile, passwordFile string) (*Keystore, error) {
 	return &Keystore{address: key.Address, key: validator.Hide(key.PrivateKey)}, nil
 }
 
-// decryptWithFile first tries the bytes of the password file as they are, and then the other spellings of its text. That is
-// necessary because Web3 Secret Storage does not normalize passwords.
+// decryptWithFile decrypts a keystore with the contents of a password file. It first tries the bytes as they are, without
+// the final newline, and then other spellings of the same text (see textfile.Spellings). That is necessary because Web3
+// Secret Storage does not normalize passwords.
 func decryptWithFile(encrypted, raw []byte) (*keystore.Key, error) {
 	line := bytes.TrimSuffix(bytes.TrimSuffix(raw, []byte("\n")), []byte("\r"))
 	key, err := decrypt(encrypted, line)

@@ -53,9 +53,9 @@ func (f *External) check(asked, signed *types.Transaction, chainID *big.Int) err
 	return nil
 }
 
-// request asks the signer for a signature. It uses eth_signTransaction, and checks whether the signer is clef only after
-// that call has failed. Checking first would not work with Web3Signer, which forwards unknown methods to an execution client
-// that it may not have.
+// request asks the signer for a signature. It tries eth_signTransaction first, and checks whether the signer is clef only if
+// that call fails. The opposite order would not work with Web3Signer: it forwards unknown methods to an execution client,
+// and may not have one.
 func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
 	if f.clef == nil {
 		client, err := rpc.DialContext(ctx, f.endpoint)

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// ImportKeys encrypts the secrets and adds them to the state with one command, which can hold a few thousand keys. The
+// ImportKeys encrypts the secrets and adds them to the state with one command. A few thousand keys fit into a command. The
 // result says for each key whether it was new; existing keys do not change. The caller clears the secrets.
 func (s *Store) ImportKeys(
 	ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,

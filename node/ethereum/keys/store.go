@@ -134,8 +134,8 @@ func OnAllCores(ctx context.Context, n int, derive func(i int) error) error {
 	return group.Wait()
 }
 
-// InstallSeed encrypts the seed and adds it to the state. Repeating it changes nothing; another
-// seed is rejected with [fsm.SeedExists].
+// InstallSeed encrypts the seed and adds it to the state. Installing the same seed again changes nothing. A different seed
+// is rejected with [fsm.SeedExists].
 func (s *Store) InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error {
 	plain := seed.Bytes()
 	defer clear(plain)
@@ -154,7 +154,8 @@ func (s *Store) InstallSeed(ctx context.Context, seed *validator.Seed, caller *f
 	return nil
 }
 
-// proposeSealed proposes the command that build returns, with secrets encrypted by the keyring.
+// proposeSealed passes the keyring to build, which encrypts secrets with it and returns a command. It then proposes that
+// command.
 func (s *Store) proposeSealed(ctx context.Context, build func(*seal.Keyring) (*fsmpb.Command, error)) (any, error) {
 	value, err := seal.ProposeSealed(ctx, s.sealer, s.node, build)
 	if errors.Is(err, node.ErrSealed) {

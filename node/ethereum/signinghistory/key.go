@@ -42,15 +42,16 @@ func (k Key) LastEpoch(slotsPerEpoch uint64) uint64 {
 	return epoch
 }
 
-// IsEmpty reports whether the entry forbids nothing. Teku exports slot 0 for a key that never proposed.
+// IsEmpty reports whether the entry records no signatures. Slot 0 and target epoch 0 count as none; Teku exports slot 0 for
+// a key that never proposed a block.
 func (k Key) IsEmpty() bool {
 	return (k.Block == nil || k.Block.Slot == 0) && (k.Attestation == nil || k.Attestation.Target == 0)
 }
 
 // add merges an entry of the file into k. raw is the JSON text of that entry.
 func (k *Key) add(d keyJSON, raw []byte) error {
-	// Older versions of Teku wrote {} if nothing was signed, so an empty record is skipped. A record that has only other fields
-	// is an error, because it may describe a signature in an unknown format.
+	// Older versions of Teku wrote {} if nothing was signed, so an empty record is skipped. A record that lacks the slot or the
+	// epochs but has other values is an error, because it may describe a signature in an unknown format.
 	type members struct {
 		Blocks       []map[string]any `json:"signed_blocks"`
 		Attestations []map[string]any `json:"signed_attestations"`

@@ -25,8 +25,8 @@ var wrappers = []string{"slashing_protection", "slashingprotection", "file"}
 
 var errNoMetadata = faultf("metadata is missing")
 
-// fault is an error that is safe to show. The errors of package json are not, because they can quote a secret from the
-// input.
+// fault is an error that is safe to show to users. Errors from encoding/json are not safe, because they can quote a secret
+// from the input.
 type fault struct {
 	error
 	value string // value is the offending text as it appears in the file. It is used to find the line.
@@ -84,7 +84,7 @@ type reader struct {
 	limit   int64
 	failure error // failure is the error with which reading text failed.
 	decoder *json.Decoder
-	// back is the number of lines by which the decoder has read past the place of an error.
+	// back is how many lines the decoder has read beyond the error. lineOf subtracts it.
 	back int
 }
 
@@ -146,8 +146,8 @@ func (r *reader) lineOf(err error) int {
 		return r.lines + 1 - lineEnds(rest[len(bytes.TrimRight(rest, " \t\n")):])
 	}
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		// The decoder still stands before the invalid value, and the offset in its error does not count tokens. So the value is
-		// decoded again to locate the error. If the value turns out to be valid, a separator before it is missing.
+		// The decoder has not consumed the invalid value, and the offset in its error ignores the bytes that were read with Token.
+		// So the value is decoded again to locate the error. If the value turns out to be valid, a separator before it is missing.
 		rest = bytes.TrimLeft(rest, " \t\n,:")
 		if again, ok := errors.AsType[*json.SyntaxError](json.NewDecoder(bytes.NewReader(rest)).Decode(new(json.RawMessage))); ok {
 			rest = rest[min(max(0, again.Offset-1), int64(len(rest))):]

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// GasLimit is the gas limit of a stake change. It covers the worst case, in which a request is the first to use its storage
-	// slots in the contract's queue. An estimate could miss that case, because the position in the queue depends on other
-	// requests. Unused gas costs nothing.
+	// GasLimit is the gas limit of a stake change. It covers the worst case, in which the contract queues the request in
+	// storage slots that were never used before. A gas estimate could miss that case, because the position in the queue depends
+	// on other requests. Unused gas costs nothing.
 	GasLimit = 1_000_000
 	// minFeeWei is the minimum fee that a request offers, although an empty queue requires only 1 wei. The required fee grows
 	// exponentially with the queue, and a transaction that offers too little reverts.
@@ -39,7 +39,7 @@ type Call struct {
 	Wei   *big.Int
 }
 
-// Contract returns the contract that takes an operation.
+// Contract returns the address of the contract to call for an operation.
 func Contract(network validator.Network, op *fsmpb.StakeOperation) common.Address {
 	switch op.GetKind() {
 	case fsmpb.StakeOperation_KIND_TOP_UP:

@@ -48,14 +48,15 @@ func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, creden
 	return p.checkOwner(v, deposited, fsm.PoolID(k) != 0 || view.TermsOf(k) != nil)
 }
 
-// Allows reports whether the servers' flags name the owner of these credentials.
+// Allows reports whether the credentials have a withdrawal address that the operator has allowed, with --withdrawal-address
+// or --allowed-withdrawal-addresses.
 func (p *Planner) Allows(c validator.Credentials) bool {
 	owner, has := c.Address()
 	return has && owner != [20]byte{} && (owner == p.Withdrawal || slices.Contains(p.Allowed, owner))
 }
 
-// checkOwner checks that the cluster may top up a validator for its owner. deposited has the credentials of the cluster's
-// own deposit, and is nil if the cluster made none.
+// checkOwner checks that the cluster may pay a top-up to the validator's owner. deposited has the withdrawal credentials of
+// the cluster's own deposit for the key. It is nil if the cluster made no deposit.
 func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPool bool) (warning string, err error) {
 	_, hasAddress := v.Credentials.Address()
 	_, hadAddress := cmp.Or(deposited, &validator.Credentials{}).Address()

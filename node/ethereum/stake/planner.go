@@ -21,16 +21,16 @@ type Planner struct {
 	Account common.Address
 	// Withdrawal is the withdrawal address of new validators; zero with BLS credentials.
 	Withdrawal common.Address
-	// Allowed has the other withdrawal addresses for which the cluster pays. If it is empty, a key in the default pool that the
-	// cluster did not deposit for can be topped up for any owner, with a warning.
+	// Allowed has further withdrawal addresses that the cluster may pay to. If the list is empty, a top-up for any other owner
+	// causes only a warning, provided that the key is in the default pool and the cluster did not deposit for it.
 	Allowed []common.Address
 	// RPC has the URLs of the execution clients.
 	RPC []string
 }
 
-// Recorded returns a validator as the cluster's own transactions describe it. It fails for a key without a final deposit of
-// this cluster. Only the beacon chain knows whether the deposit of such a key was valid, and a top-up is lost if it was not.
-// Errors wrap [ErrImpossible].
+// Recorded describes a validator based only on the cluster's own transactions. It fails unless the cluster has made a final
+// deposit for the key. For any other key, only the beacon chain knows whether its deposit was valid, and a top-up after an
+// invalid deposit is lost. Errors wrap [ErrImpossible].
 func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validator, error) {
 	d := view.Deposit(pubkey[:])
 	if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != p.Network.ChainID {
@@ -56,7 +56,7 @@ func (p *Planner) CanSend(op *fsmpb.StakeOperation, v Validator) bool {
 	return p.Account != common.Address{} && (op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP || v.Owner() == p.Account)
 }
 
-// Call is [NewCall] with the first execution client that answers.
+// Call runs [NewCall] with the first execution client that responds.
 func (p *Planner) Call(ctx context.Context, op *fsmpb.StakeOperation, v Validator) (Call, error) {
 	var failures []error
 	for _, url := range p.RPC {

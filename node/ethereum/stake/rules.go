@@ -32,8 +32,8 @@ type Validator struct {
 	// PendingGwei is the sum of the validator's partial withdrawals in the beacon chain's queue. LastPendingEpoch is the epoch
 	// from which the last of them is paid.
 	PendingGwei, LastPendingEpoch uint64
-	// Open is the cluster's unfinished change of the validator, nil if there is none. Its request
-	// reaches the beacon chain before a new one.
+	// Open is the cluster's unfinished stake change for this validator, or nil if there is none. The beacon chain will process
+	// that change before any new one.
 	Open *fsmpb.StakeChange
 }
 

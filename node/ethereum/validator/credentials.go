@@ -94,8 +94,8 @@ func (c Credentials) Address() (address [20]byte, ok bool) {
 	return address, c == AddressCredentials(address) || c == CompoundingCredentials(address)
 }
 
-// CanBecome reports whether a validator that was created with the credentials c can have the given credentials later. The
-// prefix of an address can change (EIP-7251), and BLS credentials can change to any address (Capella).
+// CanBecome reports whether a validator's withdrawal credentials can change from c to later. Credentials with an address can
+// change their prefix but keep the address (EIP-7251). BLS credentials can change to any address (Capella).
 func (c Credentials) CanBecome(later Credentials) bool {
 	was, hadAddress := c.Address()
 	is, hasAddress := later.Address()

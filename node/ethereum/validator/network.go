@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Network has the parameters of deposit data and slashing protection.
+// Network has the parameters of an Ethereum network that are needed for deposit data and slashing protection.
 type Network struct {
 	// Name is the network_name in deposit files, lower case.
 	Name string
@@ -83,8 +83,9 @@ func unhex(text string) []byte {
 	return decoded
 }
 
-// CheckRecipient refuses the deposit contract as the recipient of a stake or of fees, because nothing can be taken out of it.
-// That of mainnet is refused on every network: it is the one that people have in their clipboards.
+// CheckRecipient refuses the deposit contract as the recipient of a stake or of fees, because nothing can be withdrawn from
+// it. The address of mainnet's deposit contract is refused on every network, because people are likely to paste it by
+// mistake.
 func (n Network) CheckRecipient(address [20]byte) error {
 	if address == n.DepositContract || address == networks["mainnet"].DepositContract {
 		return fmt.Errorf("%s is the deposit contract, from which nothing can be withdrawn: give the owner's address", FormatAddress(address))

@@ -19,8 +19,8 @@ type SecretKey struct {
 	key Hidden[blst.SecretKey]
 }
 
-// SecretKeyFromBytes copies a key of 32 bytes, big endian. It returns ErrSecretKey for another
-// length, zero, and numbers that are not below the group order.
+// SecretKeyFromBytes copies a key of 32 bytes, big endian. It returns ErrSecretKey if the length is wrong, or if the number
+// is zero or not below the group order.
 func SecretKeyFromBytes(secret []byte) (*SecretKey, error) {
 	key := new(blst.SecretKey)
 	if key.Deserialize(secret) == nil || !key.Valid() {
@@ -50,7 +50,7 @@ func HashRoot(root [32]byte) HashedRoot {
 	return HashedRoot{blst.HashToG2(root[:], domainSeparation)}
 }
 
-// SignHashed is Sign for a signing root that many keys sign.
+// SignHashed works like Sign, but takes the result of HashRoot. That saves work when many keys sign the same root.
 func (k *SecretKey) SignHashed(root HashedRoot) Signature {
 	return Signature(root.point.Mult(k.key.Reveal()).Compress())
 }

@@ -22,7 +22,7 @@ var (
 	ErrSeed = errors.New("malformed seed")
 	// ErrZeroed is returned when a seed is used after Zero.
 	ErrZeroed = errors.New("the seed was cleared from memory")
-	// ErrIndex is returned for a key index from 2^32 on, which EIP-2333 does not support.
+	// ErrIndex is returned for a key index of 2^32 or more, which EIP-2333 does not support.
 	ErrIndex = errors.New("key index out of range")
 )
 
@@ -39,7 +39,7 @@ type seedState struct {
 	account *blst.SecretKey // account is the key at m/12381/3600, the parent of all validator keys. It is nil after Zero.
 }
 
-// SeedFromBytes copies a seed of 64 bytes, the length of BIP-39.
+// SeedFromBytes copies a seed. It must have 64 bytes, like every BIP-39 seed.
 func SeedFromBytes(seed []byte) (*Seed, error) {
 	if len(seed) != seedLength {
 		return nil, fmt.Errorf("%w: %d bytes, expected %d", ErrSeed, len(seed), seedLength)

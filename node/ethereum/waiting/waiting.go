@@ -14,7 +14,7 @@ const (
 	SeedMissing Code = "seed-missing"
 	// Sealed means that the leader cannot decrypt the seed.
 	Sealed Code = "sealed"
-	// SeedMismatch means that the seed does not derive the keys that the state holds.
+	// SeedMismatch means that the keys derived from the seed differ from the keys in the state.
 	SeedMismatch Code = "seed-mismatch"
 	// ChainUnreachable means that requests to the execution client fail.
 	ChainUnreachable Code = "chain-unreachable"
@@ -36,7 +36,7 @@ const (
 	WrongChainID Code = "wrong-chain-id"
 	// ClientsDisagree means that the execution clients are on different chains.
 	ClientsDisagree Code = "clients-disagree"
-	// ForeignGenesis means that the chain has the configured ID and another genesis block.
+	// ForeignGenesis means that the chain has the configured chain ID, but not the expected genesis block.
 	ForeignGenesis Code = "foreign-genesis"
 	// ContractMissing means that there is no deposit contract at the configured address.
 	ContractMissing Code = "contract-missing"
@@ -56,7 +56,7 @@ const (
 	ContractReverts Code = "contract-reverts"
 	// EventMissing means that a deposit transaction succeeded without a DepositEvent.
 	EventMissing Code = "event-missing"
-	// ReceiptsMissing means that the execution client has no receipt of a deposit on the chain.
+	// ReceiptsMissing means that a deposit is on the chain, but the execution client has no receipt for it.
 	ReceiptsMissing Code = "receipts-missing"
 	// ForeignTransaction means that another program used the funding account.
 	ForeignTransaction Code = "foreign-transaction"
@@ -64,7 +64,8 @@ const (
 	ForeignDeposit Code = "foreign-deposit"
 	// PaidByOthers means that there are third-party deposits. Deposits for other keys continue.
 	PaidByOthers Code = "paid-by-others"
-	// SeedUsedElsewhere means that a third-party deposit was signed with the key's secret. New deposits wait until it is final.
+	// SeedUsedElsewhere means that a third-party deposit was signed with the secret key of one of the cluster's validators. New
+	// deposits wait until that deposit is final.
 	SeedUsedElsewhere Code = "seed-used-elsewhere"
 	// ChainReset means that a finalized block or transaction is missing from the chain.
 	ChainReset Code = "chain-reset"
@@ -102,10 +103,10 @@ const (
 type Reason struct {
 	Code   Code
 	Detail string
-	// OtherAccount is set if the reason is about a former funding account. It does not stop
-	// deposits from the present one.
+	// OtherAccount is set if the reason is about a former funding account. Such a reason does not stop deposits from the
+	// current funding account.
 	OtherAccount bool
-	// Cause is optional.
+	// Cause is the underlying error. It may be nil.
 	Cause error
 }
 
@@ -115,7 +116,7 @@ func (w *Reason) Error() string { return fmt.Sprintf("%s: %s", w.Code, w.Detail)
 // Unwrap returns the cause.
 func (w *Reason) Unwrap() error { return w.Cause }
 
-// For returns the reason with this code.
+// For returns a reason with this code and a detail text that is formatted as by fmt.Sprintf.
 func For(code Code, format string, args ...any) *Reason {
 	return &Reason{Code: code, Detail: fmt.Sprintf(format, args...)}
 }

@@ -20,7 +20,8 @@ const (
 // diagnose returns an error that says why the words are not a mnemonic.
 func diagnose(typed []string) error {
 	l, wrong := closestList(typed)
-	// Text with many unknown words can be another secret, which a suggestion would reveal.
+	// Suggest a correction only if few words are unknown. Otherwise the text may be some other secret, and a suggestion would
+	// reveal part of it.
 	mistyped := len(wrong) > 0 && 3*len(wrong) <= len(typed)
 	count := fmt.Sprintf("%d words, expected 12, 15, 18, 21 or 24", len(typed))
 	switch {
@@ -64,8 +65,9 @@ func closestList(typed []string) (closest *wordlist, wrong []int) {
 	return closest, wrong
 }
 
-// suggest returns the word that was most likely meant at this position, or "" if no single word stands out. The checksum
-// only decides between similar words, because up to one in 16 of all words satisfies it.
+// suggest returns the word that was most likely meant at this position, or "" if no single word stands out. The checksum is
+// used only to choose among similarly spelled words. It cannot identify the word alone, because up to one word in 16 gives a
+// valid checksum.
 func (l *wordlist) suggest(typed []string, place int) string {
 	abbreviated := !slices.ContainsFunc(typed, func(word string) bool { return word != typed[place] && abbreviate(fold(word)) != fold(word) })
 	candidates := l.nearest(fold(typed[place]), abbreviated)

@@ -19,8 +19,8 @@ var (
 		`^[^\pL\d]*(this mnemonic restores[^\r\n\d]*|(mnemonic|(mnemonic|seed|(secret )?recovery) (phrase|words)|words)"? *[:=])`)
 	// token matches a number, a Chinese word, a word with a mistyped digit in it, or another word.
 	token = regexp.MustCompile(`(\d+)(?:(?:st|nd|rd|th)(?:[^\pL\pM\d]|$))?|\p{Han}|[a-z]+\d[a-z]+|[\pL\pM]+`)
-	// unnumberedToken replaces token if the text has too few numbers to be a numbered list. A digit that touches a letter is
-	// then a typing error and belongs to the word.
+	// unnumberedToken is used instead of token if the text has too few numbers to be a numbered list. In such a text, a digit
+	// next to a letter is a typing error and belongs to the word.
 	unnumberedToken = regexp.MustCompile(`\d*[a-z][\pL\pM\d]*|` + token.String())
 	digits          = regexp.MustCompile(`\d+`)
 )
@@ -63,8 +63,8 @@ func wordsOf(text string) ([]string, error) {
 	return words, nil
 }
 
-// withoutCaptions removes the caption "word" from text such as "Word 1: cable". The English list contains "word", so it
-// counts as a caption only if it precedes every number.
+// withoutCaptions removes the caption "word" from text such as "Word 1: cable". "word" is also in the English word list, so
+// it counts as a caption only if it precedes every number.
 func withoutCaptions(words []string, labels []label) []string {
 	if len(words) != 2*len(labels) {
 		return words

@@ -1,8 +1,7 @@
 // Package mnemonic reads BIP-39 mnemonics as people write them down.
 //
-// The seed is derived from the text of the words, so a wrong reading gives other keys without an
-// error. Therefore a text is accepted only if it has one reading, and typing errors are reported
-// but never corrected.
+// The seed is derived from the text of the words, so misreading a word would silently produce different keys. Therefore a
+// text is accepted only if it is unambiguous, and typing errors are reported but never corrected.
 package mnemonic
 
 import (

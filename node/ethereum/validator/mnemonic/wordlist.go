@@ -20,7 +20,7 @@ var portuguese string
 
 const (
 	wordBits = 11
-	// abbreviation is the number of letters that identify a word in each list.
+	// abbreviation is how many leading letters are enough to identify a word within its list.
 	abbreviation = 4
 	// unknown is the index of a word that is not in a list.
 	unknown = -1

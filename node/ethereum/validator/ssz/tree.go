@@ -2,7 +2,7 @@ package ssz
 
 import "math/bits"
 
-// maxDepth allows for more chunks than memory can hold.
+// maxDepth is the maximum depth of a tree. A tree of this depth has room for more chunks than fit in memory.
 const maxDepth = 40
 
 // zeros has, for each depth, the root of a tree whose chunks are all zero.
@@ -13,7 +13,8 @@ var zeros = func() (roots [maxDepth + 1][32]byte) {
 	return roots
 }()
 
-// Tree merkleizes chunks that are added one by one. Its size does not depend on their number.
+// Tree computes the Merkle root of chunks that are added one by one. It stores only the roots of complete subtrees, not the
+// chunks.
 type Tree struct {
 	depth int
 	count uint64 // count is the number of chunks in the tree. In a progressive tree it counts only the last subtree.
@@ -24,8 +25,8 @@ type Tree struct {
 	finished    [][32]byte // finished has the roots of a progressive tree's subtrees, except the last.
 }
 
-// NewTree returns a tree that is padded with zero chunks to limit, rounded up to a power of two.
-// More chunks must not be added.
+// NewTree returns a tree for at most limit chunks; the caller must not add more. The tree is padded with zero chunks to
+// limit, rounded up to a power of two.
 func NewTree(limit uint64) Tree {
 	if limit < 2 {
 		return Tree{}
