@@ -14,12 +14,12 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// maxObjectDelay bounds how long the creation of objects yields to certificates that are about to be issued. It is longer
-// than it takes to issue a few hundred certificates that were requested together.
+// maxObjectDelay is the longest time that a task postpones creating objects so that certificates can be issued first. It is
+// long enough to issue a few hundred certificates that were requested together.
 const maxObjectDelay = 10 * time.Second
 
-// apply applies the plan of a cloud to the cluster, deletes what earlier plans left, and reports
-// success.
+// apply creates or updates the objects that a cloud should have in the cluster (its plan), and deletes those left over from
+// earlier plans. It then records the success in the replicated state.
 func (t *task) apply(ctx context.Context, c *connection) error {
 	view, row, cloud, ok := t.current()
 	drifted := t.worker.hasDrifted(row)
@@ -52,13 +52,14 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 	return nil
 }
 
-// applyAll makes the objects in the cluster match the plan. It withdraws access first, so that no failure of another step
-// can prevent that: the key may have been rotated because it leaked.
+// applyAll makes the objects in the cluster match the plan. It withdraws old access before it does anything else, so that a
+// failure in another step cannot leave that access in place. This matters when a key was rotated because it leaked.
 func (t *task) applyAll(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) error {
-	// A request of an interrupted attempt may reach the cluster late. The drift check corrects its effect.
+	// If an attempt is interrupted, one of its requests may still reach the cluster later. The drift check corrects whatever
+	// such a request changes.
 	defer t.worker.checkDriftSoon()
-	// After a cloud's first action there is nothing to withdraw. If a deleted cloud of the same name left objects behind, the
-	// drift check finds them.
+	// A cloud that is instantiated for the first time has no access to withdraw. If a deleted cloud of the same name left
+	// objects behind, the drift check finds them.
 	if len(cloud.GetActions()) <= 1 {
 		return t.grant(ctx, c, list, cloud)
 	}
@@ -81,7 +82,8 @@ func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cl
 	if err != nil {
 		return err
 	}
-	// A permission whose namespace is missing must not stop the others, so errors are collected.
+	// Errors are collected, so that a permission whose namespace is missing does not keep the other objects from being
+	// applied.
 	var errs []error
 	for i := range list {
 		errs = append(errs, t.worker.applyObject(ctx, c, &list[i], cloud))
@@ -89,8 +91,9 @@ func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cl
 	return joinErrors(errs)
 }
 
-// waitForCertificates lets certificates go first, because users wait for them. It waits for the certificate of this cloud,
-// then for the others that are about to be issued in the cluster. It returns at most maxObjectDelay after the task began.
+// waitForCertificates delays the task until certificates have been issued, because users are waiting for those. It waits for
+// the certificate of this cloud, and then for all other certificates that are about to be issued in the cluster. It returns
+// no later than maxObjectDelay after the task began.
 func (t *task) waitForCertificates(ctx context.Context) {
 	ctx, cancel := context.WithDeadline(ctx, t.began.Add(maxObjectDelay))
 	defer cancel()

@@ -16,7 +16,7 @@ func (c *Config) pauseAfter(failures int) time.Duration {
 	return pause/2 + rand.N(pause/2+1) //nolint:gosec // no secret
 }
 
-// acquire takes one of a limited number of slots.
+// acquire blocks until it can take a slot of the semaphore slots, or until ctx ends.
 func acquire(ctx context.Context, slots chan struct{}) (release func(), err error) {
 	select {
 	case slots <- struct{}{}:

@@ -86,7 +86,8 @@ func (c *connection) readCatalog(ctx context.Context) (*apiresources.Catalog, er
 	return apiresources.Parse(names, responses...)
 }
 
-// remarks returns the parts of a row's applied plan that have no effect in the cluster.
+// remarks returns notes for the operator about the parts of a cloud's plan that were applied but have no effect in the
+// cluster.
 func (w *worker) remarks(ctx context.Context, c *connection, view *fsm.View, row *fsmpb.Certificate, n *core.Namespace) []string {
 	if !fsm.LiveChanges(view.Meta()) {
 		return nil
@@ -95,7 +96,8 @@ func (w *worker) remarks(ctx context.Context, c *connection, view *fsm.View, row
 	return list[:min(len(list), maxRemarks)]
 }
 
-// mismatches returns the parts of a row's plan that match nothing in the cluster.
+// mismatches returns a note for each permission, quota and ClusterRole in a cloud's plan that matches nothing in the
+// cluster.
 func (c *connection) mismatches(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
 	catalog := c.catalog(ctx, false)
 	if catalog == nil {

@@ -24,11 +24,11 @@ type Report struct {
 	Notes    []string
 }
 
-// checkTimeout limits the duration of a check. The wait for the signer (SilentAfter) is added to it.
+// checkTimeout limits how long Controller.Check may take, not counting the wait for the signer (Config.SilentAfter).
 const checkTimeout = 10 * time.Second
 
-// Check tests whether logical clouds can use a registered cluster, and records its health and
-// how its users log in.
+// Check tests whether logical clouds can use a registered cluster. It records the cluster's health in the replicated state,
+// and also whether users log in with certificates or with tokens.
 func (c *Controller) Check(ctx context.Context, provider, cluster string) Report {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout+c.cfg.SilentAfter)
 	defer cancel()
@@ -82,7 +82,7 @@ func (w directRoute) check(ctx context.Context, r *Report) error {
 // errNotSigned means that an approved CSR got no certificate.
 var errNotSigned = errors.New("the cluster does not sign client certificates")
 
-// checkCredential finds out how users can log in.
+// checkCredential finds out whether users can log in to the cluster with certificates, or need service-account tokens.
 func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report) error {
 	err := w.tryCertificate(ctx, c)
 	switch {
@@ -104,8 +104,8 @@ func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report) 
 	return err
 }
 
-// tryCertificate has a certificate issued for a test user without permissions, and logs in with it. If the leader stops
-// meanwhile, the key is lost and a drift check deletes the CSR.
+// tryCertificate obtains a certificate for a test user who has no permissions, and logs in with it. If the leader stops in
+// between, the private key is lost, and a later drift check deletes the CSR.
 func (w *worker) tryCertificate(ctx context.Context, c *connection) error {
 	key, err := certificate.GenerateKey(certificate.ECDSAP256)
 	if err != nil {

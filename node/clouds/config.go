@@ -21,11 +21,11 @@ var ErrConfig = errors.New("invalid logical cloud configuration")
 type Config struct {
 	// Secrets encrypts and decrypts kubeconfigs and keys.
 	Secrets *Secrets
-	// Logger discards everything by default.
+	// Logger receives the log messages. By default they are discarded.
 	Logger *slog.Logger
-	// Metrics is a new registry by default.
+	// Metrics is where the metrics are registered. The default is a new registry.
 	Metrics prometheus.Registerer
-	// Tracer creates the spans of requests to Kubernetes. If it is nil, there are none.
+	// Tracer creates spans for the requests to Kubernetes. If it is nil, no spans are created.
 	Tracer trace.Tracer
 	// Origins finds the API request that caused the work on a cloud. It may be nil.
 	Origins *tracing.Origins
@@ -36,9 +36,11 @@ type Config struct {
 	DriftCheckEvery time.Duration
 	// StuckAfter is how long the removal of a cloud may fail before it is reported as stuck. The default is 60 seconds.
 	StuckAfter time.Duration
-	// SilentAfter is how long a signer may take before it is reported as silent. The default is 10 seconds.
+	// SilentAfter is how long to wait for a certificate before reporting that the cluster's signer does not respond. The
+	// default is 10 seconds.
 	SilentAfter time.Duration
-	// FailAfter is how long a signer may take before a user's first certificate counts as failed. The default is 2 minutes.
+	// FailAfter is how long to wait for a user's first certificate before the request counts as failed. The default is 2
+	// minutes.
 	FailAfter time.Duration
 	// RetryMin and RetryMax bound the backoff after a failure. The defaults are 0.5 and 60 seconds.
 	RetryMin, RetryMax time.Duration

@@ -30,7 +30,7 @@ const (
 	requestTimeout = 15 * time.Second
 	// resync is how often waiting tasks check the cache, in case they have missed an event.
 	resync = time.Minute
-	// maxRetrySteps is more than enough to double the shortest pause up to the longest.
+	// maxRetrySteps limits how often a backoff is doubled. It is more than enough to get from RetryMin to RetryMax.
 	maxRetrySteps = 30
 )
 
@@ -51,7 +51,8 @@ type connection struct {
 	offered   catalogCache
 }
 
-// connect creates the clients for a kubeconfig, without sending a request. The caller must still clear canonical.
+// connect creates the clients for the kubeconfig in canonical, without sending a request. The kubeconfig contains secrets,
+// so the caller must clear it afterwards.
 func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper) (*connection, error) {
 	cluster, err := kubeconfig.Parse(canonical)
 	if err != nil {
@@ -118,8 +119,8 @@ func (c *connection) clients(config *rest.Config) error {
 // close closes idle connections.
 func (c *connection) close() { utilnet.CloseIdleConnectionsFor(c.transport) }
 
-// watch keeps the cache of our CSRs up to date until ctx ends. It calls report after each attempt
-// to list or watch, with nil while the watch works.
+// watch keeps the cache of our CSRs up to date until ctx ends. It calls report with the error of each failed attempt to list
+// or watch, and with nil when a watch has been established.
 func (c *connection) watch(ctx context.Context, retryMin, retryMax time.Duration, report func(error)) {
 	reportUnlessEnded := func(err error) {
 		if ctx.Err() == nil {

@@ -13,16 +13,15 @@ import (
 
 // Session is the leadership session in which the controller runs.
 type Session interface {
-	// View returns the applied state, including everything logged before the session began.
+	// View returns the applied state. It includes every entry that was in the Raft log before the session began.
 	View() *fsm.View
-	// Propose completes the command with version, session and wall clock, and returns its result
-	// once it is applied. The error wraps a *fsm.Refusal if the state machine rejected it; after
-	// any other error the outcome is unknown or the session has ended. After it returns without an
-	// error, View shows the change.
+	// Propose fills in the command's version, session and wall-clock time, proposes the command, and returns its result once
+	// it is applied. If the state machine rejected the command, the error wraps a *fsm.Refusal. Any other error means that
+	// the outcome is unknown or that the session has ended. After Propose returns without an error, View shows the change.
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 
-// Controller applies logical clouds to their clusters. It keeps nothing between sessions.
+// Controller applies logical clouds to their Kubernetes clusters. It keeps no state from one leadership session to the next.
 type Controller struct {
 	cfg     Config
 	log     *slog.Logger
@@ -40,8 +39,8 @@ func clusterOf(row *fsmpb.Certificate) clusterKey {
 
 func (k clusterKey) String() string { return k.provider + "/" + k.name }
 
-// New returns a controller that has not connected yet. Errors wrap [ErrConfig] or are about
-// registering metrics.
+// New returns a controller that has not connected yet. It fails if the configuration is invalid ([ErrConfig]) or if the
+// metrics cannot be registered.
 func New(cfg Config) (*Controller, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -93,18 +92,18 @@ type run struct {
 	keys       *keyGenerator
 }
 
-// busyShare throttles the control loops: after a pass, a loop sleeps this many times as long as the pass took. So passes
-// take at most a tenth of the time, however many rows there are.
+// busyShare throttles the control loops. After each iteration, a loop sleeps busyShare times as long as the iteration took.
+// So a loop is busy for at most a tenth of the time, however many clouds there are.
 const busyShare = 9
 
-// These constants bound the time until the next check for certificates that are due for renewal.
+// These constants are the longest and the shortest time between two checks for certificates that need to be renewed.
 const (
 	renewCheckEvery = 5 * time.Second
 	renewSoonest    = 100 * time.Millisecond
 )
 
-// pass generates missing keys, keeps one worker per registered cluster, and notifies all of them.
-// It returns the time until the next pass.
+// pass is one iteration of the control loop. It starts to generate missing keys, makes sure that each registered cluster has
+// one worker, and wakes all workers. It returns the time until the next iteration.
 func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 	r.keys.generateMissing(ctx, view)
 	due, next := r.renewals(view)
@@ -116,7 +115,7 @@ func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 		key := clusterKey{cluster.GetProvider(), cluster.GetMetadata().GetName()}
 		registered[key] = true
 		w := c.workers[key]
-		// The cluster was registered again, with another route, since the last pass.
+		// Since the last iteration, the cluster was registered again and has switched between direct access and rsync.
 		if w != nil && w.route != w.routeIn(view) {
 			w.cancel()
 			w = nil
@@ -143,7 +142,8 @@ func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 	return next
 }
 
-// renewals returns the certificates to renew by cluster, and the time until more may be due.
+// renewals returns the certificates that must be renewed now, grouped by cluster, and how long to wait before checking
+// again.
 func (r *run) renewals(view *fsm.View) (due map[clusterKey][]rowKey, next time.Duration) {
 	now := r.controller.cfg.Now()
 	due = make(map[clusterKey][]rowKey)
@@ -163,8 +163,8 @@ func (r *run) renewals(view *fsm.View) (due map[clusterKey][]rowKey, next time.D
 	return due, max(next, renewSoonest)
 }
 
-// connection returns the connection to a cluster for a request of the API. It waits for the first
-// attempt to connect, but not for a cluster that is known to be unreachable.
+// connection returns the connection to a cluster, so that an API request can use it. It waits until the first attempt to
+// connect has finished. If the cluster is known to be unreachable, it returns an error at once.
 func (c *Controller) connection(ctx context.Context, key clusterKey) (*connection, *fsm.View, error) {
 	for {
 		w, err := c.worker(ctx, key)
@@ -183,10 +183,11 @@ func (c *Controller) connection(ctx context.Context, key clusterKey) (*connectio
 	}
 }
 
-// pollEvery is the polling interval for short waits, such as the wait of an API request for a worker or a connection.
+// pollEvery is the polling interval for short waits, for example when an API request waits for a worker or a connection.
 const pollEvery = 25 * time.Millisecond
 
-// worker waits for the worker of a cluster, which may just have been registered.
+// worker returns the worker of a cluster. It waits if necessary, because a cluster that was just registered has no worker
+// yet.
 func (c *Controller) worker(ctx context.Context, key clusterKey) (*worker, error) {
 	for {
 		c.mu.Lock()

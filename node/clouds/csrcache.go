@@ -21,8 +21,8 @@ func newCSRCache() *csrCache {
 	return &csrCache{objects: make(map[string]*certificates.CertificateSigningRequest), waiters: make(map[string]chan struct{})}
 }
 
-// subscribe returns a channel that is ready when the CSR may have changed. Only one caller at a
-// time may wait for a name; stop ends the subscription.
+// subscribe returns a channel that receives a value when the named CSR may have changed. Only one caller at a time may
+// subscribe to a name. The function stop ends the subscription.
 func (s *csrCache) subscribe(name string) (changed <-chan struct{}, stop func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

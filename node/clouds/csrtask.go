@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// approvedAfter is how long to wait for the certificate before the approval of its CSR is recorded in the state. With a
-	// fast signer, this saves a command.
+	// approvedAfter is how long to wait for a certificate before recording in the replicated state that its CSR is approved.
+	// If the certificate arrives sooner, that Raft command is not needed.
 	approvedAfter = 150 * time.Millisecond
-	// priorityFor is how long other work in the cluster yields to a CSR that is being submitted or signed.
+	// priorityFor is how long other work in the cluster waits for a CSR that is being submitted or signed.
 	priorityFor = time.Second
-	// approvals limits retries of an approval after conflicts.
+	// approvals is the maximum number of attempts to approve a CSR if the attempts fail with conflicts.
 	approvals = 5
 )
 
@@ -51,7 +51,7 @@ func (t *task) certify(ctx context.Context, c *connection) error {
 	return ctx.Err()
 }
 
-// record records the name of the next CSR before it is created.
+// record stores the name of the next CSR in the replicated state. This happens before the CSR is created in Kubernetes.
 func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) error {
 	_, err := t.worker.session.Propose(ctx, &fsmpb.Command{
 		Caller: controllerCaller(), Body: &fsmpb.Command_RequestCertificates{
@@ -72,13 +72,14 @@ type csrTask struct {
 	cloud   *fsmpb.LogicalCloud
 	wanted  certificate.Wanted
 	changed <-chan struct{}
-	// priorityTimer ends the priority over other work in the cluster.
+	// priorityTimer fires when other work in the cluster should stop waiting for this CSR.
 	priorityTimer    *time.Timer
 	approvalRecorded bool
 	silent           bool // silent is set once the signer is reported as silent.
 }
 
-// obtain processes a recorded CSR until its certificate is issued, or until the CSR fails or is lost.
+// obtain submits a CSR whose name is already in the replicated state. It then waits until the certificate is issued, or
+// until the CSR fails or disappears.
 func (t *task) obtain(ctx context.Context, c *connection, view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) error {
 	if err := t.worker.unwatched(); err != nil {
 		return err
@@ -120,7 +121,8 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 		return nil, err
 	}
 	defer release()
-	// The short limit starts only now, so that the CSR also keeps its priority while it waits for a slot.
+	// The timer is shortened to priorityFor only here, so that the CSR keeps its priority while it waits for the semaphore
+	// above.
 	r.priorityTimer.Reset(priorityFor)
 	got, err := r.find(ctx)
 	for range approvals {
@@ -141,8 +143,8 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 	return nil, reasonErrorf(CodePendingApproval, "CSR %s keeps changing during approval", r.wanted.Name)
 }
 
-// find creates the recorded CSR, or reads the existing one. A CSR whose UID is recorded has existed before, and is never
-// created again.
+// find creates the CSR in Kubernetes, or reads it if it already exists. If the replicated state has a UID for the CSR, the
+// CSR was created earlier, and find never creates it again.
 func (r *csrTask) find(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	if r.wanted.UID != "" {
 		if got := r.c.csrs.get(r.wanted.Name); got != nil {
@@ -221,7 +223,8 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 			pause = approvedAfter - time.Since(began)
 		case !r.silent:
 			pause = r.worker.cfg.SilentAfter - time.Since(began)
-		// Only a first certificate can fail by timeout. A renewal keeps waiting, because after a failure an operator must act.
+		// Only a user's first certificate can time out. A renewal keeps waiting, because a failed request stays failed until
+		// an operator intervenes.
 		case r.row.GetPem() == "":
 			pause = r.worker.cfg.FailAfter - time.Since(began)
 			if pause <= 0 {
@@ -240,7 +243,7 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 	}
 }
 
-// conclude records the result of the CSR if it has one.
+// conclude checks whether the CSR has reached a final state. If so, it records the outcome and sets decided.
 func (r *csrTask) conclude(ctx context.Context, got *certificates.CertificateSigningRequest) (decided bool, err error) {
 	if got == nil {
 		return false, nil
@@ -265,8 +268,11 @@ func (r *csrTask) neverSigned() reason {
 		r.worker.key.name)}
 }
 
-// refresh returns the current CSR after a watch event or, if byTime is set, after a timeout. The first timeouts only record
-// the approval and report the signer as silent. Later timeouts and cache misses read the CSR from the API server.
+// refresh returns the current version of the CSR. It is called after a watch event or, if byTime is set, after a timeout.
+//
+// After a watch event, it takes the CSR from the cache, or from the API server if the CSR is not cached. After a timeout, it
+// does the first of these steps that is still needed: record the approval, report that the signer does not respond, or read
+// the CSR from the API server.
 func (r *csrTask) refresh(
 	ctx context.Context, got *certificates.CertificateSigningRequest, byTime bool,
 ) (*certificates.CertificateSigningRequest, error) {
@@ -288,7 +294,7 @@ func (r *csrTask) refresh(
 	}
 }
 
-// report records the result of the CSR.
+// report records the progress or the outcome of the CSR in the replicated state.
 func (r *csrTask) report(
 	ctx context.Context, got *certificates.CertificateSigningRequest, kind fsmpb.CertificateObservation_Kind, why reason,
 ) error {

@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	// soonPart shortens the interval of drift checks after a session has begun or a cloud was changed or removed. The next
-	// check then runs within DriftCheckEvery / soonPart.
+	// soonPart is the factor by which the wait for the next drift check is shortened. The shorter wait is used when a
+	// leadership session begins, and after a cloud was changed or removed.
 	soonPart = 4
 	// keepRequestsFor is how long finished CSRs are kept for inspection.
 	keepRequestsFor = 5 * time.Minute
 )
 
-// checkDriftSoon moves the next drift check forward (see soonPart).
+// checkDriftSoon makes the next drift check run earlier than usual (see soonPart).
 func (w *worker) checkDriftSoon() {
 	select {
 	case w.driftDue <- struct{}{}:
@@ -34,8 +34,8 @@ func (w *worker) checkDriftSoon() {
 	}
 }
 
-// checkDriftPeriodically runs drift checks until ctx ends. They find objects that a paused leader applied late, and objects
-// that other parties changed or deleted.
+// checkDriftPeriodically runs drift checks until ctx ends. The checks find objects that other parties changed or deleted.
+// They also find objects that a former leader applied late because its process had been paused.
 func (w *worker) checkDriftPeriodically(ctx context.Context) {
 	every := w.cfg.DriftCheckEvery
 	sleep.UnlessCalled(ctx, every/soonPart, nil)
@@ -74,7 +74,8 @@ func (w *worker) checkDrift(ctx context.Context, c *connection) error {
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { s.want(view, row) })
 	s.reapplyDrifted(found)
 	s.checkClouds(ctx, view, found)
-	// The CSRs of Controller.Check belong to no cloud and have generation 0. They are kept like those of a live cloud.
+	// Controller.Check creates test CSRs that belong to no cloud and have generation 0. Mark that generation as in use, so
+	// that these CSRs are not deleted at once.
 	s.live[generationID(owner(view, nil).CloudID(), 0)] = true
 	return errors.Join(s.deleteUnused(ctx, found), s.deleteRequests(ctx, found), s.releaseNamespaces(ctx, found))
 }
@@ -84,12 +85,12 @@ type driftCheck struct {
 	worker         *worker
 	c              *connection
 	before         *fsm.View // before is the state before the cluster was read.
-	upTo           uint64    // upTo is the last generation that the state has used.
+	upTo           uint64    // upTo is the highest generation that the state has assigned.
 	policyObjects  map[objectID]policyObject
-	rows           map[objectID]*fsmpb.Certificate // rows has the row that wants each object.
+	rows           map[objectID]*fsmpb.Certificate // rows maps each planned object to its cloud's record.
 	requests       map[string]bool                 // requests has the names of the CSRs that are still awaited.
 	live           map[string]bool                 // live has the generationID of each generation that is in use.
-	usedNamespaces map[string]bool                 // usedNamespaces are in use, or a task is removing them.
+	usedNamespaces map[string]bool                 // usedNamespaces are in use or being removed by a task.
 }
 
 func generationID(cloudID string, generation uint64) string {
@@ -126,7 +127,8 @@ func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
 	}
 }
 
-// reapplyDrifted schedules plans to be applied again if an object is missing or changed.
+// reapplyDrifted looks for planned objects that are missing from the cluster or were changed there. It schedules the plans
+// of the affected clouds to be applied again.
 func (s *driftCheck) reapplyDrifted(found *inventory) {
 	for id, p := range s.policyObjects {
 		row := s.rows[id]
@@ -141,12 +143,13 @@ func (s *driftCheck) reapplyDrifted(found *inventory) {
 	}
 }
 
-// wasApplied reports whether this worker had applied a row's plan before the cluster was read.
+// wasApplied reports whether the current plan of the row's cloud had already been applied when this drift check began.
 func (s *driftCheck) wasApplied(row *fsmpb.Certificate) bool {
 	return row.GetWanted() != 0 && s.worker.rowIn(s.before, keyOf(row)).GetApplied() == row.GetWanted()
 }
 
-// checkClouds schedules a plan to be applied again if the labels of its namespace have drifted, or if its remarks have changed.
+// checkClouds schedules a cloud's plan to be applied again in two cases: the labels of the cloud's namespace have drifted,
+// or the recorded notes for the operator (see worker.remarks) are out of date.
 func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inventory) {
 	have := make(map[string]*core.Namespace)
 	for _, n := range found.namespaces {
@@ -178,7 +181,7 @@ func (w *worker) scheduleReapply(row *fsmpb.Certificate) {
 	w.poke()
 }
 
-// hasDrifted reports whether an applied plan must be applied again.
+// hasDrifted reports whether a drift check has scheduled the plan of the row's cloud to be applied again.
 func (w *worker) hasDrifted(row *fsmpb.Certificate) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -186,15 +189,15 @@ func (w *worker) hasDrifted(row *fsmpb.Certificate) bool {
 	return drifted && generation == row.GetGeneration()
 }
 
-// clearDrifted records that the row's plan was applied again.
+// clearDrifted undoes scheduleReapply after the plan was applied again.
 func (w *worker) clearDrifted(row *fsmpb.Certificate) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.drifted, keyOf(row))
 }
 
-// isNewer reports whether an object has a generation that this state has not used yet. That happens after an older backup
-// was restored, and the object may still be in use.
+// isNewer reports whether an object's generation is higher than any that the replicated state has assigned. This happens
+// after a backup from before the object's creation was restored. The object may still be in use.
 func (s *driftCheck) isNewer(id objectID, o metav1.Object) bool {
 	if generationOf(o) <= s.upTo {
 		return false
@@ -204,7 +207,7 @@ func (s *driftCheck) isNewer(id objectID, o metav1.Object) bool {
 	return true
 }
 
-// delete deletes an object unless it has a newer generation or changed meanwhile.
+// delete deletes an object, unless isNewer is true for it or it has changed since it was listed.
 func (s *driftCheck) delete(ctx context.Context, id objectID, o metav1.Object) error {
 	if s.isNewer(id, o) {
 		return nil
@@ -234,8 +237,8 @@ func (s *driftCheck) deleteUnused(ctx context.Context, found *inventory) error {
 	return mainError(errs)
 }
 
-// deleteRequests deletes unused CSRs: immediately if their generation has ended, otherwise after
-// some minutes.
+// deleteRequests deletes the CSRs that no task waits for. A CSR whose generation is no longer in use is deleted at once. Any
+// other is kept until it is keepRequestsFor old.
 func (s *driftCheck) deleteRequests(ctx context.Context, found *inventory) error {
 	var errs []error
 	for _, r := range found.requests {

@@ -2,8 +2,8 @@ package clouds
 
 import "github.com/keysteward/keysteward/node/failpoint"
 
-// At these points between two steps, fault tests kill, pause or disconnect the leader. The points have no effect in release
-// builds.
+// Fault tests kill, pause or disconnect the leader at these points, each of which lies between two steps. The points have no
+// effect in release builds.
 const (
 	// PointKeyMade is reached when a key was generated, and InstallCloudKey is not proposed yet.
 	PointKeyMade failpoint.Name = "cloud-key-made"
@@ -23,8 +23,8 @@ const (
 	PointCloudRemoved failpoint.Name = "cloud-removed"
 )
 
-// Failpoints lists the points that every instantiated cloud reaches, in the order in which its certificate passes them.
-// Objects are applied concurrently, so PointObjectsApplied may be reached earlier.
+// Failpoints lists the points that are reached whenever a cloud is instantiated, in the order of the steps that issue its
+// certificate. Objects are applied concurrently with those steps, so PointObjectsApplied may be reached earlier.
 func Failpoints() []failpoint.Name {
 	return []failpoint.Name{
 		PointKeyMade, PointRequestRecorded, PointRequestCreated, PointRequestApproved,

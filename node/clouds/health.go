@@ -18,7 +18,8 @@ import (
 
 const (
 	healthEvery = 5 * time.Second
-	// loginsEvery is the time between two tests of the stored certificates while nothing changes.
+	// loginsEvery is how often the stored certificates are tested by a login while the connection to the cluster stays
+	// healthy.
 	loginsEvery = time.Minute
 )
 
@@ -55,7 +56,7 @@ func (w directRoute) reportHealth(ctx context.Context) {
 	}
 }
 
-// probe returns the version of the API server, and an error unless it accepts the credentials.
+// probe returns the version of the API server. It returns an error if the server is unreachable or rejects the credentials.
 func (c *connection) probe(ctx context.Context) (version string, err error) {
 	_, err = c.listRequests(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + certificate.ManagedBy, Limit: 1})
 	if explain(err).isUnreachable() {
@@ -70,8 +71,9 @@ func (c *connection) probe(ctx context.Context) (version string, err error) {
 	return fmt.Sprintf("%.64s", info.Version), err
 }
 
-// recordHealth records the cluster's health if it has changed, and reports whether the state is up to date afterwards. If
-// both version and why are empty, the health is not known yet and nothing is recorded.
+// recordHealth records the cluster's health in the replicated state if the health has changed. It reports whether the state
+// is up to date afterwards. If the arguments version and why are both empty, the health is not known yet and nothing is
+// recorded.
 func (w *worker) recordHealth(ctx context.Context, version string, why reason) bool {
 	cluster := w.registered()
 	if cluster == nil || version == "" && why.code == "" || ctx.Err() != nil {
@@ -88,7 +90,8 @@ func (w *worker) recordHealth(ctx context.Context, version string, why reason) b
 	return w.observeCluster(ctx, &fsmpb.ObserveCluster{Health: health}) == nil
 }
 
-// observeCluster proposes an observation of the cluster. It does nothing until the feature level allows the command.
+// observeCluster records facts about the Kubernetes cluster in the replicated state. It does nothing until the feature level
+// shows that all members support this command.
 func (w *worker) observeCluster(ctx context.Context, seen *fsmpb.ObserveCluster) error {
 	if !fsm.LiveChanges(w.session.View().Meta()) {
 		return nil

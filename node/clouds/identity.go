@@ -17,9 +17,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// identify records which Kubernetes cluster the connection leads to, by the UID of its namespace kube-system. It returns an
-// error if the clouds were applied to a different cluster: their objects are not in this one, and the objects of this one
-// must not be deleted. If the credentials may not read the namespace, the identity stays unknown, which is not an error.
+// identify records which Kubernetes cluster the connection leads to. A cluster is identified by the UID of its namespace
+// kube-system.
+//
+// It returns an error if the clouds were applied to a different cluster. In that case the connected cluster does not contain
+// the clouds' objects, and nothing in it may be deleted. If the credentials do not allow reading the namespace, the identity
+// stays unknown, which is not an error.
 func (w *worker) identify(ctx context.Context, c *connection) error {
 	found, err := c.core.Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
 	switch {
@@ -46,7 +49,7 @@ func (w *worker) identify(ctx context.Context, c *connection) error {
 	return nil
 }
 
-// clusterMatch says whether another registered cluster is the same Kubernetes cluster.
+// clusterMatch says whether two registrations refer to the same Kubernetes cluster.
 type clusterMatch int
 
 const (
@@ -54,8 +57,9 @@ const (
 	same                                 // It is the same cluster, possibly under another name.
 )
 
-// matchingClusters returns the registrations that are or may be the Kubernetes cluster of this worker. One cluster can be
-// registered under several names, and the drift check of one registration must not delete the objects of another.
+// matchingClusters returns the registrations that refer, or may refer, to this worker's Kubernetes cluster. One cluster can
+// be registered under several names, and the drift check for one name must not delete the objects that were applied under
+// another name.
 func (w *worker) matchingClusters(view *fsm.View) map[clusterKey]clusterMatch {
 	found := make(map[clusterKey]clusterMatch)
 	registered := view.KubernetesCluster(w.key.provider, w.key.name)
@@ -65,7 +69,8 @@ func (w *worker) matchingClusters(view *fsm.View) map[clusterKey]clusterMatch {
 		switch {
 		case key == w.key, mine != "" && mine == c.GetUid():
 			found[key] = same
-		// The UID of a cluster behind rsync is never known. It counts as another cluster unless it shares an address or a CA.
+		// We never learn the UID of a cluster that is reached through rsync. Such a cluster counts as a different one,
+		// unless it has an address or a CA in common with this worker's cluster.
 		case rsyncOf(view, key) != nil && !looksAlike(registered, c):
 		case mine == "" || c.GetUid() == "":
 			found[key] = possiblySame
@@ -92,7 +97,7 @@ func traitsOf(c *fsmpb.KubernetesCluster) (list []string) {
 	return list
 }
 
-// rowsInCluster calls do for the rows of all clouds that are or may be in this Kubernetes cluster.
+// rowsInCluster calls do for each row (fsmpb.Certificate) of every registration that matchingClusters returns.
 func (w *worker) rowsInCluster(view *fsm.View, do func(*fsmpb.Certificate, clusterMatch)) {
 	for key, k := range w.matchingClusters(view) {
 		for row := range view.CertificatesOn(key.provider, key.name) {

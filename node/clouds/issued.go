@@ -44,9 +44,9 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 	return r.issued(ctx, got, leaf)
 }
 
-// needsLogin reports whether only a login at the API server can show that a certificate works. checked is the result of
-// certificate.Check. A cluster may sign client certificates with a different CA than the registered one, which signs the
-// server's certificate.
+// needsLogin reports whether a new certificate must be tested by logging in to the API server. checked is the result of
+// certificate.Check. That check is not always conclusive: the registered CA signs the server's certificate, and the cluster
+// may use a different CA for client certificates.
 func (r *csrTask) needsLogin(checked error, authority []byte) bool {
 	return errors.Is(checked, certificate.ErrOtherAuthority) || checked == nil && (len(authority) == 0 || r.row.GetRejectedSerial() != "")
 }
@@ -70,7 +70,7 @@ func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigni
 		return err
 	}
 	if _, row, _, ok := r.current(); !ok || row.GetPem() != o.GetPem() {
-		return nil // The state did not take the certificate, because it wants a newer one by now.
+		return nil // The state machine ignored the certificate, because a newer one is wanted by now.
 	}
 	r.worker.controller.metrics.issued.Observe(r.worker.cfg.Now().Sub(r.wantedSince(r.row)).Seconds())
 	r.worker.log.Info("logical cloud certificate stored", attrs...)

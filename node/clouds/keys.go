@@ -50,7 +50,7 @@ func newKeyGenerator(c *Controller, s Session, owned *sync.WaitGroup) *keyGenera
 	}
 }
 
-// generateMissing starts to generate missing keys.
+// generateMissing starts a goroutine for each key that is missing and not already being generated.
 func (k *keyGenerator) generateMissing(ctx context.Context, view *fsm.View) {
 	for row := range view.AllOpenCertificates() {
 		cloud := cloudOf(view, row)
@@ -77,7 +77,7 @@ func (k *keyGenerator) reason(id keyID) reason {
 	return k.reasons[id]
 }
 
-// run retries until the cloud has the key or no longer needs it.
+// run generates and installs a key. It retries until the cloud has the key or no longer needs it.
 func (k *keyGenerator) run(ctx context.Context, id keyID) {
 	defer func() {
 		k.mu.Lock()
@@ -130,7 +130,8 @@ func (k *keyGenerator) generate(ctx context.Context, cloud *fsmpb.LogicalCloud) 
 	return k.install(ctx, cloud, key)
 }
 
-// install proposes the key together with the first CSR of each reference.
+// install stores the encrypted key in the replicated state. The same command records the name of the first CSR for each of
+// the cloud's cluster references.
 func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, key certificate.Key) error {
 	view := k.session.View()
 	var rows []*fsmpb.Certificate
@@ -189,7 +190,7 @@ func sealKey(ring *seal.Keyring, command *fsmpb.InstallCloudKey, plain []byte) (
 	return err
 }
 
-// nextRequest returns the request for a row's next round, with an unpredictable name for the CSR.
+// nextRequest prepares the next attempt ("round") to get the row's certificate. It gives the CSR an unpredictable name.
 func nextRequest(view *fsm.View, row *fsmpb.Certificate) *fsmpb.CertificateRequest {
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // crypto/rand.Read never fails.

@@ -18,14 +18,15 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/monitor"
 )
 
-// These field managers own the labels that came from EMCO. They remain owners beside Keysteward's own field manager, so
-// that terminating a cloud does not remove these labels, which may enforce the namespace's pod security.
+// These field managers own the namespace labels that were set by EMCO. They keep co-owning those labels with Keysteward's
+// own field manager, so that terminating a cloud does not remove the labels. The labels may enforce the namespace's pod
+// security.
 const (
 	managerRsync    = "rsync"
 	managerImported = certificate.FieldManager + "-imported"
 )
 
-// labelRemark is the prefix of all remarks about labels.
+// labelRemark is the prefix of every note for the operator ("remark") about namespace labels.
 const labelRemark = "labels "
 
 // labelOwners says who has set a label of a namespace.
@@ -67,9 +68,9 @@ func ownersOfLabels(n *core.Namespace) map[string]labelOwners {
 	return all
 }
 
-// takeOverLabels changes and removes labels that came from EMCO, as the clouds in the namespace require. If an unwanted
-// label cannot be removed, it is added to labels. Keysteward then remains one of its field managers, which is how
-// [worker.labelRemarks] finds the label later.
+// takeOverLabels changes or removes namespace labels that were set by EMCO, so that they match what the clouds in the
+// namespace want. If an unwanted label cannot be removed, takeOverLabels adds it to the argument labels. Keysteward then
+// remains one of the label's field managers, which lets [worker.labelRemarks] find the label later.
 func (w *worker) takeOverLabels(ctx context.Context, c *connection, view *fsm.View, n *core.Namespace, labels map[string]string) error {
 	changes := make(map[string]any)
 	for name, owners := range ownersOfLabels(n) {
@@ -99,8 +100,8 @@ func (w *worker) takeOverLabels(ctx context.Context, c *connection, view *fsm.Vi
 	return nil
 }
 
-// isBeingLeft reports whether a cloud is being removed from a namespace. The labels of such a cloud are no longer wanted,
-// but no operator has asked to remove them, so those that came from EMCO must stay.
+// isBeingLeft reports whether any cloud is being removed from the namespace. Such a cloud no longer wants its labels, but no
+// operator has asked to remove them. So the labels that were set by EMCO must stay.
 func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) {
 		is = is || wantsRemoval(row) && view.Cloud(row.GetProject(), row.GetCloud()).GetNamespace() == namespace
@@ -108,7 +109,8 @@ func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
 	return is
 }
 
-// labelRemarks describes how the labels of a namespace still differ from a cloud's labels after those were applied.
+// labelRemarks returns notes for the operator on how the labels of a namespace still differ from the labels that a cloud
+// wants. It is called after the cloud's labels were applied.
 func (w *worker) labelRemarks(view *fsm.View, cloud *fsmpb.LogicalCloud, n *core.Namespace) []string {
 	left := make(map[string]string)
 	for name, owners := range ownersOfLabels(n) {
@@ -135,7 +137,7 @@ func differing(wanted, have map[string]string) map[string]string {
 	return rest
 }
 
-// without returns the labels whose names are not among the others.
+// without returns a copy of labels without the keys that are in others.
 func without(labels, others map[string]string) map[string]string {
 	rest := maps.Clone(labels)
 	maps.DeleteFunc(rest, func(name, _ string) bool { _, ok := others[name]; return ok })

@@ -14,7 +14,7 @@ import (
 type link struct {
 	conn         *connection // conn is nil until the first connection is made.
 	sealed       []byte      // sealed is the encrypted kubeconfig of the latest attempt to connect.
-	tried        []byte      // tried is the encrypted kubeconfig to which ready and unreachable refer.
+	tried        []byte      // tried is the encrypted kubeconfig whose outcome is in ready and unreachable.
 	unreachable  reason      // unreachable says why the cluster is unreachable. It is zero otherwise.
 	watchProblem reason      // watchProblem says why our CSRs cannot be watched.
 	ready        bool
@@ -37,7 +37,7 @@ func (l *link) reopen() {
 	l.reconnect = make(chan struct{})
 }
 
-// check reconnects if another kubeconfig was registered.
+// check makes the worker reconnect if the registered kubeconfig, sealed, differs from the one that it last connected with.
 func (l *link) check(sealed []byte) {
 	if l.sealed != nil && !bytes.Equal(sealed, l.sealed) {
 		l.sealed = nil
@@ -45,7 +45,7 @@ func (l *link) check(sealed []byte) {
 	}
 }
 
-// keepConnected keeps a connection and its watch while the cluster is registered.
+// keepConnected keeps the worker connected to its cluster, and watching CSRs, for as long as the cluster is registered.
 func (w *worker) keepConnected(ctx context.Context) {
 	for failures := 1; ctx.Err() == nil; failures++ {
 		w.mu.Lock()
@@ -56,7 +56,8 @@ func (w *worker) keepConnected(ctx context.Context) {
 			return
 		}
 		w.mu.Lock()
-		// With this set, link.check notices a newer kubeconfig at once, even if this attempt fails.
+		// Remember the kubeconfig before connecting, so that link.check notices a replacement at once even if this attempt
+		// fails.
 		w.link.sealed = cluster.GetSealed()
 		w.mu.Unlock()
 		c, err := w.open(ctx, cluster)
@@ -78,8 +79,8 @@ func (w *worker) keepConnected(ctx context.Context) {
 	}
 }
 
-// use publishes a connection and watches CSRs on it until the worker reconnects or ctx ends. It then cancels the
-// connection's lifetime, which interrupts the tasks that use it.
+// use makes a connection available to the tasks, and watches CSRs on it until the worker reconnects or ctx ends. It then
+// cancels c.lifetime, which interrupts the tasks that use the connection.
 func (w *worker) use(ctx context.Context, c *connection, sealed []byte, reconnect <-chan struct{}) {
 	defer c.close()
 	watching, stop := context.WithCancel(ctx)
@@ -198,7 +199,8 @@ func (w *worker) connected(ctx context.Context) (*connection, error) {
 	}
 }
 
-// connection implements route. It never returns a connection or a reason that belongs to an earlier kubeconfig.
+// connection implements route. After the kubeconfig was replaced, it returns neither the old connection nor the reason why
+// the old kubeconfig failed.
 func (w directRoute) connection() (*connection, reason) {
 	sealed := w.registered().GetSealed()
 	w.mu.Lock()
@@ -212,7 +214,7 @@ func (w directRoute) connection() (*connection, reason) {
 	return nil, w.link.unreachable
 }
 
-// linkChanged returns a channel that the next link.wakeAll closes.
+// linkChanged returns a channel that is closed by the next call of link.wakeAll.
 func (w *worker) linkChanged() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -23,8 +23,9 @@ import (
 // errNotAuthenticated means that the API server does not know the user of a certificate.
 var errNotAuthenticated = errors.New("the API server does not authenticate the certificate's user")
 
-// checkLogins finds the certificates that the cluster no longer accepts, for example after its CA was replaced, and has
-// them issued again. It tries the oldest certificates first. Once one logs in, it skips the others of the same issuer.
+// checkLogins finds the certificates that the cluster no longer accepts, for example because its CA was replaced, and
+// requests new ones. It logs in with each certificate, oldest first. Once a login succeeds, it skips the remaining
+// certificates of the same issuer.
 func (w *worker) checkLogins(ctx context.Context, c *connection) error {
 	view := w.session.View()
 	if !fsm.LiveChanges(view.Meta()) {
@@ -84,7 +85,8 @@ func (w *worker) logIn(ctx context.Context, c *connection, cloud *fsmpb.LogicalC
 	return c.authenticate(ctx, cloud.GetKey().GetCommonName(), key, chain)
 }
 
-// authenticate asks the API server whether a certificate logs in as the user.
+// authenticate logs in to the API server with a certificate, and returns an error unless the server recognizes the expected
+// user.
 func (c *connection) authenticate(ctx context.Context, user string, key certificate.Key, chain []byte) error {
 	config, err := c.cluster.Config()
 	if err != nil {

@@ -69,7 +69,7 @@ func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error)
 
 func (m *metrics) begin(s Session) { m.session.Store(&s) }
 
-// end stops the export of leader metrics.
+// end stops exporting the metrics that only the leader has.
 func (m *metrics) end() {
 	m.session.Store(nil)
 	m.up.Reset()

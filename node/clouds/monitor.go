@@ -21,8 +21,8 @@ func pollPause(since time.Time) time.Duration {
 	return min(pollEvery+time.Since(since)/10, healthEvery)
 }
 
-// obtainFromMonitor does the work of submit and follow in a cluster whose CSRs are not read directly. It polls the copy
-// that EMCO's monitor keeps in a ResourceBundleState.
+// obtainFromMonitor replaces submit and follow in clusters where we do not read CSRs directly. It submits the CSR, and then
+// polls the copy of it that EMCO's monitor keeps in a ResourceBundleState.
 func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 	if r.row.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
 		if err := r.submitForMonitor(ctx); err != nil {
@@ -71,7 +71,8 @@ func (r *csrTask) submitForMonitor(ctx context.Context) error {
 }
 
 // createApproved creates a CSR that EMCO's monitor will report, and approves the object that the API server returns. It
-// never approves an existing CSR, because other parties can write the copy in a ResourceBundleState.
+// never approves a CSR that already exists. We could check such a CSR only through its copy in a ResourceBundleState, and
+// other parties can modify that copy.
 func (c *connection) createApproved(
 	ctx context.Context, wanted certificate.Wanted, now time.Time,
 ) (*certificates.CertificateSigningRequest, error) {
@@ -94,8 +95,8 @@ func (c *connection) createApproved(
 		metav1.UpdateOptions{FieldManager: certificate.FieldManager})
 }
 
-// noteSilence reports a missing certificate after SilentAfter, and abandons the CSR after FailAfter. By then the CSR may
-// have been deleted, or EMCO's monitor may have missed its change.
+// noteSilence handles a CSR that has no certificate yet. After SilentAfter, it reports the delay. After FailAfter, it
+// abandons the CSR, because the CSR may have been deleted or EMCO's monitor may have missed the certificate.
 func (r *csrTask) noteSilence(ctx context.Context, got *certificates.CertificateSigningRequest, waited time.Duration) error {
 	if waited > r.worker.cfg.FailAfter {
 		return r.fail(ctx, silence(r.wanted, got))
@@ -113,7 +114,7 @@ func silence(wanted certificate.Wanted, got *certificates.CertificateSigningRequ
 	return reason{CodeMonitorSilent, "EMCO's monitor has not reported the approved CSR " + wanted.Name + ": check that it runs in the cluster"}
 }
 
-// signThroughMonitor does the work of awaitSigner in a cluster whose CSRs are reported by EMCO's monitor.
+// signThroughMonitor replaces awaitSigner in clusters where EMCO's monitor reports the CSRs.
 func (w *worker) signThroughMonitor(ctx context.Context, c *connection, wanted certificate.Wanted) ([]byte, error) {
 	defer func() { _ = c.deleteTracked(ctx, wanted.Name) }()
 	if _, err := c.createApproved(ctx, wanted, w.cfg.Now()); err != nil {
@@ -145,7 +146,8 @@ func (c *connection) listRequests(ctx context.Context, o metav1.ListOptions) (*c
 	return list, err
 }
 
-// deleteTracked deletes a CSR, then the ResourceBundleState by which it is found.
+// deleteTracked deletes a CSR and then its ResourceBundleState. The order matters, because we find the CSR through the
+// ResourceBundleState.
 func (c *connection) deleteTracked(ctx context.Context, name string) error {
 	err := c.requests.Delete(ctx, name, metav1.DeleteOptions{})
 	if err == nil || apierrors.IsNotFound(err) {

@@ -21,7 +21,7 @@ import (
 // deleted. The annotation is never added to an existing namespace.
 const annotationCreatedBy = "keysteward.io/created-by"
 
-// lockNamespace serializes decisions about a namespace.
+// lockNamespace locks a namespace, so that only one goroutine of this worker at a time creates, labels or deletes it.
 func (w *worker) lockNamespace(name string) (unlock func()) {
 	w.mu.Lock()
 	lock := w.namespaceLocks[name]
@@ -34,8 +34,8 @@ func (w *worker) lockNamespace(name string) (unlock func()) {
 	return lock.Unlock
 }
 
-// namespaceLabels returns the merged labels that the clouds in this Kubernetes cluster want for a namespace. usedBy is a
-// sentence for operators that says who uses or may use the namespace. It is empty if no cloud does.
+// namespaceLabels merges the labels that the clouds in this Kubernetes cluster want for a namespace. usedBy is a sentence
+// for operators that says which cloud uses, or may use, the namespace. usedBy is empty if there is no such cloud.
 func (w *worker) namespaceLabels(view *fsm.View, namespace string) (labels map[string]string, usedBy string) {
 	labels = make(map[string]string)
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, k clusterMatch) {
@@ -52,8 +52,8 @@ func (w *worker) namespaceLabels(view *fsm.View, namespace string) (labels map[s
 	return labels, usedBy
 }
 
-// prepareNamespace creates the namespace of a cloud if necessary, sets the labels of all clouds in it,
-// and returns it.
+// prepareNamespace creates the namespace of a cloud if necessary, and returns it. It also applies the labels of all clouds
+// that share the namespace.
 func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsmpb.LogicalCloud) (*core.Namespace, error) {
 	name := cloud.GetNamespace()
 	defer w.lockNamespace(name)()
@@ -89,8 +89,8 @@ func namespaceConfiguration(meta kubeclient.ApplyMeta) *kubeclient.ApplyConfigur
 	return kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, "Namespace", meta)
 }
 
-// labelNamespace applies our labels to a namespace, and removes those that we applied earlier. It
-// does not set the managed-by label, since others may manage the namespace.
+// labelNamespace applies the given labels to a namespace, and removes any others that we applied earlier. It does not set
+// the managed-by label, because another party may manage the namespace.
 func (c *connection) labelNamespace(ctx context.Context, name, id string, labels map[string]string) (*core.Namespace, error) {
 	all := maps.Clone(labels)
 	all[certificate.LabelClusterID] = id
@@ -113,8 +113,8 @@ func (c *connection) labelNamespace(ctx context.Context, name, id string, labels
 	return done, nil
 }
 
-// getUnshared returns a namespace, or an error if another Keysteward cluster has clouds in it. The two would remove each
-// other's labels, and one of them could delete the namespace.
+// getUnshared reads a namespace. It returns an error if another Keysteward cluster has clouds in the namespace, because the
+// two Keysteward clusters would remove each other's labels, and one of them could delete the namespace.
 func (c *connection) getUnshared(ctx context.Context, name, id string) (*core.Namespace, error) {
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -163,8 +163,8 @@ func terminating(name string) error {
 }
 
 // releaseNamespace deletes a cloud's namespace if we created it and no other cloud uses it. Otherwise it removes the labels
-// that are no longer wanted. It returns an error until Kubernetes has finished the deletion. If a namespace that we created
-// stays, kept says why.
+// that are no longer wanted. While Kubernetes is still deleting the namespace, it returns an error. If we created the
+// namespace but do not delete it, kept gives the reason.
 func (w *worker) releaseNamespace(ctx context.Context, c *connection, name string) (kept string, err error) {
 	defer w.lockNamespace(name)()
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})

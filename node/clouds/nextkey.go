@@ -8,12 +8,12 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// NextKey generates the key for the generation that an action on a cloud will begin, and names the first CSRs, so that one
-// log entry holds the action, the key and the names. The generation is a prediction: the state machine ignores the key if a
-// different generation begins.
+// NextKey generates a cloud's next key in advance, for an action that will begin a new generation of the cloud. It also
+// chooses the names of the first CSRs. The action, the key and the names can then be stored in a single Raft log entry.
+// NextKey has to predict the number of the new generation. If the prediction is wrong, the state machine ignores the key.
 //
-// NextKey returns nil if the action needs no key. It also returns nil for an RSA key, while another call is generating a
-// key, on a sealed node, and after any error. In those cases the controller generates the key later.
+// NextKey returns nil if the action needs no key. It also returns nil if the key would be an RSA key, if another call is
+// generating a key, if the node is sealed, or after any error. In those cases the controller generates the key later.
 func (s *Secrets) NextKey(project, name string, action fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey {
 	if failpoint.Enabled && failpoint.Armed(PointKeyMade) {
 		return nil // Leave the key to the controller, because only it reaches the failpoint.
@@ -57,8 +57,8 @@ func generateKey(
 	return command, sealKey(ring, command, plain)
 }
 
-// nextGeneration predicts the cloud and its rows after the action, with only the fields on which the key depends. It
-// returns nil if the action begins no generation.
+// nextGeneration predicts what the cloud and its certificate records will look like after the action. It fills in only the
+// fields that are needed to generate the key. It returns nil if the action does not begin a new generation.
 func nextGeneration(view *fsm.View, project, name string, action fsmpb.ActOnCloud_Action) (*fsmpb.LogicalCloud, []*fsmpb.Certificate) {
 	now := view.Cloud(project, name)
 	var references []string

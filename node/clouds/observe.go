@@ -21,7 +21,7 @@ const (
 // controllerCaller identifies the controller in audit records.
 func controllerCaller() *fsmpb.Caller { return &fsmpb.Caller{Name: "clouds", Role: "duty"} }
 
-// observer proposes observations in batches.
+// observer writes observations (progress reports about certificates and objects) to the replicated state in batches.
 type observer struct {
 	session Session
 	mu      sync.Mutex
@@ -38,8 +38,9 @@ func newObserver(s Session) *observer {
 	return &observer{session: s, wake: make(chan struct{}, proposers)}
 }
 
-// observe proposes observations and waits until they are applied. Outdated observations count as applied. They may be split
-// over several commands; observe returns the first error.
+// observe proposes observations and waits until they are applied. It is not an error if the state machine ignores an
+// observation as outdated. The observations may be split over several commands, in which case observe returns the first
+// error.
 func (o *observer) observe(ctx context.Context, seen ...*fsmpb.CertificateObservation) error {
 	list := make([]*observation, len(seen))
 	o.mu.Lock()
@@ -65,7 +66,7 @@ func (o *observer) observe(ctx context.Context, seen ...*fsmpb.CertificateObserv
 	return nil
 }
 
-// run proposes until ctx ends.
+// run proposes batches of pending observations until ctx ends.
 func (o *observer) run(ctx context.Context) {
 	for {
 		batch := o.take()

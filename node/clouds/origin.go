@@ -18,8 +18,8 @@ func (t *task) origin() tracing.Origin {
 	return t.worker.cfg.Origins.Of(tracing.Cloud(t.key.project, t.key.cloud))
 }
 
-// startSpan starts a span of work in the cluster, in the trace of the API request that caused it,
-// if any.
+// startSpan starts a span for work in the Kubernetes cluster. If an API request caused the work, the span joins the trace of
+// that request.
 func (t *task) startSpan(ctx context.Context, name string) (context.Context, trace.Span) {
 	if t.worker.cfg.Tracer == nil {
 		return tracing.Continue(ctx, nil, name)

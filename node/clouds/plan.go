@@ -66,7 +66,8 @@ func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens 
 func limitObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
 	var list []policyObject
 	if s := fsm.PlannedSettings(cloud); len(s.GetDefaultRequests())+len(s.GetDefaultLimits()) > 0 {
-		// A missing default request takes the value of the default limit, because the API server would fill it in that way.
+		// If a resource has a default limit but no default request, use the limit as the request. The API server would do
+		// the same.
 		asked := make(map[string]string)
 		maps.Copy(asked, s.GetDefaultLimits())
 		maps.Copy(asked, s.GetDefaultRequests())
@@ -111,7 +112,7 @@ func ruleOf(p *fsmpb.UserPermission) rbac.PolicyRule {
 	return rule
 }
 
-// members are the users and groups of a cloud.
+// members lists the users and groups of a cloud.
 type members struct {
 	users  []member
 	groups []string
@@ -122,8 +123,8 @@ type member struct {
 	subject rbac.Subject
 }
 
-// subjects returns the members with these names, or all if there are no names. Names that were
-// removed from the cloud get nothing.
+// subjects returns the RBAC subjects for the named users and groups. If both arguments are empty, it returns all users and
+// groups of the cloud. It skips names that no longer belong to the cloud.
 func (m members) subjects(users, groups []string) []rbac.Subject {
 	all := len(users)+len(groups) == 0
 	var list []rbac.Subject

@@ -14,11 +14,12 @@ type PlannedObject struct {
 	Name string
 }
 
-// PlannedObjects returns the objects that a cloud's plan has in the cluster of a main row. CSRs are not included.
+// PlannedObjects returns the objects that a cloud should have in one cluster, except for CSRs. row is the cloud's main
+// record for that cluster (see the package documentation).
 func PlannedObjects(view *fsm.View, row *fsmpb.Certificate) []PlannedObject {
 	cloud := view.Cloud(row.GetProject(), row.GetCloud())
 	list := []PlannedObject{{core.SchemeGroupVersion.WithKind("Namespace"), cloud.GetNamespace()}}
-	// The error of an invalid plan is ignored here, because the row's reason reports it.
+	// An invalid plan is not an error here, because the row already reports it.
 	objects, _ := policyObjects(owner(view, row), cloud, tokenUsers(view, row, cloud)...)
 	for _, o := range objects {
 		list = append(list, PlannedObject{o.resource.GroupVersion().WithKind(o.configuration().Kind), o.name})

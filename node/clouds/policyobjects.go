@@ -25,7 +25,8 @@ const (
 	kindUser        = "user"
 )
 
-// These are the resources of a cloud's objects. The lists begin with those that grant access, which are deleted first.
+// These are the Kubernetes resources that clouds use. In the lists, the resources that grant access come first, so that they
+// are deleted first.
 var (
 	clusterRoleBindings = rbac.SchemeGroupVersion.WithResource("clusterrolebindings")
 	roleBindings        = rbac.SchemeGroupVersion.WithResource("rolebindings")

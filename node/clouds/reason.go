@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/apierror"
 )
 
-// These codes say why a logical cloud waits in one of its clusters. They are stored in Certificate.code. They are stable,
-// so programs may use them.
+// These codes say why a logical cloud cannot make progress in one of its clusters. They are stored in Certificate.code. They
+// are stable, so programs may rely on them.
 const (
 	// CodeUnreachable means that the API server returns no usable response.
 	CodeUnreachable = "cluster-unreachable"
@@ -22,9 +22,10 @@ const (
 	CodeAuthority = "cluster-authority"
 	// CodeUnauthorized means that the API server rejects the registered credentials (401).
 	CodeUnauthorized = "cluster-unauthorized"
-	// CodeOtherCluster means that the address leads to a different Kubernetes cluster than the one that has the clouds.
+	// CodeOtherCluster means that the clouds were applied to one Kubernetes cluster, but the address now leads to another
+	// one.
 	CodeOtherCluster = "other-cluster"
-	// CodeForbidden means that the registered credentials lack a permission, which the detail names.
+	// CodeForbidden means that the registered credentials lack a permission. The detail says which one.
 	CodeForbidden = "forbidden"
 	// CodeSealed means that this leader cannot decrypt the cluster's secrets.
 	CodeSealed = "sealed"
@@ -66,7 +67,7 @@ const (
 	CodeMonitorSilent = "monitor-silent"
 )
 
-// maxDetail is the maximum length of a detail in the state, in bytes.
+// maxDetail is the maximum length of a reason's detail text in the replicated state, in bytes.
 const maxDetail = 1024
 
 type reason struct{ code, detail string }
@@ -92,15 +93,15 @@ type reasonError struct {
 // Error implements error.
 func (e *reasonError) Error() string { return e.code + ": " + e.detail }
 
-// Unwrap implements the interface of package errors.
+// Unwrap returns the underlying error.
 func (e *reasonError) Unwrap() error { return e.err }
 
 func reasonErrorf(code, format string, args ...any) error {
 	return &reasonError{reason: reason{code, fmt.Sprintf(format, args...)}}
 }
 
-// explain returns the reason for an error, or the zero value for nil. A repeated error yields the same reason, so that
-// callers can log it once.
+// explain converts an error into a code and a detail text. It returns the zero value for nil. The same failure always yields
+// the same result, so that callers can avoid logging it repeatedly.
 func explain(err error) reason {
 	r := reasonOf(err)
 	r.detail = shorten(r.detail)
@@ -150,12 +151,13 @@ func reasonOfStatus(err error, status apierrors.APIStatus) reason {
 	}
 }
 
-// isUnreachable reports whether the reason concerns the whole cluster.
+// isUnreachable reports whether the problem makes the whole cluster unusable.
 func (r reason) isUnreachable() bool {
 	return r.code == CodeUnreachable || r.code == CodeAuthority || r.code == CodeUnauthorized || r.code == CodeOtherCluster
 }
 
-// mainError returns the first error, but prefers one that concerns the whole cluster.
+// mainError picks one error from a list. It prefers an error that makes the whole cluster unusable, and otherwise returns
+// the first non-nil error.
 func mainError(errs []error) error {
 	var found error
 	for _, err := range errs {
@@ -166,8 +168,8 @@ func mainError(errs []error) error {
 	return found
 }
 
-// joinErrors combines errors into one, which has the code of the most important error. Unless the whole cluster is
-// unreachable, its detail has the texts of all errors.
+// joinErrors combines errors into one. The result has the code of the error that mainError picks. Its detail contains the
+// texts of all errors, unless the whole cluster is unreachable.
 func joinErrors(errs []error) error {
 	main := mainError(errs)
 	if main == nil {

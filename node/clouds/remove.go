@@ -12,8 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// remove deletes all objects of a cloud in the cluster, of all generations, and reports
-// success.
+// remove deletes a cloud's objects of all generations from the cluster. It then records the success in the replicated state.
 func (t *task) remove(ctx context.Context, c *connection) error {
 	view, row, cloud, ok := t.current()
 	if !ok || !wantsRemoval(row) {
@@ -46,8 +45,8 @@ func (t *task) remove(ctx context.Context, c *connection) error {
 	return nil
 }
 
-// removed returns the observation that ends a removal. If kept is not empty, it says why the namespace stays, and may
-// become a remark.
+// removed returns the observation that marks a removal as finished. If the namespace was not deleted, kept gives the reason,
+// and the observation may pass that reason on to the operator.
 func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *fsmpb.CertificateObservation {
 	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
 	if kept != "" && fsm.LiveChanges(view.Meta()) && !w.hasOtherReference(view, row) {
@@ -56,8 +55,8 @@ func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *f
 	return o
 }
 
-// hasOtherReference reports whether a row's cloud stays in this cluster through another reference, for example because the
-// reference was renamed.
+// hasOtherReference reports whether the row's cloud still uses this cluster through another cluster reference. This happens,
+// for example, when a reference is renamed.
 func (w *worker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool {
 	matching := w.matchingClusters(view)
 	for other := range view.Certificates(row.GetProject(), row.GetCloud()) {
@@ -68,7 +67,7 @@ func (w *worker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool 
 	return false
 }
 
-// removeAll deletes the cloud's objects and CSRs of generations that this state has used.
+// removeAll deletes the cloud's objects and CSRs whose generation is at most upTo.
 func (t *task) removeAll(ctx context.Context, c *connection, upTo uint64) error {
 	err := t.eachObject(ctx, c, resources, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
 		if generation > upTo {

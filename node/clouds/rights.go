@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/monitor"
 )
 
-// right is what the registered credentials must be allowed to do with a resource.
+// right lists the verbs that the registered credentials must be allowed to use on a resource.
 type right struct{ group, resource, name, namespace, verbs string }
 
 const manage = "get list create patch delete"
@@ -41,8 +41,8 @@ var (
 	}
 )
 
-// lacksOptionalRight reports whether a list failed because the registered credentials have no access
-// to service accounts or limit ranges, which they need only for tokens and defaults.
+// lacksOptionalRight reports whether err says that the registered credentials may not list service accounts or limit ranges.
+// Those permissions are optional: they are needed only for tokens, and for default requests and limits.
 func lacksOptionalRight(kind schema.GroupVersionResource, err error) bool {
 	return (kind == serviceAccounts || kind == limitRanges) && apierrors.IsForbidden(err)
 }
@@ -56,7 +56,7 @@ func (c *connection) neededRights() []right {
 		right{group: monitor.Group, resource: monitor.Resource, namespace: monitor.Namespace, verbs: "get list create delete"})
 }
 
-// missingRights returns a problem for each resource on which verbs are not allowed.
+// missingRights returns a problem for each resource on which the credentials lack one of the required verbs.
 func (c *connection) missingRights(ctx context.Context, rights []right) ([]*Problem, error) {
 	problems := make([]*Problem, len(rights))
 	var reviews errgroup.Group

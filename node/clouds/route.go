@@ -6,7 +6,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// route is the way by which a worker reaches its cluster. Implementations must be comparable with ==.
+// route is how a worker reaches its cluster: directly or through rsync. Implementations must be comparable with ==.
 type route interface {
 	// run does the worker's tasks until ctx ends, and returns after all its goroutines have ended.
 	run(ctx context.Context)
@@ -20,11 +20,11 @@ type route interface {
 type (
 	// directRoute connects to the API server with the registered kubeconfig.
 	directRoute struct{ *worker }
-	// rsyncRoute has EMCO's rsync apply the objects.
+	// rsyncRoute applies the objects through EMCO's rsync.
 	rsyncRoute struct{ *worker }
 )
 
-// routeIn returns the route with which the worker's cluster is registered.
+// routeIn returns the route that the worker must use, according to the cluster's registration in view.
 func (w *worker) routeIn(view *fsm.View) route {
 	if rsyncOf(view, w.key) != nil {
 		return rsyncRoute{w}

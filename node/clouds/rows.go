@@ -9,10 +9,10 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// rowKey identifies a row of the replicated state.
+// rowKey identifies a row, which is an fsmpb.Certificate record in the replicated state (see the package documentation).
 type rowKey struct {
 	project, cloud, reference string
-	user                      uint64 // user is the generation of a row for one user, and 0 for the main row.
+	user                      uint64 // user is the user's generation if the row tracks a single user. It is 0 for the main row.
 }
 
 func keyOf(row *fsmpb.Certificate) rowKey {
@@ -23,7 +23,7 @@ func keyOf(row *fsmpb.Certificate) rowKey {
 	return key
 }
 
-// cloudOf returns the cloud as it is planned for a row's user.
+// cloudOf returns the cloud that a row belongs to, as seen by the row's user.
 func cloudOf(view *fsm.View, row *fsmpb.Certificate) *fsmpb.LogicalCloud {
 	return view.CloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
 }
@@ -38,7 +38,7 @@ func owner(view *fsm.View, row *fsmpb.Certificate) certificate.Owner {
 	}
 }
 
-// newObservation creates an observation of a row's current round.
+// newObservation creates a progress report ("observation") about the row's current attempt to get a certificate.
 func newObservation(row *fsmpb.Certificate, kind fsmpb.CertificateObservation_Kind, why reason) *fsmpb.CertificateObservation {
 	return &fsmpb.CertificateObservation{
 		Kind: kind, Project: row.GetProject(), Cloud: row.GetCloud(), Reference: row.GetReference(),
@@ -69,16 +69,18 @@ func isRefused(row *fsmpb.Certificate) bool {
 		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
-// wantsObjects reports whether the plan is not applied yet.
+// wantsObjects reports whether the cloud's latest plan still has to be applied to the row's cluster.
 func wantsObjects(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) bool {
 	return !row.GetRemoving() && row.GetApplied() < row.GetWanted() && cloud.GetGeneration() == row.GetGeneration() && fsm.IsUp(cloud)
 }
 
-// wantsRemoval reports whether objects may remain in a cluster that a cloud no longer uses.
+// wantsRemoval reports whether the cloud has stopped using the row's cluster, and its objects there still have to be
+// deleted.
 func wantsRemoval(row *fsmpb.Certificate) bool { return row.GetRemoving() && !row.GetRemoved() }
 
-// renewAt returns when to renew a certificate. That is the recorded time, normally after two thirds of the lifetime, plus
-// up to a twentieth of the lifetime, so that certificates issued together are not renewed together.
+// renewAt returns when to renew a certificate. The replicated state records a renewal time, normally two thirds into the
+// certificate's lifetime. renewAt adds a jitter of up to 5% of the lifetime, so that certificates that were issued together
+// are not renewed together.
 func renewAt(row *fsmpb.Certificate) time.Time {
 	spread := (row.GetNotAfterWallMs() - row.GetNotBeforeWallMs()) / 20
 	h := fnv.New64a()
@@ -93,8 +95,9 @@ func renewAt(row *fsmpb.Certificate) time.Time {
 // minRenewalPause is the least time between a certificate's arrival and its renewal.
 const minRenewalPause = 30 * time.Second
 
-// earliestRenewal returns the earliest time at which a new certificate may be renewed. It prevents a loop of renewals if
-// certificates are already due when they arrive, which happens if clocks differ or the signer's CA expires soon.
+// earliestRenewal returns the earliest time at which a new certificate may be renewed. Without this limit, a certificate
+// that already needs renewal when it arrives would cause an endless loop of renewals. That can happen if clocks differ or if
+// the signer's CA expires soon.
 func earliestRenewal(arrived, expires time.Time) time.Time {
 	return arrived.Add(max(minRenewalPause, expires.Sub(arrived)/2))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/rsync"
 )
 
-// rsyncRequest is what a task remembers about its CSRs between passes.
+// rsyncRequest is what a task remembers about its CSRs from one iteration of the rsync loop to the next.
 type rsyncRequest struct {
 	name     string
 	since    time.Time // since is when rsync was last seen working on the CSR's context.
@@ -64,7 +64,8 @@ func (p *rsyncPass) obtain(ctx context.Context, t *task, row *fsmpb.Certificate,
 			t.setReason(p.slow(t))
 		}
 	case installed.open:
-		// After a restart, rsync approves the CSR again and reports a failure. The certificate still arrives, so wait for it.
+		// When rsync restarts, it tries to approve the CSR a second time and reports a failure. The certificate still
+		// arrives, so wait for it.
 		t.setReason(installed.why)
 		if waited > p.worker.cfg.SilentAfter {
 			return r.fail(ctx, installed.why)

@@ -30,8 +30,9 @@ func (p *rsyncPass) installLimit(ctx context.Context, c *rsync.Context, namespac
 }
 
 // replaceBlocked handles the quotas and limit ranges that cannot be created, for example because a quota limits the number
-// of quotas. For each one, it patches an obsolete object of the same cloud and kind. Deleting the old object first would
-// leave the namespace without limits. Patching is only the fallback, because rsync reports a rejected patch as applied.
+// of quotas. Instead of creating such an object, it patches an obsolete object of the same cloud and kind. It does not
+// delete the obsolete object to make room, because that would leave the namespace without limits. Patching is only a
+// fallback, because rsync reports success even if the cluster rejects a patch.
 func (p *rsyncPass) replaceBlocked(ctx context.Context) {
 	for _, c := range p.blocked {
 		_, kind, _ := strings.Cut(c.Resources[0], "+")
@@ -49,8 +50,9 @@ func (p *rsyncPass) replaceBlocked(ctx context.Context) {
 	}
 }
 
-// isReplaceable reports whether the obsolete context r may be patched to become c. That is so if r is the predecessor of c, or if
-// the limit in r is not waiting for a successor of its own.
+// isReplaceable reports whether r is an obsolete AppContext of the same cloud that may be patched to hold the limit in c.
+// This is allowed if r is an earlier revision of the same limit. If r holds another limit, it is allowed unless a new
+// revision of that limit is still waiting to be applied.
 func (p *rsyncPass) isReplaceable(r *rsync.Record, c *rsync.Context) bool {
 	return !p.wanted[r.ID] && r.Project == c.Project && r.Cloud == c.Cloud && r.Generation <= c.Generation &&
 		(r.Slot == c.Slot || !p.limiting[r.Slot])

@@ -10,41 +10,45 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/rsync"
 )
 
-// rsyncPass advances each AppContext of a cluster by one step toward one view of the state. An AppContext ("context") is a
-// set of objects in etcd that EMCO's rsync applies. A slot names a planned object; each revision of the plan has a new
-// context for the slot.
+// rsyncPass is one iteration of the loop that applies clouds through EMCO's rsync. It takes one view of the replicated
+// state, and moves each AppContext of the cluster one step closer to that view.
+//
+// An AppContext ("context") is a set of objects in etcd that rsync applies. A slot is the name of a planned object. The slot
+// stays the same when the plan changes, but each revision of the plan gets a new context for it.
 type rsyncPass struct {
 	worker  rsyncRoute
 	cluster *rsync.Cluster
 	view    *fsm.View
 
-	// wanted has the IDs of the contexts that the state needs.
+	// wanted has the IDs of the AppContexts that should exist according to the replicated state.
 	wanted map[string]bool
-	// replacing has the slots of permissions whose next context has neither been applied nor failed.
+	// replacing marks, by Record.Slot, the permissions whose new AppContext is still pending: it has neither been applied
+	// nor failed.
 	replacing map[string]bool
-	// unlimited has the clouds whose namespace and limits are not all applied.
+	// unlimited marks the clouds whose namespace, or one of whose limits, is not applied yet.
 	unlimited map[cloudName]bool
-	// limiting has the slots of the limits that are not applied.
+	// limiting marks, by Record.Slot, the quotas and limit ranges that are not applied yet.
 	limiting map[string]bool
-	// replaced maps the ID of a context that could not be created to the old context that is patched instead.
+	// replaced has the old AppContexts that are patched because a new limit could not be created. The key is the ID of the
+	// new limit's AppContext.
 	replaced map[string]rsync.Record
-	// blocked has the contexts of the limits that cannot be created.
+	// blocked has the AppContexts of the quotas and limit ranges that rsync failed to create.
 	blocked []*rsync.Context
 	remarks map[cloudName][]string
 	// objects has the progress of each cloud's installations and removals, except for CSRs.
 	objects map[cloudName]stage
-	// requests has the progress of the removals of each cloud's CSRs.
+	// requests has, for each cloud, the progress of deleting its CSRs.
 	requests map[cloudName]stage
 
 	waiting bool
 	health  reason
-	// err is the first error. The pass takes no further step after it.
+	// err is the first error that occurred. Once it is set, this iteration takes no further steps.
 	err error
 }
 
 type cloudName struct{ project, cloud string }
 
-// stage is the combined progress of several contexts. The zero value means that all of them are done.
+// stage is the combined progress of several AppContexts. The zero value means that all of them are done.
 type stage struct {
 	open bool
 	why  reason
@@ -97,7 +101,8 @@ func (p *rsyncPass) run(ctx context.Context) {
 	}
 }
 
-// install advances a context by one step. It does not begin a new context until the earlier stage is done.
+// install advances the installation of an AppContext by one step. If the AppContext is not in etcd yet, install does nothing
+// until the prerequisite, earlier, is done.
 func (p *rsyncPass) install(ctx context.Context, c *rsync.Context, earlier stage) stage {
 	p.wanted[c.ID] = true
 	if earlier.open && !p.cluster.Has(c.ID) || p.err != nil {
@@ -144,8 +149,8 @@ func (p *rsyncPass) applyPlan(ctx context.Context, row *fsmpb.Certificate, names
 	return all
 }
 
-// removeObsolete removes the contexts that are no longer wanted. A permission stays until its successor is applied or has
-// failed, so that an update does not interrupt users. A quota stays until all new quotas are applied.
+// removeObsolete removes the AppContexts that are no longer wanted. An old permission stays until its replacement has been
+// applied or has failed, so that an update does not interrupt users. An old quota stays until all new quotas are applied.
 func (p *rsyncPass) removeObsolete(ctx context.Context) {
 	for _, r := range p.cluster.Records() {
 		name := cloudName{r.Project, r.Cloud}

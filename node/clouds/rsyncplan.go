@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// managedThroughRsync is the managed-by label of objects that rsync applies. If the same Kubernetes cluster is also
-	// registered directly, the drift check of that registration must not see these objects, because it would delete them.
+	// managedThroughRsync is the value of the managed-by label on objects that rsync applies. It differs from the usual
+	// value because the same Kubernetes cluster may also be registered for direct access. The drift check of that
+	// registration would otherwise delete these objects.
 	managedThroughRsync = certificate.ManagedBy + "-rsync"
 	kindResourceQuota   = "ResourceQuota"
 	kindLimitRange      = "LimitRange"
@@ -28,8 +29,8 @@ func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...a
 	}}
 }
 
-// installNamespace advances the context of the namespace that the clouds of these rows share. That context always has the
-// same ID, because its record remembers whether we created the namespace.
+// installNamespace advances the installation of a namespace by one step. rows belong to the clouds that share the namespace.
+// The namespace's AppContext always keeps the same ID, because its record remembers whether we created the namespace.
 func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result stage) {
 	labels := make(map[string]string)
 	revision := uint64(0)
@@ -56,9 +57,11 @@ func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*f
 	return r.ID, p.note(progress, err)
 }
 
-// planContexts returns one context for each limit, and one for each binding together with its role. Contexts are small
-// because rsync abandons a context at the first object that fails. Each revision has new contexts, and object names end
-// with the context's ID, so that a late call for an old context cannot touch a current object.
+// planContexts splits a cloud's plan into AppContexts: one for each limit, and one for each binding together with its role.
+// They are kept small because rsync abandons an AppContext at the first object that fails.
+//
+// Each revision of the plan gets new AppContexts, and each object's name ends with the ID of its AppContext. So a delayed
+// call for an old AppContext cannot touch a current object.
 func (p *rsyncPass) planContexts(row *fsmpb.Certificate) (limits, access []*rsync.Context, err error) {
 	list, err := policyObjects(owner(p.view, row), cloudOf(p.view, row))
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// rsyncVersion is recorded as the version of Kubernetes, which rsync does not report.
+// rsyncVersion is a placeholder for the cluster's Kubernetes version, which rsync does not report.
 const rsyncVersion = "(through rsync)"
 
 func rsyncOf(view *fsm.View, key clusterKey) *fsmpb.Rsync {
@@ -48,7 +48,8 @@ func (w rsyncRoute) usesRsync(ctx context.Context, via *fsmpb.Rsync) bool {
 	return ctx.Err() == nil && bytes.Equal(via.GetSealed(), rsyncOf(w.session.View(), w.key).GetSealed())
 }
 
-// useRsync works with one connection until it fails or another one is registered.
+// useRsync connects to rsync and runs the tasks until an error occurs or the connection settings are replaced. worked is how
+// long the connection was in use.
 func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time.Duration, err error) {
 	client, err := w.dialRsync(ctx, via)
 	if err != nil {
@@ -109,7 +110,7 @@ func rsyncError(err error) error {
 	return &reasonError{reason{CodeRsync, err.Error()}, err}
 }
 
-// noteRsync records why the cluster cannot be used, or that it can.
+// noteRsync records the health of a cluster that is reached through rsync. An empty reason means that the cluster is usable.
 func (w rsyncRoute) noteRsync(ctx context.Context, why reason) {
 	if why.code != "" {
 		w.setUnreachable(nil, why)

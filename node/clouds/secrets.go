@@ -28,9 +28,9 @@ type Secrets struct {
 // NewSecrets returns the secrets of the node's cluster.
 func NewSecrets(v seal.Opener, n seal.Proposer) *Secrets { return &Secrets{sealer: v, node: n} }
 
-// PutCluster proposes to create or replace a Kubernetes cluster with this canonical kubeconfig,
-// which it encrypts into put.Object, and returns the object as stored. Errors wrap [node.ErrSealed]
-// on a sealed node; otherwise they are those of the proposal.
+// PutCluster registers a Kubernetes cluster, or replaces its registration. It encrypts the canonical kubeconfig, stores the
+// result in put.Object and proposes the command. It returns the object as it was stored. On a sealed node the error wraps
+// [node.ErrSealed]. Any other error comes from the proposal.
 func (s *Secrets) PutCluster(
 	ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {

@@ -25,14 +25,15 @@ type taskKey struct {
 	generation uint64
 }
 
-// task does one thing for one generation of a cloud in one cluster, and retries until it is done.
+// task issues a certificate, applies objects or removes objects, for one generation of a cloud in one cluster. It retries
+// until it is done.
 type task struct {
 	worker            *worker
 	key               taskKey
 	cancel            context.CancelFunc
 	began             time.Time
 	onlyNamespaceLeft bool            // onlyNamespaceLeft is set once a removal has deleted all other objects.
-	planChanged       chan struct{}   // planChanged ends a backoff, because permissions may have to be withdrawn.
+	planChanged       chan struct{}   // planChanged cuts a backoff short, because the new plan may withdraw access.
 	namespace         *core.Namespace // namespace is the cloud's namespace as it was last applied.
 	request           rsyncRequest
 
@@ -87,7 +88,8 @@ func (t *task) run(ctx context.Context) {
 
 func (t *task) pauseAfter(failures int) time.Duration {
 	pause := t.worker.cfg.pauseAfter(failures)
-	// Drift checks do not repair the objects of a pending plan, so this task must retry at least as often as they run.
+	// Drift checks repair a cloud's objects only after its plan was fully applied. Until then, this task does the repairs,
+	// so it must retry at least as often as drift checks run.
 	if t.key.kind == taskObjects {
 		return min(pause, t.worker.cfg.DriftCheckEvery)
 	}
@@ -108,8 +110,8 @@ func (t *task) pause(ctx context.Context, d time.Duration, wake <-chan struct{})
 	return false
 }
 
-// planChangedLocked tells a task the wanted revision of its plan. A newer revision ends the task's backoff, and interrupts
-// its attempt to apply the previous revision.
+// planChangedLocked tells a task which revision of the plan is now wanted. If the revision is new to the task, its backoff
+// ends, and any attempt to apply the previous revision is interrupted.
 func (t *task) planChangedLocked(wanted uint64) {
 	if wanted <= t.wanted {
 		return
@@ -134,8 +136,8 @@ func (t *task) setReason(r reason) {
 	}
 }
 
-// recordResult records the result of a task. As soon as the result is applied, the task is no longer wanted. The flag
-// t.recording keeps the worker from canceling the task before it has logged the result.
+// recordResult writes the result of a task to the replicated state. Once the result is there, the worker sees that the task
+// is no longer needed. The flag t.recording keeps the worker from canceling the task before the task has logged its success.
 func (t *task) recordResult(ctx context.Context, o *fsmpb.CertificateObservation) error {
 	recording := func(yes bool) {
 		t.worker.mu.Lock()
@@ -147,7 +149,8 @@ func (t *task) recordResult(ctx context.Context, o *fsmpb.CertificateObservation
 	return t.worker.observer.observe(ctx, o)
 }
 
-// current reads the row again; ok is false if its generation changed.
+// current reads the task's row and cloud from the latest state. ok is false if either was deleted, or if the row now belongs
+// to another generation.
 func (t *task) current() (view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, ok bool) {
 	view, row, cloud = t.worker.row(t.key.rowKey)
 	return view, row, cloud, row != nil && cloud != nil && row.GetGeneration() == t.key.generation

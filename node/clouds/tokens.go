@@ -14,14 +14,16 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// AccountNamespace holds the service accounts of users in clusters that sign no client certificates. If the accounts were
-// in the cloud's own namespace, a user who may create pods could act as any other user.
+// AccountNamespace is the namespace for users' service accounts. Users need such accounts in clusters that do not sign
+// client certificates. If the accounts were in the cloud's own namespace, a user who may create pods could act as any other
+// user.
 const AccountNamespace = "keysteward-users"
 
 // tokenSeconds is the lifetime of tokens if the cloud sets no expiration.
 const tokenSeconds = 3600
 
-// Token returns a new token for the user of a row. The token is not stored. The error is a [*Problem].
+// Token returns a new service-account token for the user that row belongs to. The token is not stored. The error is a
+// [*Problem].
 func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string, error) {
 	conn, view, err := c.connection(ctx, clusterOf(row))
 	if err != nil {
@@ -36,7 +38,8 @@ func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string,
 	return token, nil
 }
 
-// tokenUsers returns the users who get tokens in the cluster of a main row.
+// tokenUsers returns the users of a cloud who log in to the row's cluster with tokens instead of certificates. row must be a
+// main row (see the package documentation).
 func tokenUsers(view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) []string {
 	var names []string
 	for _, u := range fsm.PlannedSettings(cloud).GetUsers() {

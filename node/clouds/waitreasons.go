@@ -11,11 +11,12 @@ import (
 
 const (
 	reportEvery = 500 * time.Millisecond // This is the time between two checks for changed reasons.
-	reportPause = 3 * time.Second        // This is the least time between two reports about one row.
+	reportPause = 3 * time.Second        // This is the minimum time between two updates of a row's wait reason.
 	reportAfter = 300 * time.Millisecond // A task must have run this long before a row's reason is cleared.
 )
 
-// reportReasons records in the state why rows wait, whenever a reason changes.
+// reportReasons keeps the replicated state informed of why clouds cannot make progress in this cluster. It writes only the
+// reasons that have changed.
 func (w *worker) reportReasons(ctx context.Context) {
 	for sleep.UnlessCalled(ctx, reportEvery, nil) {
 		if list := w.unreportedReasons(); len(list) > 0 {
@@ -26,7 +27,7 @@ func (w *worker) reportReasons(ctx context.Context) {
 	}
 }
 
-// unreportedReasons returns the reasons that the state does not have.
+// unreportedReasons returns an observation for each row whose wait reason differs from the one in the replicated state.
 func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 	view := w.session.View()
 	now := time.Now()
@@ -74,9 +75,9 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 	return w.appendOutdatedLocked(list, view, done)
 }
 
-// appendOutdatedLocked appends observations that clear the reasons of rows that no longer wait. They are needed because a
-// reason can reach the log after the result that ended the wait. Unless the list is full, seen has all rows that may still
-// wait.
+// appendOutdatedLocked appends an observation that clears the wait reason of each row that is no longer waiting. Such stale
+// reasons exist because a reason can reach the Raft log after the result that ended the wait. seen contains every row that
+// may still be waiting, unless list is already full.
 func (w *worker) appendOutdatedLocked(
 	list []*fsmpb.CertificateObservation, view *fsm.View, seen map[rowKey]bool,
 ) []*fsmpb.CertificateObservation {
@@ -94,8 +95,8 @@ func (w *worker) appendOutdatedLocked(
 	return list
 }
 
-// otherClusterRowsLocked calls add for the rows that must get or lose the reason CodeOtherCluster. Unlike other reasons,
-// this one is also reported for rows that have no work left.
+// otherClusterRowsLocked calls add for each row on which the reason CodeOtherCluster must be set or cleared. Unlike other
+// reasons, this one is also reported for rows that have no work left.
 func (w *worker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certificate)) {
 	if !w.otherClusterSeen {
 		return
@@ -110,7 +111,8 @@ func (w *worker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certific
 	}
 }
 
-// waitReasonLocked returns why a row waits, and whether that can be reported already.
+// waitReasonLocked returns why a row cannot make progress. settled is false if it is too early to report the result, because
+// the row's tasks have only just begun.
 func (w *worker) waitReasonLocked(
 	row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now time.Time,
 ) (kind fsmpb.CertificateObservation_Kind, why reason, settled bool) {
@@ -128,7 +130,8 @@ func (w *worker) waitReasonLocked(
 	return kind, why, why.code != "" || now.Sub(began) > reportAfter || w.link.ready && row.GetCode() == CodeOtherCluster
 }
 
-// tasksOf returns the first reason of a row's tasks, and when the first of them began.
+// tasksOf looks at the tasks of a row. It returns the first wait reason that it finds, and the start time of the oldest
+// task.
 func (w *worker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, began time.Time) {
 	began = now
 	for _, kind := range []taskKind{taskRemoval, taskCertificate, taskObjects} {
@@ -149,7 +152,7 @@ func (w *worker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, beg
 // stuck returns the reason for a removal that has been failing for longer than StuckAfter.
 func stuck(why reason) reason { return reason{CodeStuck, why.code + ": " + why.detail} }
 
-// otherReason returns the reason of the row's other tasks.
+// otherReason returns the wait reason of another task for the same row, or the zero value if no such task is waiting.
 func (t *task) otherReason() reason {
 	w := t.worker
 	w.mu.Lock()

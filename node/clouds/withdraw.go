@@ -16,8 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// withdraw takes away the access that the plan no longer grants. It deletes obsolete objects, and applies the plan to
-// existing ones, which may allow too much. It returns the objects that remain to be applied.
+// withdraw takes away the access that the plan no longer grants. It deletes obsolete objects. It also updates the planned
+// objects that already exist, because their old content may allow too much. It returns the objects that remain to be
+// applied.
 func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
 	release, err := acquire(ctx, t.worker.withdrawals)
 	if err != nil {
@@ -43,8 +44,8 @@ func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject,
 	return missing, joinErrors(errs)
 }
 
-// deleteIfDifferent deletes an object whose change cannot be applied, because it may allow more
-// than the plan.
+// deleteIfDifferent deletes a role or binding that differs from the plan. It is called when the object could not be updated,
+// because the old content may allow more than the plan does.
 func (c *connection) deleteIfDifferent(ctx context.Context, p *policyObject) error {
 	var found metav1.Object
 	var err error
@@ -82,8 +83,8 @@ func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []p
 	return t.deleteObsolete(ctx, c, limitResources, list, make(map[objectID]bool))
 }
 
-// deleteObsolete deletes objects of the cloud, of this or earlier generations, that are not in the
-// plan. It adds the others to kept.
+// deleteObsolete deletes the cloud's objects that are not in the plan, unless their generation is later than the task's. It
+// adds the objects that it does not delete to kept.
 func (t *task) deleteObsolete(
 	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool,
 ) error {
@@ -100,7 +101,7 @@ func (t *task) deleteObsolete(
 	})
 }
 
-// eachObject visits the objects of these kinds with the cloud's label, and continues after errors.
+// eachObject calls do for each object of these kinds that has the cloud's label. It continues after errors.
 func (t *task) eachObject(
 	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, do func(objectID, *metav1.PartialObjectMetadata, uint64) error,
 ) error {

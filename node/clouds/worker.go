@@ -31,7 +31,7 @@ type worker struct {
 	cancel     context.CancelFunc
 
 	wake        chan struct{} // wake signals that the state may have changed.
-	driftDue    chan struct{} // driftDue moves the next drift check forward.
+	driftDue    chan struct{} // driftDue makes the next drift check run early.
 	requests    chan struct{} // requests is the semaphore for submitting CSRs.
 	objects     chan struct{} // objects is the semaphore for applying objects.
 	withdrawals chan struct{} // withdrawals is a separate semaphore, so that withdrawing access waits for no other work.
@@ -45,7 +45,7 @@ type worker struct {
 	namespaceLocks   map[string]*sync.Mutex
 	reportedAt       map[rowKey]time.Time
 	waited           map[rowKey]bool   // waited has the rows that may have a wait reason in the state.
-	otherClusterSeen bool              // otherClusterSeen is set while rows may have to get or lose CodeOtherCluster.
+	otherClusterSeen bool              // otherClusterSeen is set while CodeOtherCluster may need setting or clearing.
 	drifted          map[rowKey]uint64 // drifted has the generation of each row whose plan must be applied again.
 }
 
@@ -63,7 +63,7 @@ func newWorker(r *run, key clusterKey) *worker {
 	}
 }
 
-// update makes the worker read the state again. renewing are the rows to renew.
+// update makes the worker read the replicated state again. renewing lists the certificates that must be renewed.
 func (w *worker) update(renewing []rowKey) {
 	w.mu.Lock()
 	w.renewing = renewing
@@ -100,8 +100,8 @@ func (w directRoute) run(ctx context.Context) {
 	}
 }
 
-// assign starts missing tasks and cancels unnecessary ones, except those that are recording their
-// result, which end on their own.
+// assign starts the tasks that are missing and cancels those that are no longer needed. It does not cancel a task that is
+// recording its result, because that task ends on its own.
 func (w directRoute) assign(ctx context.Context, owned *sync.WaitGroup) {
 	view := w.session.View()
 	w.mu.Lock()
@@ -174,8 +174,8 @@ func (w *worker) ended(t *task) {
 	w.poke()
 }
 
-// prioritize counts a certificate as about to be issued, until done is called. The creation of other objects waits for such
-// certificates (see task.waitForCertificates).
+// prioritize marks a certificate as about to be issued, until done is called. Tasks wait for such certificates before they
+// create other objects (see task.waitForCertificates).
 func (w *worker) prioritize() (done func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -207,7 +207,8 @@ func (w *worker) row(key rowKey) (*fsm.View, *fsmpb.Certificate, *fsmpb.LogicalC
 	return view, row, cloudOf(view, row)
 }
 
-// rowIn returns the row with this key. It returns nil if the row was deleted, or if its reference now names another cluster.
+// rowIn returns the row with this key. It returns nil if the row was deleted, or if its cluster reference now points to
+// another cluster than this worker's.
 func (w *worker) rowIn(view *fsm.View, key rowKey) *fsmpb.Certificate {
 	row := view.CertificateFor(key.project, key.cloud, key.reference, key.user)
 	if keyOf(row) != key || clusterOf(row) != w.key {

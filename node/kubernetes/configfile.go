@@ -16,8 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// mentionedField finds the name of a field in an error of client-go. Only the name is shown, because those errors also
-// quote the field's value, which can be a key in place of a file name, or a URL with a password.
+// mentionedField finds the name of a kubeconfig field in an error of client-go. We show only that name, because the error
+// also quotes the field's value. The value may be secret: a private key pasted in place of a file name, or a URL with a
+// password.
 var mentionedField = regexp.MustCompile(`client-key|client-cert|certificate-authority|proxy-url|context|server|exec`)
 
 // fromFile reads the current context of a kubeconfig.
@@ -62,8 +63,8 @@ func fromFile(name string, files *reload.Files) (*rest.Config, error) {
 	return config, nil
 }
 
-// embedMarked checks whether a file begins with a byte-order mark, which client-go cannot read. If so, it stores the
-// decoded text in data and clears name.
+// embedMarked works around client-go's inability to read files that begin with a byte-order mark. If the file *name has such
+// a mark, embedMarked stores the decoded content in *data and clears *name, so that client-go uses the data instead.
 func embedMarked(name *string, data *[]byte) {
 	raw, err := textfile.ReadUpTo(*name, textfile.MaxDocument)
 	defer clear(raw)

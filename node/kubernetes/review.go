@@ -37,7 +37,7 @@ const requestTimeout = 10 * time.Second
 // dialTimeout bounds the time to connect. It is also the interval of keep-alive probes.
 const dialTimeout = 5 * time.Second
 
-// A TokenReview names the pod of a service account's token in these extra fields (KEP-1205, KEP-4193).
+// In a TokenReview, these extra fields identify the pod that a service-account token is bound to (KEP-1205, KEP-4193).
 const (
 	extraPodName = "authentication.kubernetes.io/pod-name"
 	extraPodUID  = "authentication.kubernetes.io/pod-uid"
@@ -45,12 +45,12 @@ const (
 
 const serviceAccountPrefix = "system:serviceaccount:"
 
-// Config returns the connection settings from a kubeconfig file, or [InCluster], without
-// connecting. Errors wrap [ErrConfig]. It rejects settings that would trust any server, because
-// that server decides which pods exist.
+// Config returns the settings for connecting to Kubernetes, but does not connect. source is the path of a kubeconfig, or
+// [InCluster]. Config rejects settings that skip the verification of the API server, because Keysteward relies on the API
+// server to learn which pods exist. Errors wrap [ErrConfig]. log may be nil.
 //
-// The settings contain a transport instead of credentials. The transport is reloaded when the kubeconfig or a file that it
-// names changes. Only a different server address requires a restart. log may be nil.
+// The result contains a transport instead of credentials. The transport is reloaded when the kubeconfig changes, or any file
+// that the kubeconfig refers to. Only a change of the server address requires a restart.
 func Config(source string, log *slog.Logger) (*rest.Config, error) {
 	var first *rest.Config
 	transport, err := reload.NewTransport("--kubernetes", log, func(files *reload.Files) (reload.Transport, error) {
@@ -95,7 +95,8 @@ type idleCloser struct{ http.RoundTripper }
 // CloseIdleConnections implements reload.Transport.
 func (t idleCloser) CloseIdleConnections() { utilnet.CloseIdleConnectionsFor(t.RoundTripper) }
 
-// requireTLS requires an authenticated server, except on loopback.
+// requireTLS returns an error unless the connection uses TLS and verifies the server. Plain HTTP is allowed only for a
+// loopback address.
 func requireTLS(config *rest.Config) error {
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
@@ -144,7 +145,7 @@ func (r *Reviewer) Review(ctx context.Context, token string) (podtoken.Pod, erro
 	return r.podOf(status)
 }
 
-// errorText describes an error without parts of the request.
+// errorText describes an error without quoting any part of the request.
 func errorText(err error) string {
 	if reason := apierrors.ReasonForError(err); reason != metav1.StatusReasonUnknown {
 		return string(reason)
@@ -157,7 +158,7 @@ func errorText(err error) string {
 	}
 }
 
-// podOf takes the pod's name and UID from the review only, never from the token.
+// podOf returns the pod that a token belongs to. It takes the pod's name and UID from the review, never from the token.
 func (r *Reviewer) podOf(status authentication.TokenReviewStatus) (podtoken.Pod, error) {
 	reject := func(format string, args ...any) (podtoken.Pod, error) {
 		return podtoken.Pod{}, fmt.Errorf("%w: %s", podtoken.ErrRefused, fmt.Sprintf(format, args...))

@@ -8,7 +8,8 @@ import (
 	"slices"
 )
 
-// Accept is the Accept header that makes /api and /apis return all resources in one response (aggregated discovery).
+// Accept is the value of the Accept header that makes /api and /apis return all resources in one response (aggregated
+// discovery).
 const Accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList," +
 	"application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList"
 
@@ -18,7 +19,7 @@ type Catalog struct {
 	clusterRoles []string
 }
 
-// served is a resource in one version of an API group.
+// served describes a resource that the API server serves in one version of an API group.
 type served struct {
 	group        string
 	Resource     string   `json:"resource"`
@@ -42,8 +43,8 @@ type discoveryList struct {
 	} `json:"items"`
 }
 
-// Parse returns the catalog of a cluster from the names of its ClusterRoles and its responses to
-// [Accept].
+// Parse builds the catalog of a cluster. It takes the names of the cluster's ClusterRoles, and the responses to discovery
+// requests that were sent with the header [Accept].
 func Parse(clusterRoles []string, responses ...[]byte) (*Catalog, error) {
 	c := &Catalog{clusterRoles: clusterRoles}
 	for _, response := range responses {

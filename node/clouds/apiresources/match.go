@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// Mismatch is a name that matches nothing in a cluster.
+// Mismatch describes a name in a permission or quota that matches nothing in a cluster.
 type Mismatch struct {
 	// Name is the name as it was given. Text says what is wrong with it and what would match.
 	Name, Text string
-	// Permanent is false if something that is installed later may match.
+	// Permanent is false if the name may match later, after an extension has been installed in the cluster.
 	Permanent bool
 }
 
@@ -22,7 +22,7 @@ var onlyInRules = []string{"*", "users", "groups", "uids", "userextras", "signer
 // checkedInNamespace lists the cluster-wide resources for which a Role can have an effect.
 var checkedInNamespace = []string{"namespaces", "clusterroles"}
 
-// Rule returns the resources of an RBAC rule that match in none of its API groups.
+// Rule checks an RBAC rule. It returns a mismatch for each resource that matches nothing in any of the rule's API groups.
 func (c *Catalog) Rule(groups, resources []string, namespaced bool) []Mismatch {
 	var list []Mismatch
 	for _, name := range resources {
@@ -91,7 +91,8 @@ func groupsText(groups ...string) string {
 	return strings.Join(names, " or ")
 }
 
-// Quota returns the object counts of a quota (count/RESOURCE.GROUP) that count nothing.
+// Quota checks the limits of the form count/RESOURCE.GROUP in a quota. It returns a mismatch for each limit whose resource
+// does not exist in a namespace.
 func (c *Catalog) Quota(hard map[string]string) []Mismatch {
 	var list []Mismatch
 	for _, name := range slices.Sorted(maps.Keys(hard)) {

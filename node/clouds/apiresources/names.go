@@ -42,8 +42,9 @@ func CheckResource(name string) error {
 	return nil
 }
 
-// CheckVerb returns an error if the verb is never checked in these API groups. Any lower-case verb is accepted for a group
-// that can contain custom resources. So is a verb with a hyphen or a colon, which some features of Kubernetes use.
+// CheckVerb returns an error if Kubernetes never checks the verb in these API groups. It accepts any lower-case verb if one
+// of the groups can contain custom resources. It also accepts a lower-case verb with a hyphen or a colon, because some
+// features of Kubernetes use such verbs.
 func CheckVerb(verb string, groups []string) error {
 	custom := slices.ContainsFunc(groups, isExtensible) || strings.ContainsAny(verb, "-:")
 	if slices.Contains(verbs, verb) || custom && verb == strings.ToLower(verb) && !strings.ContainsAny(verb, "*,") {
@@ -52,12 +53,13 @@ func CheckVerb(verb string, groups []string) error {
 	return fmt.Errorf("invalid verb %q: expected one of %s", verb, strings.Join(verbs[:commonVerbs], ", "))
 }
 
-// standardQuota matches the limits that Kubernetes accepts without a slash.
+// standardQuota matches the quota names without a slash that Kubernetes accepts.
 var standardQuota = regexp.MustCompile(`^((requests\.|limits\.)?(cpu|memory|ephemeral-storage)|requests\.storage|` +
 	`(requests\.)?hugepages-.+|` +
 	`pods|services(\.nodeports|\.loadbalancers)?|replicationcontrollers|resourcequotas|secrets|configmaps|persistentvolumeclaims)$`)
 
-// IsCount reports whether a limit of a quota counts things. Kubernetes requires a whole number for such a limit.
+// IsCount reports whether the quota limit with this name is a count, as opposed to an amount of CPU, memory or storage.
+// Kubernetes requires a whole number for a count.
 func IsCount(name string) bool {
 	if strings.Contains(name, "/") {
 		return !strings.HasPrefix(name, "requests.") && !strings.Contains(name, "kubernetes.io/")

@@ -10,19 +10,19 @@ import (
 )
 
 var (
-	// ErrForeign means that the object with the recorded name is not the recorded CSR, but belongs to another party. Such an
-	// object is reported and not deleted.
+	// ErrForeign means that a CSR with the expected name exists in Kubernetes, but belongs to another party. Such a CSR is
+	// reported and not deleted.
 	ErrForeign = errors.New("the CSR in Kubernetes is not the recorded one")
-	// ErrReplaced means that the object has another UID than the recorded one: our CSR was deleted
-	// and another party created one of the same name. It wraps [ErrForeign].
+	// ErrReplaced means that the CSR in Kubernetes has a different UID than the one we recorded: our CSR was deleted, and
+	// another party created one with the same name. It wraps [ErrForeign].
 	ErrReplaced = fmt.Errorf("%w: replaced", ErrForeign)
 	// ErrDecided means that the CSR was denied or failed, which is final.
 	ErrDecided = errors.New("the CSR was denied or failed")
 )
 
-// Approve returns nil if we may approve the object that Kubernetes has under the recorded name. Errors name the field that
-// differs and wrap [ErrForeign], [ErrReplaced] or [ErrDecided]. They wrap [ErrRequest] if the recorded request itself must
-// not be approved. Approve does not check whether the object is approved already; [Progress] does.
+// Approve returns nil if we may approve got, the CSR that was read from Kubernetes. Otherwise the error says what is wrong,
+// and wraps [ErrForeign], [ErrReplaced] or [ErrDecided]. It wraps [ErrRequest] if the request in w itself must not be
+// approved. Approve does not check whether the CSR is already approved; [Progress] does.
 func Approve(w Wanted, got *certificates.CertificateSigningRequest) error {
 	if err := Ours(w, got); err != nil {
 		return err
@@ -38,8 +38,8 @@ func Approve(w Wanted, got *certificates.CertificateSigningRequest) error {
 	return nil
 }
 
-// Ours returns nil if the object in Kubernetes is the recorded CSR. Errors name the field that differs and wrap
-// [ErrForeign] or [ErrReplaced].
+// Ours returns nil if got, the object in Kubernetes, is the CSR that w describes. Otherwise the error says which field
+// differs, and wraps [ErrForeign] or [ErrReplaced].
 func Ours(w Wanted, got *certificates.CertificateSigningRequest) error {
 	if got == nil {
 		return fmt.Errorf("%w: not found", ErrForeign)

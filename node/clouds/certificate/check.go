@@ -29,15 +29,15 @@ var (
 const (
 	// Skew is how far the signer's clock may be ahead of ours.
 	Skew = 5 * time.Minute
-	// MaxChain limits a certificate with its chain, in bytes of PEM.
+	// MaxChain is the maximum size of a PEM-encoded certificate together with its chain, in bytes.
 	MaxChain = 64 << 10
-	// maxLinks limits the certificates in a chain.
+	// maxLinks is the maximum number of certificates in a chain.
 	maxLinks = 10
 
 	certificateBlock = "CERTIFICATE"
 )
 
-// Issued is the response of a signer and what it must match.
+// Issued holds the certificate that a signer returned, and the values that the certificate is checked against.
 type Issued struct {
 	// PEM is the certificate, optionally followed by intermediate certificates.
 	PEM []byte
@@ -58,14 +58,14 @@ type Leaf struct {
 	NotBefore, NotAfter time.Time // Both times are in UTC.
 }
 
-// Check reports whether an issued certificate may be stored and served. It must have the requested
-// key and exactly the requested common name, no organization, allow client authentication, not be a
-// CA certificate, be valid at Now (it may begin [Skew] later) and chain to Authority. Errors wrap
-// one of the variables above.
+// Check returns an error unless an issued certificate may be stored and served. The certificate must have the requested key,
+// exactly the requested common name and no organization. It must allow client authentication, and must not be a CA
+// certificate. It must be valid at i.Now, although its validity may begin up to [Skew] later. Finally, it must chain to
+// i.Authority. Errors wrap one of the variables above.
 //
-// A cluster may sign client certificates with a different CA than its server certificate, and its kubeconfig has only the
-// server's CA. So the chain is checked last, and the leaf is also returned with [ErrOtherAuthority]. In that case
-// everything else is correct, and the caller decides.
+// A cluster may use different CAs for client certificates and for its server certificate, and its kubeconfig contains only
+// the server's CA. So Check verifies the chain last, and returns the leaf even if the error is [ErrOtherAuthority]. In that
+// case all other checks have passed, and the caller decides whether to accept the certificate.
 func Check(i Issued) (Leaf, error) {
 	chain, err := parseChain(i.PEM)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"strings"
 )
 
-// Algorithm is a kind of key, by its name in the API.
+// Algorithm is a key algorithm. Its value is the name that the API uses.
 type Algorithm string
 
 const (
@@ -40,7 +40,7 @@ var (
 	ErrZeroed = errors.New("the key was cleared from memory")
 )
 
-// ParseAlgorithm returns an algorithm by its name, ignoring case; the default for the empty name.
+// ParseAlgorithm returns the algorithm with this name, ignoring case. For an empty name it returns the default algorithm.
 // The error wraps [ErrAlgorithm].
 func ParseAlgorithm(name string) (Algorithm, error) {
 	for _, known := range []Algorithm{ECDSAP256, RSA4096, Ed25519} {
@@ -54,7 +54,7 @@ func ParseAlgorithm(name string) (Algorithm, error) {
 	return "", fmt.Errorf("%w, not %.64q", ErrAlgorithm, name)
 }
 
-// Key is a private key that prints as redacted; only PKCS8 and PEM return it. It is safe for
+// Key is a private key that is redacted when it is printed. Only the methods PKCS8 and PEM reveal it. A Key is safe for
 // concurrent use, except during Zero.
 type Key struct {
 	// inner is a pointer to a pointer, so that fmt prints an address and not the key: fmt follows only one pointer.
@@ -88,8 +88,8 @@ func GenerateKey(algorithm Algorithm) (Key, error) {
 	return newKey(key, algorithm)
 }
 
-// ParseKey copies a key in PKCS#8, DER (RFC 5958). The error wraps [ErrKey] and contains nothing of
-// the input.
+// ParseKey parses a DER-encoded PKCS#8 key (RFC 5958) and returns a copy of it. The error wraps [ErrKey] and contains no
+// part of the input.
 func ParseKey(pkcs8 []byte) (Key, error) {
 	parsed, err := x509.ParsePKCS8PrivateKey(pkcs8)
 	if err != nil {
@@ -123,7 +123,7 @@ func newKey(key crypto.Signer, algorithm Algorithm) (Key, error) {
 	return Key{inner: &inner}, nil
 }
 
-// data returns the key's data; the zero value has none.
+// data returns the key's data. For the zero Key, the result is empty.
 func (k Key) data() *keyBytes {
 	if k.inner == nil {
 		return &keyBytes{}

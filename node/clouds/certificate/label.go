@@ -29,8 +29,8 @@ const (
 	AnnotationReference = "keysteward.io/reference"
 )
 
-// Owner identifies what an object belongs to: one generation of a logical cloud, in the cluster of one reference. Project,
-// Cloud and Reference are the names that the API uses.
+// Owner identifies the logical cloud that a Kubernetes object belongs to, including the cloud's generation and the cluster
+// reference. Project, Cloud and Reference are the names that the API uses.
 type Owner struct {
 	ClusterID  string
 	Project    string
@@ -71,7 +71,7 @@ func (o Owner) ObjectName(kind, name string) string {
 	return ObjectName(o.CloudID(), o.Generation, kind, name)
 }
 
-// RequestName returns the [RequestName] of the owner's CSR in this round.
+// RequestName returns the [RequestName] of the owner's CSR. round numbers the attempts to get a certificate.
 func (o Owner) RequestName(round uint64, random [8]byte) string {
 	return RequestName(o.ClusterID, o.Project, o.Cloud, o.Reference, o.Generation, round, random)
 }

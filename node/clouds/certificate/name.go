@@ -46,10 +46,12 @@ func CheckUser(user string) error {
 	return nil
 }
 
-// CommonName returns the Kubernetes user name of a cloud's user: up to 32 bytes of the user, cut
-// between characters, a colon, and 16 hexadecimal digits of SHA-256 over cluster ID, project,
-// cloud, user and generation. It has at most 49 bytes (X.509 allows 64 characters) and differs
-// between generations, clouds and Keysteward clusters. The user must be valid by [CheckUser].
+// CommonName returns the name by which Kubernetes knows a cloud's user. The name has the form USER:HASH. USER is the first
+// 32 bytes of the user name at most, cut at a character boundary. HASH is 16 hexadecimal digits of the SHA-256 of cluster
+// ID, project, cloud, user and generation.
+//
+// The result has at most 49 bytes (X.509 allows 64 characters). It differs between generations, clouds and Keysteward
+// clusters. The user must pass [CheckUser].
 func CommonName(clusterID, project, cloud, user string, generation uint64) string {
 	sum := digest(generation, clusterID, project, cloud, user)
 	return cut(user, userInName) + ":" + hex.EncodeToString(sum[:8])
@@ -62,9 +64,10 @@ func CloudID(clusterID, project, cloud string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// RequestName returns the name of a CSR, which is unique for each cloud, generation, reference, round (attempt to get a
+// RequestName returns the name of a CSR. The name is unique for each cloud, generation, reference, round (attempt to get a
 // certificate) and random value. The random value keeps other parties from predicting the name. The name is a DNS-1123
-// subdomain of at most 97 characters. It has at most 63 as long as generation and round have six digits together.
+// subdomain of at most 97 characters. If generation and round together have no more than six digits, it has at most 63
+// characters.
 func RequestName(clusterID, project, cloud, reference string, generation, round uint64, random [8]byte) string {
 	sum := digest(0, reference)
 	return fmt.Sprintf("keysteward-%s-g%d-%x-r%d-%x",
@@ -81,8 +84,8 @@ func ObjectName(cloudID string, generation uint64, kind, name string) string {
 // lower32 encodes 64 bits in 13 characters. With hexadecimal digits, the longest object name would exceed 63 characters.
 var lower32 = base32.NewEncoding("0123456789abcdefghijklmnopqrstuv").WithPadding(base32.NoPadding)
 
-// digest returns SHA-256 over the parts, each preceded by its length, and the number. Lengths and
-// number are 8 bytes, big-endian.
+// digest returns the SHA-256 hash of the parts, followed by the number. Each part is preceded by its length. The lengths and
+// the number are encoded as 8 bytes, big-endian.
 func digest(number uint64, parts ...string) [sha256.Size]byte {
 	var text []byte
 	for _, part := range parts {
@@ -92,7 +95,7 @@ func digest(number uint64, parts ...string) [sha256.Size]byte {
 	return sha256.Sum256(binary.BigEndian.AppendUint64(text, number))
 }
 
-// cut shortens a text to limit bytes or less, between characters.
+// cut shortens a text to at most limit bytes, without splitting a character.
 func cut(text string, limit int) string {
 	if len(text) <= limit {
 		return text

@@ -27,13 +27,15 @@ const (
 	StateForeign State = "foreign"
 )
 
-// maxReason limits the reason of a state, in bytes.
+// maxReason is the maximum length of the reason that Progress returns, in bytes.
 const maxReason = 512
 
-// Progress returns the state of a recorded CSR, and the reason in one printable line of at most 512
-// bytes: the condition's reason and message, and who set them if Kubernetes knows. The reason is
-// empty for StatePending and StateIssued. An object that is not ours ([Ours]) is StateForeign
-// regardless of its conditions. A certificate takes precedence over conditions.
+// Progress returns the state of the CSR got, and the reason for that state. The reason is one printable line of at most 512
+// bytes. It contains the reason and the message of the CSR's condition and, if Kubernetes knows it, who set the condition.
+// The reason is empty for StatePending and StateIssued.
+//
+// A CSR that is not ours ([Ours]) is StateForeign, whatever its conditions are. Otherwise a CSR with a certificate is
+// StateIssued, whatever its conditions are.
 func Progress(w Wanted, got *certificates.CertificateSigningRequest) (State, string) {
 	if err := Ours(w, got); err != nil {
 		return StateForeign, printable(err.Error())

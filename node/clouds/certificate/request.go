@@ -14,15 +14,15 @@ import (
 // requestBlock is the PEM type of a request (RFC 7468).
 const requestBlock = "CERTIFICATE REQUEST"
 
-// ErrRequest is wrapped by errors of [CheckRequest]: these bytes must not be signed.
+// ErrRequest is wrapped by errors of [CheckRequest]. It means that the request must not be signed.
 var ErrRequest = errors.New("unexpected certificate request")
 
 // oidCommonName is the attribute commonName (X.520).
 var oidCommonName = asn1.ObjectIdentifier{2, 5, 4, 3}
 
-// Request returns a PKCS#10 request (RFC 2986) in DER, signed by the key, with only a common name:
-// no organization, which Kubernetes would treat as a group, no other names, no extensions. The
-// error wraps [ErrZeroed] after Key.Zero.
+// Request returns a DER-encoded PKCS#10 request (RFC 2986) that is signed by the key. The request contains a common name,
+// but no other names and no extensions. In particular it has no organization, which Kubernetes would treat as a group. After
+// Key.Zero, the error wraps [ErrZeroed].
 func Request(key Key, commonName string) ([]byte, error) {
 	signer, err := key.signer()
 	if err != nil {
@@ -41,8 +41,8 @@ func RequestPEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: requestBlock, Bytes: der})
 }
 
-// CheckRequest returns an error unless a request in DER has a valid signature and is exactly for this common name and
-// public key (SubjectPublicKeyInfo, DER). The error wraps [ErrRequest].
+// CheckRequest returns an error unless a DER-encoded request has a valid signature and contains exactly this common name and
+// this public key (SubjectPublicKeyInfo, DER). The error wraps [ErrRequest].
 func CheckRequest(der []byte, commonName string, spki []byte) error {
 	request, err := x509.ParseCertificateRequest(der)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 
 const manager = "rsync"
 
-// job is one call of InstallApp or UninstallApp for a context.
+// job is one call of InstallApp or UninstallApp for an AppContext.
 type job struct {
 	*Rsync
 
@@ -121,8 +121,8 @@ func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, er
 	return live, nil // The real rsync also drops the errors of a patch.
 }
 
-// approve approves a CSR, and copies its status to etcd through a ResourceBundleState. The real rsync tracks every context
-// in that way; this fake tracks only CSRs.
+// approve approves a CSR, and copies its status to etcd through a ResourceBundleState. The real rsync does this for the
+// objects of every AppContext, but this fake does it only for CSRs.
 func (j job) approve(csr *unstructured.Unstructured, approval object) error {
 	conditions, _, _ := unstructured.NestedSlice(csr.Object, "status", "conditions")
 	csr.Object["status"] = object{"conditions": append(conditions, approval)}

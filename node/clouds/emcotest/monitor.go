@@ -47,7 +47,7 @@ type Monitor struct {
 	edits map[string]Edit
 }
 
-// Edit returns the entries to report in place of a CSR.
+// Edit lets a test falsify the monitor's report. It receives the real CSR and returns the entries to report instead.
 type Edit func(*certificates.CertificateSigningRequest) []*certificates.CertificateSigningRequest
 
 // StartMonitor installs the CRD, and runs a monitor until the test ends.
@@ -102,7 +102,7 @@ func (m *Monitor) SetEdit(clusterID string, edit Edit) {
 	m.edits[clusterID] = edit
 }
 
-// Report writes the status of a ResourceBundleState, if it exists and has a CSR.
+// Report copies a CSR into the status of the named ResourceBundleState. It does nothing if either of them does not exist.
 func (m *Monitor) Report(ctx context.Context, name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

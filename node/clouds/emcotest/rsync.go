@@ -22,11 +22,11 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Rsync serves InstallApp and UninstallApp for one Kubernetes cluster. Like the real one it stops at
-// the first object that it cannot apply, overwrites what kubectl applied, approves any CSR, deletes
-// namespaces, and reports success even if patches or deletions failed. Deleting a missing object fails.
+// Rsync is a fake rsync that serves InstallApp and UninstallApp for one Kubernetes cluster. It copies the quirks of the real
+// rsync. It stops at the first object that it cannot apply, overwrites what kubectl applied, approves any CSR, and deletes
+// namespaces. It fails to delete an object that is missing. It reports success even if patches or deletions failed.
 type Rsync struct {
-	// Address is its host and port.
+	// Address is the host and port on which the fake listens.
 	Address string
 	// Away makes the Kubernetes cluster unreachable, Down makes rsync itself unavailable, and NoDelete makes deletions fail.
 	Away, Down, NoDelete atomic.Bool
@@ -81,7 +81,7 @@ func (r *Rsync) serve(_ any, stream grpc.ServerStream) error {
 	return stream.SendMsg(wrapperspb.Bool(true))
 }
 
-// Queue has the effect of a call of InstallApp or UninstallApp.
+// Queue queues an AppContext, as a call of InstallApp (if install is set) or UninstallApp would.
 func (r *Rsync) Queue(id string, install bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,7 +116,7 @@ func (r *Rsync) next(id string) (install, more bool) {
 	return false, false
 }
 
-// interrupted reports whether an UninstallApp waits.
+// interrupted reports whether a call of UninstallApp is queued for the AppContext, or the test has ended.
 func (r *Rsync) interrupted(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,7 +130,7 @@ func (r *Rsync) Idle() bool {
 	return len(r.queues) == 0
 }
 
-// Keys returns the keys in etcd that have a prefix, with the prefix removed.
+// Keys returns the keys in etcd that begin with prefix, with the prefix removed.
 func (r *Rsync) Keys(prefix string) ([]string, error) {
 	response, err := r.kv.Range(r.ctx, &etcd.RangeRequest{Key: []byte(prefix + "\x00"), RangeEnd: []byte(prefix + "\xff"), KeysOnly: true})
 	var keys []string

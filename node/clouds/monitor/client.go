@@ -93,7 +93,7 @@ func (c *Client) List(ctx context.Context, o metav1.ListOptions) (*certificates.
 	}
 	list := &certificates.CertificateSigningRequestList{ListMeta: bundles.ListMeta}
 	for _, b := range bundles.Items {
-		// The caller deletes CSRs by these names, so they must be ours.
+		// The caller deletes the CSRs in this list, so include only names that are ours.
 		if name := b.Annotations[annotationRequest]; b.Name == bundleName(name) &&
 			strings.HasPrefix(name, "keysteward-"+b.Labels[certificate.LabelCloud]+"-") {
 			list.Items = append(list.Items, certificates.CertificateSigningRequest{

@@ -28,7 +28,7 @@ const (
 	methodUninstall = "/installapp/UninstallApp"
 )
 
-// errRejected means that rsync works, but did not queue a context.
+// errRejected means that rsync responded, but refused to queue an AppContext.
 var errRejected = errors.New("rsync rejects it")
 
 // Client is a connection to rsync and to one member of its etcd. After an error, the caller should dial again, which finds
@@ -75,7 +75,7 @@ func dial(address string, t *TLS, options []grpc.DialOption) (*grpc.ClientConn, 
 	if config != nil {
 		transport = credentials.NewTLS(config)
 	}
-	// gRPC's own dialer would use proxies, and take the host "unix" for a socket.
+	// Use a plain TCP dialer. gRPC's own dialer would use proxies, and would mistake a host named "unix" for a Unix socket.
 	tcp := func(ctx context.Context, _ string) (net.Conn, error) {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
 	}
@@ -120,8 +120,8 @@ func (c *Client) Ping(ctx context.Context) error {
 	return failure("rsync", c.rsync, err)
 }
 
-// call asks rsync to queue a context. It uses protobuf's wrapper types, which have the same encoding as the first fields of
-// rsync's messages.
+// call asks rsync to queue an AppContext. Instead of rsync's own message types it uses protobuf's wrapper types, which are
+// encoded like the first field of each of those messages.
 func (c *Client) call(ctx context.Context, method, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -12,18 +12,19 @@ import (
 )
 
 var (
-	// ErrFenced means that a later call of [Client.Claim] has replaced this claim.
+	// ErrFenced means that [Client.Claim] was called again for the same cluster, so this [Cluster] may no longer write to
+	// etcd.
 	ErrFenced = errors.New("another leader writes to etcd now")
-	// errChanged means that rsync has begun to work on a context since it was read.
+	// errChanged means that rsync has begun to work on an AppContext since we read it from etcd.
 	errChanged = errors.New("the context changed")
 )
 
-// Cluster manages the contexts that one Keysteward cluster has for one Kubernetes cluster. It is not safe for concurrent
-// use, and must not be used after an error.
+// Cluster manages the AppContexts that one Keysteward cluster has written for one Kubernetes cluster. It is not safe for
+// concurrent use, and must not be used after an error.
 type Cluster struct {
 	// Pause returns the backoff before a call is repeated after this many attempts.
 	Pause func(attempts int) time.Duration
-	// LastWrite is when a context was last written, retired or deleted.
+	// LastWrite is when an AppContext was last written to etcd, marked for removal or deleted.
 	LastWrite time.Time
 
 	client   *Client
@@ -33,7 +34,7 @@ type Cluster struct {
 	contexts map[string]*tracked
 }
 
-// tracked is a context and what this leader has tried with it.
+// tracked is the record of an AppContext, together with this leader's attempts to install or remove it.
 type tracked struct {
 	Record
 
@@ -58,9 +59,11 @@ func (c *Cluster) due(a *attempts) bool {
 	return true
 }
 
-// Claim makes etcd reject all further writes under earlier claims, and reads the records. The function confirm must fail
-// unless the caller is the leader. It runs between reading and replacing the claim, so a former leader cannot replace its
-// successor's claim, no matter where it was paused.
+// Claim makes the caller the only Keysteward node that may write this cluster's AppContexts, and reads their records. It
+// overwrites a key in etcd, called the claim. etcd then rejects all writes that depend on an earlier claim.
+//
+// The function confirm must fail unless the caller is the leader. Claim calls it after reading the old claim and before
+// replacing it. So a former leader cannot replace the claim of its successor, no matter where its process was paused.
 func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string, confirm func() error) (*Cluster, error) {
 	k := &Cluster{client: c, name: provider + "+" + cluster, contexts: make(map[string]*tracked), LastWrite: time.Now()}
 	k.prefix = ownKeys + clusterID + "/" + k.name + "/"
@@ -88,7 +91,7 @@ func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string,
 	return k, nil
 }
 
-// Check returns an error unless both servers respond and the claim holds.
+// Check returns an error unless rsync and etcd respond and no later call of [Client.Claim] has replaced our claim.
 func (c *Cluster) Check(ctx context.Context) error {
 	found, err := c.client.read(ctx, get(c.prefix))
 	if err != nil || found.revision(c.prefix) != c.claim {
@@ -97,7 +100,7 @@ func (c *Cluster) Check(ctx context.Context) error {
 	return c.client.Ping(ctx)
 }
 
-// Records returns the records of all contexts, sorted by ID.
+// Records returns the records of all our AppContexts, sorted by ID.
 func (c *Cluster) Records() []Record {
 	list := make([]Record, 0, len(c.contexts))
 	for _, id := range slices.Sorted(maps.Keys(c.contexts)) {
@@ -106,10 +109,10 @@ func (c *Cluster) Records() []Record {
 	return list
 }
 
-// Has reports whether a context was written.
+// Has reports whether we have an AppContext with this ID in etcd.
 func (c *Cluster) Has(id string) bool { return c.contexts[id] != nil }
 
-// Exists reports whether rsync has created the objects of a context, and their removal has not begun.
+// Exists reports whether rsync has created the objects of an AppContext, and we have not begun to remove them.
 func (c *Cluster) Exists(ctx context.Context, id string) (bool, error) {
 	t := c.contexts[id]
 	s, err := c.read(ctx, id)
@@ -125,8 +128,8 @@ func (c *Cluster) read(ctx context.Context, id string) (*state, error) {
 	return &state{l, found}, nil
 }
 
-// commit writes if the claim holds and rsync has not touched the context. If the claim was lost, the
-// next read reports that.
+// commit writes to etcd, provided that no other leader has claimed the cluster and rsync has not touched the AppContext
+// since s was read. commit cannot tell the two failures apart, but the next read detects a lost claim.
 func (c *Cluster) commit(ctx context.Context, s *state, writes ...*etcd.RequestOp) error {
 	status := s.root + "status/"
 	response, err := c.client.txn(ctx, &etcd.TxnRequest{

@@ -36,7 +36,8 @@ type TLS struct {
 	Key         string `json:"key,omitempty"`
 }
 
-// Check returns the first invalid field by its JSON name. The error quotes no value.
+// Check validates the configuration, and returns the JSON name of the first invalid field. The error never contains the
+// field's value.
 func (c *Config) Check() (field string, err error) {
 	switch n := len(c.EtcdEndpoints); {
 	case !isAddress(c.Address):
@@ -65,7 +66,7 @@ func isAddress(address string) bool {
 	return err == nil && n > 0 && (net.ParseIP(host) != nil || len(validation.IsDNS1123Subdomain(name)) == 0)
 }
 
-// config returns nil for a connection without TLS.
+// config builds the TLS configuration. It returns nil if t is nil, which means a connection without TLS.
 func (t *TLS) config() (*tls.Config, error) {
 	if t == nil {
 		return nil, nil

@@ -16,42 +16,44 @@ import (
 
 const app = "logical-cloud"
 
-// Contexts that contain objects of these kinds are treated specially.
+// AppContexts that contain objects of these kinds are treated specially.
 const (
 	KindNamespace = "Namespace"
 	KindRequest   = "CertificateSigningRequest"
 )
 
-// Record describes one of our contexts. It is written to etcd together with the context.
+// Record is our own metadata about an AppContext. It is written to etcd together with the AppContext.
 type Record struct {
-	// ID is the context's ID, from [ID]. Two contexts must never contain the same object.
+	// ID is the AppContext's ID, from [ID]. Two AppContexts must never contain the same object.
 	ID string `json:"id"`
-	// Version changes when a context with this ID must be written and applied again. Only the contexts of namespaces and the
-	// results of [Context.InPlaceOf] have a version.
+	// Version changes when the AppContext must be written and applied again under the same ID. It is set only for the
+	// AppContexts of namespaces and for the results of [Context.InPlaceOf].
 	Version string `json:"version,omitempty"`
-	// Project, Cloud, Generation and Slot tell the caller what the context belongs to.
+	// Project, Cloud and Generation identify the logical cloud that the AppContext belongs to. Slot is the caller's name for
+	// the planned object that the AppContext contains.
 	Project    string `json:"project,omitempty"`
 	Cloud      string `json:"cloud,omitempty"`
 	Generation uint64 `json:"generation,omitempty"`
 	Slot       string `json:"slot,omitempty"`
-	// Resources are NAME+KIND, in the order in which rsync applies them.
+	// Resources lists the objects in the form NAME+KIND, in the order in which rsync applies them.
 	Resources []string `json:"resources"`
 
-	// Retired is set before the context is uninstalled. Incomplete is set if its last object had not been applied by then.
+	// Retired is set just before rsync is asked to uninstall the AppContext. Incomplete is set if rsync had not applied the
+	// last object of the AppContext by then.
 	Retired    bool `json:"retired,omitempty"`
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Emptied means that the objects were stripped of their content. They grant nothing, and are applied only so that rsync
 	// can delete them.
 	Emptied bool `json:"emptied,omitempty"`
 
-	// Step is the current form of a namespace's context: stepCreate or stepLabel. Created means that we created the namespace.
-	// Labels are the labels that we last gave it.
+	// Step is stepCreate or stepLabel. Created means that we created the namespace. Labels are the labels that we last gave
+	// the namespace. These three fields are used only for the AppContext of a namespace.
 	Step    string            `json:"step,omitempty"`
 	Created bool              `json:"created,omitempty"`
 	Labels  map[string]string `json:"labels,omitempty"`
 }
 
-// Has reports whether the context contains an object of a kind.
+// Has reports whether the AppContext contains an object of this kind.
 func (r *Record) Has(kind string) bool {
 	return slices.ContainsFunc(r.Resources, func(name string) bool { return strings.HasSuffix(name, "+"+kind) })
 }
@@ -63,7 +65,7 @@ type Context struct {
 	objects []any
 }
 
-// ID derives a context ID from the JSON of the parts. Like EMCO's IDs, it is a decimal number of 63 bits.
+// ID derives the ID of an AppContext by hashing the JSON of the parts. Like EMCO's IDs, it is a 63-bit number in decimal.
 func ID(parts ...any) string {
 	sum := sha256.Sum256([]byte(jsonText(parts)))
 	return strconv.FormatUint(binary.BigEndian.Uint64(sum[:])>>1, 10)
@@ -75,8 +77,8 @@ func (c *Context) Add(o *kubeclient.ApplyConfiguration) {
 	c.objects = append(c.objects, o)
 }
 
-// InPlaceOf returns a context that gives the object of the old context the content of c's object, by a patch. Both contexts
-// must have exactly one object. The result has the ID of the old context, and the ID of c as its version.
+// InPlaceOf returns an AppContext that patches the object of old so that it has the content of the object of c. Both
+// AppContexts must have exactly one object. The result keeps the ID of old, and uses the ID of c as its version.
 func (c *Context) InPlaceOf(old Record) *Context {
 	next := &Context{Record: c.Record}
 	next.Version = c.ID
@@ -102,7 +104,7 @@ func (c *Context) AddRequest(w certificate.Wanted) error {
 	return nil
 }
 
-// layout holds the etcd keys of a context.
+// layout holds the etcd keys of an AppContext.
 type layout struct{ root, active, cluster, clusterName string }
 
 func layoutOf(id, cluster string) layout {

@@ -9,11 +9,11 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// These are the prefixes of the keys in etcd.
+// These are the prefixes of the etcd keys that this package uses.
 const (
 	ownKeys     = "/keysteward/"
 	contextKeys = "/context/"
-	activeKeys  = "/activecontext/" // The keys below it name the contexts that rsync has queued or is working on.
+	activeKeys  = "/activecontext/" // rsync has a key here for each AppContext that is queued or in progress.
 )
 
 // entries holds the keys and values that one transaction has read.
@@ -54,7 +54,7 @@ func get(key string) *etcd.RequestOp {
 	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestRange{RequestRange: &etcd.RangeRequest{Key: []byte(key)}}}
 }
 
-// getAll reads the keys with a prefix that ends with a slash.
+// getAll returns an operation that reads all keys with this prefix. The prefix must end with a slash.
 func getAll(prefix string) *etcd.RequestOp {
 	op := get(prefix)
 	op.GetRequestRange().RangeEnd = endOf(prefix)

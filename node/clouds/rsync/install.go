@@ -13,29 +13,31 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/monitor"
 )
 
-// rereadAfter is how long a context that was seen applied is not read again.
+// rereadAfter is how long we assume that an applied AppContext is still applied before we read it from etcd again.
 const rereadAfter = time.Minute
 
-// Progress is how far rsync is with a context.
+// Progress says how far rsync has got with an AppContext.
 type Progress struct {
 	Done bool
 	// Unreachable means that rsync cannot connect to the Kubernetes cluster.
 	Unreachable bool
 	// Problem describes the last failure.
 	Problem string
-	// Reported has the CSRs of the context.
+	// Reported has the status of the AppContext's CSRs, as EMCO's monitor reported it.
 	Reported monitor.Status
-	// Labels are those that we have given a namespace.
+	// Labels are the labels that we have set on the namespace, if the AppContext belongs to one.
 	Labels map[string]string
 }
 
-// Install takes the next step to have a context applied, without waiting for rsync.
+// Install takes the next step toward getting an AppContext applied. It does not wait for rsync, so the caller repeats it
+// until the result is Done.
 func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) {
 	t := c.contexts[want.ID]
 	switch {
 	case t == nil:
 		t = &tracked{}
-	// The context is being removed but is wanted again, as after a restore. The removal must finish first.
+	// The AppContext is being removed but is wanted again, for example after a backup was restored. The removal must finish
+	// before it can be installed again.
 	case t.Retired || t.Emptied:
 		p, err := c.Remove(ctx, want.ID)
 		p.Done = false
@@ -63,8 +65,8 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 	return t.progress(s, done, err)
 }
 
-// progress builds the result of a step. An error that concerns only this context is not returned, so that it does not stop
-// the other contexts.
+// progress builds the result of an installation or removal step. It does not return errors that affect only this AppContext,
+// so that the caller continues with the other AppContexts.
 func (t *tracked) progress(s *state, done bool, err error) (Progress, error) {
 	p := Progress{Done: done && err == nil, Unreachable: !done && s.unreachable(), Reported: s.reported()}
 	if errors.Is(err, errRejected) {
@@ -80,7 +82,8 @@ func (t *tracked) progress(s *state, done bool, err error) (Progress, error) {
 	return p, err
 }
 
-// write replaces all keys of a context and its record in one transaction, and queues it.
+// write replaces the record and all etcd keys of an AppContext in one transaction. It then asks rsync to install the
+// AppContext.
 func (c *Cluster) write(ctx context.Context, s *state, t *tracked, want *Context) error {
 	values := want.values(s.layout)
 	writes := []*etcd.RequestOp{put(c.prefix+want.ID, want.Record)}
@@ -100,7 +103,8 @@ func (c *Cluster) write(ctx context.Context, s *state, t *tracked, want *Context
 	return c.callIfDue(ctx, &t.install, methodInstall, t.ID)
 }
 
-// installAgain queues a context that failed, or that its writer did not queue.
+// installAgain asks rsync again to install an AppContext. This is needed if the installation failed, or if the AppContext
+// was written to etcd but rsync never queued it.
 func (c *Cluster) installAgain(ctx context.Context, s *state, t *tracked) error {
 	if s.status() == instantiateFailed {
 		if !t.Emptied {

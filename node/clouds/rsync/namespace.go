@@ -11,21 +11,22 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// rsync cannot read objects for us, and its patch removes whatever kubectl applied earlier. So we must not patch a
-// namespace that we did not create. To ensure that, the context of a namespace has two forms, and each change begins with
-// stepCreate.
+// We must not patch a namespace that we did not create, because rsync's patch removes whatever kubectl applied earlier. But
+// rsync cannot read objects for us, so we cannot simply check who created a namespace. Instead, the AppContext of a
+// namespace takes one of these two forms, and every change begins with stepCreate.
 const (
-	// stepCreate creates the namespace, and then a marker in it: a RoleBinding without subjects. If the namespace exists, the
-	// step fails and leaves it untouched.
+	// stepCreate creates the namespace, and then a marker object in it. The marker is a RoleBinding without subjects. If the
+	// namespace already exists, this step fails and leaves the namespace untouched.
 	stepCreate = "create"
-	// stepLabel follows if we created the namespace earlier. It first applies the marker without its role, which is valid only
-	// as a patch of an existing marker. If another party has created the namespace again, the marker is missing, and rsync
-	// stops before it changes the labels.
+	// stepLabel sets the labels of a namespace that we created earlier. Before that, it applies the marker without a role
+	// reference. Kubernetes accepts this only as a patch of an existing marker. So if another party has deleted and
+	// recreated the namespace, the marker is missing, and rsync stops before it changes the labels.
 	stepLabel = "label"
 )
 
-// InstallNamespace takes the next step to create a namespace with labels, or to set the labels if we created the namespace
-// earlier. It also reports Done if neither is possible. [Progress.Labels] says which labels were set.
+// InstallNamespace takes the next step toward creating a namespace with these labels. If we created the namespace earlier,
+// it updates the labels instead. If it can do neither, it still reports Done. [Progress.Labels] says which labels were
+// actually set.
 func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string, labels map[string]string) (Progress, error) {
 	t := c.contexts[want.ID]
 	if t == nil {
@@ -61,8 +62,9 @@ func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string
 	return p, err
 }
 
-// RetryNamespace makes [Cluster.InstallNamespace] start again, unless its backoff is still running. It is needed because
-// rsync does not report whether a creation failed because the namespace exists or for another reason.
+// RetryNamespace makes [Cluster.InstallNamespace] try again to create the namespace. It does nothing during the backoff
+// after the previous retry. Retries are needed because rsync does not report why a creation failed, so we cannot tell
+// whether the namespace exists.
 func (c *Cluster) RetryNamespace(id string) {
 	if t := c.contexts[id]; t != nil && c.due(&t.rewrite) {
 		t.again = true
@@ -70,8 +72,9 @@ func (c *Cluster) RetryNamespace(id string) {
 	}
 }
 
-// namespaceResult combines the record with the result of the context's last run. It uses the marker's status, because that
-// survives a repeated call: the repetition fails at the namespace, before it reaches the marker.
+// namespaceResult works out whether we created the namespace and which labels we set, from the record and from rsync's last
+// run. It relies on the marker's status, because a repeated run does not overwrite that status: the repeated run fails at
+// the namespace and never reaches the marker.
 func (s *state) namespaceResult(r *Record, namespace, marker string) (created bool, labels map[string]string) {
 	justCreated := r.Step == stepCreate && s.statusOf(marker) == applied
 	switch {
@@ -134,6 +137,6 @@ func markerObject(id, namespace string) *kubeclient.ApplyConfiguration {
 	return kubeclient.NewApplyConfiguration(rbac.SchemeGroupVersion, kindMarker, meta)
 }
 
-// isNamespace reports whether the context belongs to a namespace. That includes contexts of earlier Keysteward versions,
-// which have no step and patch any namespace.
+// isNamespace reports whether the AppContext belongs to a namespace. This includes AppContexts from earlier Keysteward
+// versions, which have no Step and patch the namespace no matter who created it.
 func (r *Record) isNamespace() bool { return r.Step != "" || r.Has(KindNamespace) }

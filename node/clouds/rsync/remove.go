@@ -5,10 +5,10 @@ import (
 	"context"
 )
 
-// Remove takes the next step to delete the objects of a context, and then the context.
+// Remove takes the next step toward deleting the objects of an AppContext, and then the AppContext itself.
 //
-// A context with a Namespace is never uninstalled, only deleted from etcd: rsync would delete the
-// namespace with its content, even if another party has created it again.
+// An AppContext with a Namespace is only deleted from etcd, and never uninstalled. Uninstalling would make rsync delete the
+// namespace with all its content, even if another party has recreated the namespace in the meantime.
 func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 	t := c.contexts[id]
 	s, err := c.read(ctx, id)
@@ -28,12 +28,13 @@ func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 	return t.progress(s, true, err)
 }
 
-// finished reports whether the context can be deleted from etcd.
+// finished reports whether the removal is complete, so that the AppContext can be deleted from etcd.
 func (t *tracked) finished(s *state) bool {
 	return !s.busy() && (t.isNamespace() || !s.started() && !t.patches() || s.uninstalled() && s.removed(&t.Record))
 }
 
-// patches reports whether the objects may exist although rsync has not applied the context.
+// patches reports whether the AppContext may modify objects that were created earlier. Such objects can exist even if rsync
+// has not applied this AppContext.
 func (r *Record) patches() bool { return r.Emptied || r.Version != "" }
 
 func (t *tracked) notDeleted() string {
@@ -48,10 +49,12 @@ func (c *Cluster) uninstall(ctx context.Context, s *state, t *tracked) error {
 		if t.Emptied || !s.unreachable() || s.status() != instantiating {
 			return nil
 		}
-		// Interrupt rsync, or it would apply the context when the cluster returns.
+		// rsync is waiting for an unreachable cluster. Interrupt it with the uninstall call below. Otherwise it would apply
+		// the AppContext when the cluster is reachable again.
 	case s.status() == terminated:
-		// The objects may remain, or may have been missing. rsync does not say which, and does not
-		// uninstall twice. Applying them without content withdraws access, and makes them exist.
+		// rsync finished, but failed to delete some objects. Either they still exist or they were already missing; rsync
+		// does not say which, and it does not uninstall twice. So apply the objects again with empty content. That withdraws
+		// any access they grant, and ensures that they exist for the next attempt to delete them.
 		if !c.due(&t.rewrite) {
 			return nil
 		}
@@ -67,8 +70,8 @@ func (c *Cluster) uninstall(ctx context.Context, s *state, t *tracked) error {
 	return c.callIfDue(ctx, &t.uninstall, methodUninstall, t.ID)
 }
 
-// retire records in etcd that the context is being removed, so that all later leaders finish the removal. They must,
-// because calls to rsync cannot be fenced: a former leader's UninstallApp may still arrive.
+// retire records in etcd that the AppContext is being removed, so that every later leader finishes the removal. A removal
+// can never be called off, because an UninstallApp call of a former leader may still reach rsync at any time.
 func (c *Cluster) retire(ctx context.Context, s *state, t *tracked) error {
 	if t.Retired {
 		return nil

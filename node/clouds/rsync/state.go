@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// rsync writes these statuses for contexts (first group) and for their resources (second group).
+// rsync writes these statuses to etcd. The first group describes AppContexts, and the second group describes their objects.
 const (
 	created           = "Created"
 	instantiating     = "Instantiating"
@@ -22,7 +22,7 @@ const (
 	deleted = "Deleted"
 )
 
-// state is a context as it was read from etcd.
+// state is a snapshot of one AppContext's keys in etcd.
 type state struct {
 	layout
 	entries
@@ -34,8 +34,8 @@ func (s *state) statusOf(key string) string {
 
 func (s *state) status() string { return s.statusOf(s.root) }
 
-// busy reports whether rsync is working on the context. An active context without a status does not count, because rsync
-// failed to start it.
+// busy reports whether rsync is working on the AppContext. If the AppContext is marked as active but has no status, rsync
+// failed to start it, and it does not count as busy.
 func (s *state) busy() bool { return s.revision(s.active) != 0 && s.status() != "" }
 
 func (s *state) started() bool { return s.busy() || s.status() != "" && s.status() != created }
@@ -46,7 +46,7 @@ func (s *state) unreachable() bool {
 	return value[string](s.entries, s.cluster+"readystatus/") == "Retrying"
 }
 
-// firstNot returns the first resource with another status, or "" if there is none.
+// firstNot returns the name of the first object in r that does not have the given status, or "" if all have it.
 func (s *state) firstNot(status string, r *Record) string {
 	for _, name := range r.Resources {
 		if s.statusOf(s.resource(name)) != status {
@@ -56,15 +56,16 @@ func (s *state) firstNot(status string, r *Record) string {
 	return ""
 }
 
-// complete reports whether the context's last object may have been applied. The last object is the one that grants access
-// or sets a limit.
+// complete reports whether rsync may have applied the last object of the AppContext. The last object is the one that grants
+// access or sets a limit.
 func (s *state) complete(r *Record) bool {
 	status := s.statusOf(s.resource(r.Resources[len(r.Resources)-1]))
 	return status == applied || status == pending
 }
 
-// removed reports whether an uninstalled context has left nothing behind that matters. It checks each object, because rsync
-// reports Terminated even if deletions failed. A CSR may remain, because Kubernetes deletes old CSRs itself.
+// removed reports whether an uninstalled AppContext has left nothing behind that grants access or sets a limit. It checks
+// each object, because rsync reports Terminated even if deletions failed. A leftover CSR is acceptable, because Kubernetes
+// deletes old CSRs itself.
 func (s *state) removed(r *Record) bool {
 	return s.firstNot(deleted, r) == "" || r.Incomplete && !s.complete(r) || r.Has(KindRequest)
 }
@@ -80,7 +81,8 @@ func (s *state) object(key string) (o kubeclient.ApplyConfiguration) {
 	return o
 }
 
-// emptied returns the context with objects that grant and limit nothing.
+// emptied returns a copy of the AppContext whose objects have no rules, subjects or spec, so that they grant and limit
+// nothing.
 func (s *state) emptied(r *Record) *Context {
 	c := &Context{Record: *r}
 	c.Retired = false

@@ -19,12 +19,13 @@ type Reason struct {
 	// Untrusted means that the server did not prove that it is the expected API server. If it is false, the server or the
 	// network is unreachable.
 	Untrusted bool
-	// Detail is the same for repeated errors, so that callers log a problem once.
+	// Detail describes the problem. The same failure always yields the same text, so that callers can avoid logging it
+	// repeatedly.
 	Detail string
 }
 
-// Explain classifies the error of a request without a response. It omits local addresses and ports,
-// which differ each time.
+// Explain classifies the error of a request that got no response. The detail omits local addresses and ports, because they
+// differ on every attempt.
 func Explain(err error) Reason {
 	var (
 		unknown  x509.UnknownAuthorityError

@@ -8,9 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// ApplyConfiguration holds the fields of a server-side apply. The API server removes the fields that the same field manager
-// applied earlier and no longer states, and keeps all others. So empty fields must not be sent, but the types of k8s.io/api
-// would send them.
+// ApplyConfiguration holds the fields to send in a server-side apply. If a field manager omits a field that it applied
+// earlier, the API server removes the field. It keeps all fields that this manager never applied. So empty fields must be
+// left out of the request. The types of k8s.io/api would send them, which is why this type exists.
 type ApplyConfiguration struct {
 	metav1.TypeMeta `json:",inline"`
 

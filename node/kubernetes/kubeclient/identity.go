@@ -28,14 +28,14 @@ func NewSigningRequests(config *rest.Config, httpClient *http.Client) (*SigningR
 	}, nil
 }
 
-// UpdateApproval approves or denies a request by its conditions.
+// UpdateApproval approves or denies a CSR, depending on the conditions in request.
 func (r *SigningRequests) UpdateApproval(
 	ctx context.Context, name string, request *certificates.CertificateSigningRequest, options metav1.UpdateOptions,
 ) (*certificates.CertificateSigningRequest, error) {
 	return r.send(ctx, r.forResource(r.client.Put()).Name(name).SubResource("approval").VersionedParams(&options, parameters).Body(request))
 }
 
-// Reviews authenticates tokens and the client itself (authentication.k8s.io/v1).
+// Reviews asks the API server which user a token, or the client itself, belongs to (authentication.k8s.io/v1).
 type Reviews struct{ client rest.Interface }
 
 // NewReviews creates a client without connecting.
@@ -54,7 +54,7 @@ func (r *Reviews) Token(ctx context.Context, spec authentication.TokenReviewSpec
 	return response.Status, err
 }
 
-// Self returns the user as which the client itself is authenticated.
+// Self returns the user that the API server sees behind this client's credentials.
 func (r *Reviews) Self(ctx context.Context) (authentication.UserInfo, error) {
 	var response authentication.SelfSubjectReview
 	err := r.create(ctx, "selfsubjectreviews", &authentication.SelfSubjectReview{}, &response)
@@ -75,7 +75,7 @@ func (g *Core) Token(ctx context.Context, namespace, account string, seconds int
 	return request.Status.Token, err
 }
 
-// Allowed reports whether the client itself may do something.
+// Allowed asks the API server whether this client's credentials may perform the given action.
 func (g *Core) Allowed(ctx context.Context, what authorization.ResourceAttributes) (bool, error) {
 	review := &authorization.SelfSubjectAccessReview{Spec: authorization.SelfSubjectAccessReviewSpec{ResourceAttributes: &what}}
 	err := g.client.Post().AbsPath("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews").Body(review).Do(ctx).Into(review)

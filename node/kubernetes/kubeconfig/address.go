@@ -4,8 +4,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// ParseAddress is like [Parse], for a cluster to which Keysteward does not connect. It discards the credentials, which may
-// also be missing.
+// ParseAddress is like [Parse], but reads only the cluster's address and CA. It is used for clusters that Keysteward does
+// not connect to itself. Credentials are optional and are discarded.
 func ParseAddress(data []byte) (Cluster, error) {
 	text, err := Decode(data)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// ErrEmpty means that a [Cluster] is not from [Parse].
+// ErrEmpty means that a [Cluster] was not created by [Parse].
 var ErrEmpty = errors.New("the cluster has no kubeconfig")
 
 // Public is the part of a registered cluster that may be stored and shown unencrypted.
@@ -21,7 +21,8 @@ type Public struct {
 	Server string
 	// TLSServerName is the name in the server's certificate, if it is not the host of Server.
 	TLSServerName string
-	// CA has the certificates of the CAs that may sign the server's certificate, in PEM. It is empty for public CAs.
+	// CA holds the PEM certificates of the CAs that may sign the server's certificate. It is empty if the server uses a
+	// public CA.
 	CA []byte
 }
 
@@ -41,9 +42,9 @@ type credential struct {
 	canonical        []byte
 }
 
-// Canonical returns the smallest equivalent kubeconfig, with everything embedded, for encrypted
-// storage; [Parse] returns the same Cluster for it. It contains secrets, and the caller must clear
-// this copy. It is nil for a Cluster that is not from Parse.
+// Canonical returns a minimal, self-contained kubeconfig for the cluster, which is meant to be stored encrypted. Passing it
+// to [Parse] yields the same Cluster. The result is a copy that contains secrets, and the caller must clear it. It is nil
+// for a Cluster that was not created by Parse.
 func (c Cluster) Canonical() []byte {
 	if c.secret == nil {
 		return nil
@@ -64,10 +65,12 @@ func (c Cluster) NotAfter() time.Time {
 	return certificate
 }
 
-// Config returns the configuration for client-go. It depends only on the kubeconfig, not on the
-// environment (such as proxies) or on files. The caller sets limits, timeouts and the user agent.
-// Because it sets a proxy function, client-go does not share connections between clients of one
-// configuration: keep one client per cluster. The error is [ErrEmpty].
+// Config returns the configuration for client-go. The result depends only on the kubeconfig, and not on files or on the
+// environment (such as proxy settings). The caller sets rate limits, timeouts and the user agent. The only error is
+// [ErrEmpty].
+//
+// The configuration has a proxy function, which stops client-go from sharing connections between clients. So keep one client
+// per cluster.
 func (c Cluster) Config() (*rest.Config, error) {
 	if c.secret == nil {
 		return nil, ErrEmpty

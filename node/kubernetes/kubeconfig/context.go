@@ -9,9 +9,9 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Current returns the cluster and the user of the current context. If no context is current and the file has exactly one,
-// that one becomes current. The error is a [*Refused]. howToSelect is the advice that the error gives on selecting a
-// context.
+// Current returns the cluster and the user of the kubeconfig's current context. If no context is selected and there is
+// exactly one, Current selects it. The error is a [*Refused]. howToSelect is included in the error to tell the user how to
+// select a context.
 func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Cluster, *clientcmdapi.AuthInfo, error) {
 	names := slices.Sorted(maps.Keys(config.Contexts))
 	if config.CurrentContext == "" && len(names) == 1 {
@@ -39,7 +39,7 @@ func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Clu
 	return cluster, user, checkRedacted(cluster, user)
 }
 
-// listed quotes the first names for an error.
+// listed formats up to ten names for an error message.
 func listed(names []string) string {
 	const most = 10
 	var quoted []string

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// MaxSize is the maximum size of a kubeconfig in bytes, before base64.
+// MaxSize is the maximum size of a kubeconfig in bytes, not counting any base64 encoding of the whole file.
 const MaxSize = 256 << 10
 
 // Decode is like [Unwrap], but rejects a kubeconfig that is larger than [MaxSize].
@@ -25,8 +25,8 @@ func Decode(data []byte) ([]byte, error) {
 	return text, err
 }
 
-// Unwrap returns the text of a kubeconfig in UTF-8. It may be in base64 (RFC 4648, either alphabet,
-// with or without padding and line breaks), or in the manifest of a Secret. The error is a [*Refused].
+// Unwrap returns the text of a kubeconfig in UTF-8. The input may be plain text, the manifest of a Secret that contains the
+// kubeconfig, or base64 (RFC 4648, either alphabet, with or without padding and line breaks). The error is a [*Refused].
 func Unwrap(data []byte) ([]byte, error) {
 	text, err := decodeText(data)
 	if err != nil {
@@ -66,7 +66,7 @@ func tooLarge() error {
 		"--minify --flatten --raw)", MaxSize>>10))
 }
 
-// fromBase64 decodes both alphabets, with or without padding.
+// fromBase64 decodes standard or URL-safe base64, with or without padding.
 func fromBase64(text []byte) ([]byte, error) {
 	plain := make([]byte, 0, len(text))
 	for _, c := range text {

@@ -17,17 +17,17 @@ as for "keysteward kubeconfig get". Or request a kubeconfig with an embedded cer
 type Plugin struct {
 	// Project and Cloud name the logical cloud.
 	Project, Cloud string
-	// User is passed as --user. It is empty for the default user, and the flag is then omitted, because released versions of
-	// the command do not know it.
+	// User is passed to the command as --user. It is empty for the default user. The flag is then omitted, because earlier
+	// releases of the command do not support it.
 	User string
 	// Args are further arguments, such as "--server" and a URL. They are stored in a file, so they
 	// must not contain secrets.
 	Args []string
 }
 
-// RenderExec returns the same kubeconfig as [Render], but with a credential plugin instead of
-// certificates and keys: it contains no secrets and remains valid after renewals. Every reference
-// has its own user, named as by Render. Errors wrap [ErrRender].
+// RenderExec is like [Render], but the kubeconfig calls a credential plugin instead of containing certificates and keys. So
+// the kubeconfig contains no secrets, and stays valid when certificates are renewed. Every cluster reference has its own
+// user entry, which is named in the same way as in Render. Errors wrap [ErrRender].
 func RenderExec(user, namespace string, plugin Plugin, entries []Entry) ([]byte, error) {
 	if plugin.Project == "" || plugin.Cloud == "" {
 		return nil, fmt.Errorf("%w: the plugin requires a project and a cloud", ErrRender)

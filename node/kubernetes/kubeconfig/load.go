@@ -16,16 +16,16 @@ import (
 // it contains the input.
 var lineNumber = regexp.MustCompile(`line \d{1,7}`)
 
-// wrongType finds the field in client-go's error about a value of the wrong type. wrongKind finds the kind in its error
-// about a manifest that is not a kubeconfig.
+// wrongType extracts the field name from client-go's error about a value of the wrong type. wrongKind extracts the kind from
+// client-go's error about a manifest that is not a kubeconfig.
 var (
 	wrongType = regexp.MustCompile(`cannot unmarshal (array|bool|number|object|string) into Go struct field \w*\.([-.\w]{1,80}) of type`)
 	wrongKind = regexp.MustCompile(`^no kind "([A-Z][A-Za-z]{1,24})" is registered`)
 )
 
-// Load parses a kubeconfig like kubectl. Its errors are [*Refused] and name a field, an entry or a
-// line. client-go's errors contain whole entries with private keys, so never use clientcmd.Load or
-// clientcmd.LoadFromFile where errors are shown.
+// Load parses a kubeconfig in the same way as kubectl. Its errors are of type [*Refused], and point to a field, an entry or
+// a line without quoting secrets. client-go's own errors quote whole entries, including private keys. So never use
+// clientcmd.Load or clientcmd.LoadFromFile where errors are shown.
 func Load(raw []byte) (*clientcmdapi.Config, error) {
 	text, err := textfile.Document(raw)
 	if err != nil {
@@ -65,7 +65,8 @@ type entry struct {
 	} `json:"user"`
 }
 
-// findFault returns an error about the entry that client-go rejects, or nil if it finds none.
+// findFault looks for the entry that made client-go reject a kubeconfig, and returns an error that describes it. It returns
+// nil if it finds no such entry.
 func findFault(text []byte) error {
 	var file struct {
 		Clusters []entry `json:"clusters"`

@@ -40,8 +40,9 @@ func Parse(data []byte) (Cluster, error) {
 	return Cluster{Public: public, secret: &secret}, nil
 }
 
-// DecodePEM converts embedded files to plain UTF-8, because kubectl embeds them in the encoding in which they were saved. A
-// field that cannot be converted is left unchanged, so that its parser rejects it.
+// DecodePEM converts the given kubeconfig fields to plain UTF-8. This is needed because kubectl embeds a PEM file in
+// whatever encoding the file was saved in. A field that cannot be converted is left unchanged, and is rejected later when it
+// is parsed.
 func DecodePEM(fields ...*[]byte) {
 	for _, field := range fields {
 		if text, err := textfile.PEM(*field); err == nil {
@@ -53,7 +54,7 @@ func DecodePEM(fields ...*[]byte) {
 // registered is the name of all entries in a canonical kubeconfig.
 const registered = "registered"
 
-// canonical writes only the fields that Parse understands.
+// canonical returns a minimal kubeconfig that contains only the fields that Parse understands.
 func canonical(public Public, secret *credential) ([]byte, error) {
 	config := clientcmdapi.NewConfig()
 	config.Clusters[registered] = public.cluster()

@@ -10,7 +10,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// maxServer limits a URL, in bytes.
+// maxServer is the maximum length of an API server's URL in bytes.
 const maxServer = 2048
 
 // readCluster returns the public part of the current context's cluster.
@@ -42,8 +42,8 @@ func readCluster(c *clientcmdapi.Cluster) (Public, error) {
 	return Public{Server: c.Server, TLSServerName: c.TLSServerName, CA: ca}, nil
 }
 
-// CheckServer checks the URL of an API server. Its [*Refused] never repeats the URL,
-// which may contain a password.
+// CheckServer checks the URL of an API server. The error is a [*Refused]. It never includes the URL, which may contain a
+// password.
 func CheckServer(server string) error {
 	const field = "cluster.server"
 	if server == "" {

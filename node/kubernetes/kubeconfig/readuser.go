@@ -65,7 +65,8 @@ func checkUser(u *clientcmdapi.AuthInfo) error {
 	return nil
 }
 
-// pair checks that certificate and key, both in PEM, match, and drops anything else.
+// pair checks that a PEM certificate and a PEM private key belong together. It returns both without any other PEM blocks,
+// and the time at which the certificate expires.
 func pair(certificate, key []byte) (cert, private []byte, notAfter time.Time, err error) {
 	cert, leaf, err := certificates("user.client-certificate-data", certificate, true)
 	if err != nil {

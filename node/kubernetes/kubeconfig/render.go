@@ -15,7 +15,7 @@ var ErrRender = errors.New("cannot create a kubeconfig")
 
 // Entry is a cluster reference in the kubeconfig of a user.
 type Entry struct {
-	// Reference names the cluster in the kubeconfig.
+	// Reference is the name of the cluster reference. The kubeconfig uses it as the name of the cluster.
 	Reference string
 	// Cluster is the public part of the registered cluster.
 	Cluster Public
@@ -34,13 +34,13 @@ func (e Entry) Format(f fmt.State, _ rune) {
 	_, _ = io.WriteString(f, "entry "+e.Reference+" [key redacted]")
 }
 
-// Render returns the kubeconfig of a logical cloud's user, with credentials for every reference. Each cluster is named like
-// its reference. Each context is named "<user>@<reference>" and has the namespace; the first one is current. With a single
-// reference, the user entry is named like the user. With several, each has a user entry that is named like its context. The
-// result is deterministic.
+// Render returns a kubeconfig for a user of a logical cloud, with credentials for each of the cloud's cluster references.
+// Each cluster entry is named after its reference. Each context is named "<user>@<reference>" and uses the given namespace.
+// The first context is the current one. If there is a single reference, the user entry is named after the user. Otherwise
+// each context has its own user entry with the same name as the context. The result is deterministic.
 //
-// Errors wrap [ErrRender]: no entry, a duplicate reference, an empty certificate or key, a key of
-// another certificate, or anything that clientcmd rejects.
+// Errors wrap [ErrRender]. Render fails if there are no entries, if a reference occurs twice, if a certificate or key is
+// empty, if a key does not match its certificate, or if clientcmd rejects the result.
 func Render(user, namespace string, entries []Entry) ([]byte, error) {
 	return render(user, namespace, entries, func(e Entry) (*clientcmdapi.AuthInfo, error) {
 		if e.Token != "" {
@@ -54,7 +54,7 @@ func Render(user, namespace string, entries []Entry) ([]byte, error) {
 	})
 }
 
-// render returns a kubeconfig with the users that credential returns.
+// render builds a kubeconfig. It calls credential to get the user entry for each cluster reference.
 func render(user, namespace string, entries []Entry, credential func(Entry) (*clientcmdapi.AuthInfo, error)) ([]byte, error) {
 	if user == "" || len(entries) == 0 {
 		return nil, fmt.Errorf("%w: user and reference are required", ErrRender)

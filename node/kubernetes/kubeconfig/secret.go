@@ -8,8 +8,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// fromSecret extracts the kubeconfig from the manifest of a Secret. It searches all keys, because Cluster API, vcluster and
-// others each use their own. Any other text is returned as it is.
+// fromSecret extracts the kubeconfig from the manifest of a Secret. It searches all keys of the Secret, because Cluster API,
+// vcluster and other tools each use a different key. If text is not a Secret, it is returned unchanged.
 func fromSecret(text []byte) ([]byte, error) {
 	var secret struct {
 		Kind       string            `json:"kind"`

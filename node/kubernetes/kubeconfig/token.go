@@ -35,7 +35,7 @@ func claimTime(seconds float64) time.Time {
 	return time.Unix(int64(seconds), 0).UTC()
 }
 
-// checkToken rejects what no API server accepts as a token.
+// checkToken rejects tokens that no API server would accept.
 func checkToken(token string) error {
 	const field = "user.token"
 	decoded, _ := base64.StdEncoding.DecodeString(token)

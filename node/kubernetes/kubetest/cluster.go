@@ -126,8 +126,8 @@ func (c *Cluster) Rebuild() {
 // StopSigner stops kube-controller-manager: nothing is signed, no namespace is deleted.
 func (c *Cluster) StopSigner() { c.managers.stop() }
 
-// StartSigner starts kube-controller-manager, which works a second or two later. The API server
-// must be running: kube-controller-manager exits if it waits for it for more than ten seconds.
+// StartSigner starts kube-controller-manager, which begins to work a second or two later. The API server must already be
+// running, because kube-controller-manager exits after waiting ten seconds for it.
 func (c *Cluster) StartSigner() {
 	c.t.Helper()
 	c.managers = start(c.t, c.dir, "kube-controller-manager", c.managerFlags()...)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// StartEtcd starts an etcd of its own that stops with the test, and returns its host and port. The
-// scheme is http, or https with flags for TLS.
+// StartEtcd starts a standalone etcd that stops when the test ends, and returns its host and port. scheme is "http" or
+// "https". With "https", flags must configure TLS.
 func StartEtcd(t testing.TB, scheme string, flags ...string) string {
 	t.Helper()
 	address := "127.0.0.1:" + strconv.Itoa(reservePort(t))

@@ -5,9 +5,9 @@ import (
 	"strconv"
 )
 
-// etcd listens on Unix sockets in the folder of the test, where the processes run: it needs no
-// ports and is not reachable from outside. It requires an address to advertise to other members,
-// which nothing uses.
+// etcd listens on Unix sockets in the test's directory, which is the working directory of all processes. So it needs no
+// ports and is not reachable from outside. etcd also requires an address to advertise. That is etcdNowhere, which nothing
+// connects to.
 const (
 	etcdClients = "unix://clients:0"
 	etcdPeers   = "unix://peers:0"
@@ -28,8 +28,8 @@ func (c *Cluster) startEtcd() {
 		"--listen-peer-urls", etcdPeers, "--initial-advertise-peer-urls", etcdNowhere, "--initial-cluster", "default="+etcdNowhere)
 }
 
-// startServer sets --advertise-address, because the API server fails to detect one on a machine
-// without a network.
+// startServer starts the API server. It sets --advertise-address, because the API server cannot detect its own address on a
+// machine without a network.
 func (c *Cluster) startServer() {
 	c.t.Helper()
 	p := c.pki
@@ -43,8 +43,8 @@ func (c *Cluster) startServer() {
 		"--authorization-mode", "Node,RBAC", "--profiling=false")
 }
 
-// managerFlags raises the request limits of kube-controller-manager, whose default of 20 per second
-// would limit how fast certificates are signed.
+// managerFlags returns the flags of kube-controller-manager. They raise its rate limit, because the default of 20 requests
+// per second would slow down the signing of certificates.
 func (c *Cluster) managerFlags() []string {
 	p := c.pki
 	return []string{

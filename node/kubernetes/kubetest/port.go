@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reservePort reserves a loopback port until the test ends, also while the API server is stopped: a
-// socket that never listens is bound to it, so only processes of the same user that share it
-// (SO_REUSEPORT) can listen there.
+// reservePort reserves a loopback port until the test ends, even while the API server is stopped. It binds a socket to the
+// port, but never listens on that socket. Another process can then listen on the port only if it runs as the same user and
+// sets SO_REUSEPORT.
 func reservePort(t testing.TB) int {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)

@@ -54,7 +54,7 @@ func (p *process) run(started chan<- error) {
 	}
 }
 
-// await waits until the process works, and fails when it exits.
+// await waits until works returns true. It fails the test if the process exits first.
 func (p *process) await(t testing.TB, works func() bool) {
 	t.Helper()
 	require.Eventually(t, func() bool { return p.ended() != nil || works() },
@@ -73,7 +73,7 @@ func (p *process) ended() error {
 	}
 }
 
-// stop terminates the process, and kills it after a second.
+// stop sends SIGTERM to the process, and kills it if it has not exited after a second.
 func (p *process) stop() {
 	p.once.Do(func() {
 		_ = p.cmd.Process.Signal(syscall.SIGTERM)

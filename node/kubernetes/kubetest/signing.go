@@ -15,7 +15,7 @@ import (
 	client "k8s.io/client-go/kubernetes/typed/certificates/v1"
 )
 
-// probe names the CSR that tests whether the cluster signs.
+// probe is the name of the CSR that tests whether the cluster signs certificates.
 const probe = "kubetest-probe"
 
 func (c *Cluster) awaitSigner() {

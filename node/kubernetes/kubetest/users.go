@@ -12,9 +12,8 @@ import (
 	rbac "k8s.io/client-go/kubernetes/typed/rbac/v1"
 )
 
-// UserKubeconfig creates a user whose only cluster-wide permissions are the rules, and returns the
-// path of a kubeconfig like AdminKubeconfig. The rules are in effect when it returns. Each name can
-// be used once.
+// UserKubeconfig creates a user, grants it these rules cluster-wide and nothing else, and returns the path of a
+// self-contained kubeconfig for it. The rules are in effect by the time it returns. Each name can be used only once.
 func (c *Cluster) UserKubeconfig(name string, rules ...rbacv1.PolicyRule) string {
 	c.t.Helper()
 	client, err := rbac.NewForConfig(c.Admin)
@@ -46,8 +45,8 @@ func (c *Cluster) bind(name, user, role string) {
 	require.NoError(c.t, err)
 }
 
-// awaitRule waits until the API server applies a rule, which happens a moment after the response
-// that created it.
+// awaitRule waits until the API server enforces an RBAC rule. A new rule takes effect shortly after the request that created
+// it has returned.
 func (c *Cluster) awaitRule(user string, rule *rbacv1.PolicyRule) {
 	c.t.Helper()
 	client, err := access.NewForConfig(c.Admin)
@@ -64,7 +63,7 @@ func (c *Cluster) awaitRule(user string, rule *rbacv1.PolicyRule) {
 	}, startTimeout, 10*time.Millisecond, "%s may not %v", user, rule)
 }
 
-// resourceOf returns one access that a rule allows.
+// resourceOf returns one example of an action that the rule allows.
 func resourceOf(rule *rbacv1.PolicyRule) *authorization.ResourceAttributes {
 	attributes := &authorization.ResourceAttributes{Verb: rule.Verbs[0], Group: rule.APIGroups[0]}
 	attributes.Resource, attributes.Subresource, _ = strings.Cut(rule.Resources[0], "/")

@@ -40,7 +40,7 @@ const (
 // ErrReplaced means that Kubernetes has deleted this process's pod, and another pod now has its name.
 var ErrReplaced = errors.New("pod was replaced by another one of the same name")
 
-// Config names the pod of this process.
+// Config identifies the pod in which this process runs, and says how to reach Kubernetes.
 type Config struct {
 	Kubernetes     *rest.Config
 	Namespace, Pod string
@@ -227,7 +227,7 @@ func sameController(a, b *v1.Pod) bool {
 	return x != nil && y != nil && x.UID == y.UID
 }
 
-// reason describes an error without parts that differ each time.
+// reason describes an error in a text that stays the same when the failure repeats.
 func reason(err error) string {
 	if r := apierrors.ReasonForError(err); r != metav1.StatusReasonUnknown {
 		return string(r)

@@ -15,7 +15,8 @@ const (
 	CodeContainerUnknown = "container-unknown"
 	// CodeNodeUnreachable means that the pod is being deleted, and its Kubernetes node is not ready.
 	CodeNodeUnreachable = "node-unreachable"
-	// CodeReleased means that the holder or an operator released the keys, which is no proof.
+	// CodeReleased means that the pod itself or an operator released the keys. That does not prove that the pod has stopped
+	// signing.
 	CodeReleased = "released"
 	// CodeOtherKubernetes means that the connected Kubernetes cluster is not the one in which the pod ran.
 	CodeOtherKubernetes = "other-kubernetes"
@@ -26,16 +27,17 @@ const (
 // Holder is a pod whose keys are in quarantine, or that is being deleted and still holds keys.
 type Holder struct {
 	Namespace, Name, UID string
-	// Node is the recorded Kubernetes node of the pod, and NodeUID is the UID of that node's object. The out-of-service taint
-	// is proof only if both are known.
+	// Node is the Kubernetes node that was recorded for the pod, and NodeUID is the UID of its Node object. An
+	// out-of-service taint on the node proves that the pod has stopped only if both fields are known.
 	Node, NodeUID string
 	// Lease says when the holder's lease expires, such as "in 3m0s". It is empty without a lease.
 	Lease string
 }
 
-// EndedBy lists what would end a quarantine with this code, or would let a pod that is being deleted release its keys. The
-// most likely event comes first. The last entry is the operator's confirmation, which always works. It is not offered after
-// a restore, because the pod probably still signs.
+// EndedBy lists, for operators, the events that would end a quarantine with this code. For a pod that is being deleted, it
+// lists the events that would release the pod's keys. The most likely event comes first. The last entry is the command by
+// which an operator confirms that the pod has stopped, which always works. That entry is left out after a restore, because
+// the pod is probably still signing.
 func EndedBy(code string, h Holder) (list []string) {
 	taint := ""
 	if h.Node != "" && h.NodeUID != "" {

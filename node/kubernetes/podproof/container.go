@@ -6,8 +6,8 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// reasonStatusUnknown is the reason of a terminated state which the kubelet writes if the runtime
-// no longer knows the container (k8s.io/kubernetes/pkg/kubelet/container).
+// reasonStatusUnknown is the termination reason that the kubelet writes when the container runtime no longer knows a
+// container (k8s.io/kubernetes/pkg/kubelet/container).
 const reasonStatusUnknown = "ContainerStatusUnknown"
 
 // The kubelet gives the condition ContainersReady one of these reasons when it sets a terminal phase
@@ -17,8 +17,8 @@ const (
 	reasonPodFailed    = "PodFailed"
 )
 
-// runningReason returns why a container of the pod may still run, or "" if none can. Containers and statuses must
-// correspond one to one.
+// runningReason returns why a container of the pod may still be running, or "" if none can be. A container without a status,
+// or a status without a container, counts as possibly running.
 func runningReason(pod *core.Pod) string {
 	for _, kind := range []struct {
 		word     string
@@ -87,8 +87,8 @@ func containerRunningReason(s *core.ContainerStatus) string {
 	return ""
 }
 
-// neverStarted reports whether there is no sign that the container ever started. A container that ran and that the runtime
-// has since forgotten still shows a sign: it has a last termination state.
+// neverStarted reports whether the status shows that the container has never started. It is false for a container that ran
+// and that the runtime has since forgotten, because such a container still has a last termination state.
 func neverStarted(s *core.ContainerStatus) bool {
 	if s.ContainerID != "" || s.ImageID != "" || s.RestartCount != 0 || s.Started != nil && *s.Started || s.Ready ||
 		s.LastTerminationState != (core.ContainerState{}) || s.State.Running != nil {

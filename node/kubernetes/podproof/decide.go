@@ -19,11 +19,12 @@ const (
 // Evidence is everything known about a pod.
 type Evidence struct {
 	Presence Presence
-	// LastStatus is the last known status of the pod, if any. The status of another UID is ignored.
+	// LastStatus is the last known status of the pod, if any. Decide ignores it if it belongs to a pod with another UID.
 	LastStatus PodStatus
-	// NodeStatus is the status of the Kubernetes node that now has the name of the pod's node. It is zero if unknown.
+	// NodeStatus is the current status of the pod's Kubernetes node, or zero if unknown. The node is looked up by name, so
+	// the status may belong to a new node that has taken over the name.
 	NodeStatus NodeStatus
-	// NodeUID is the UID that the pod's Kubernetes node had when the pod was recorded. It is empty if unknown.
+	// NodeUID is the UID that the pod's Kubernetes node had when that node was recorded for the pod. It is empty if unknown.
 	NodeUID string
 }
 
@@ -47,18 +48,18 @@ func (k Kind) String() string {
 	return [...]string{"none", "terminating", "quarantine", "terminated", "out-of-service"}[k]
 }
 
-// IsProof reports whether the pod can no longer sign.
+// IsProof reports whether this kind of decision proves that the pod can no longer sign.
 func (k Kind) IsProof() bool { return k == Terminated || k == OutOfService }
 
-// Decision says what the evidence means for a pod's keys. Code and Detail give the reason for a quarantine, or say why a
-// pod that is being deleted has not terminated. For a proof, Detail says what was observed.
+// Decision says what the evidence means for a pod's keys. Code and Detail give the reason for a quarantine, or say why a pod
+// that is being deleted has not terminated. If the pod is proven to have stopped, Detail says what was observed.
 type Decision struct {
 	Kind         Kind
 	Code, Detail string
 }
 
-// Decide decides what the evidence proves about the pod with this UID. Proof of termination remains
-// proof with all later evidence that contains the same status.
+// Decide decides what the evidence proves about the pod with this UID. Once a pod status has proven that the pod terminated,
+// any later evidence with the same status proves it too.
 func Decide(uid string, e Evidence) Decision {
 	if uid == "" || e.LastStatus.UID != uid {
 		e.LastStatus = PodStatus{}
@@ -83,9 +84,9 @@ func Decide(uid string, e Evidence) Decision {
 	}
 }
 
-// outOfService reports whether an operator confirmed that the pod's Kubernetes node is switched off, and whether that node
-// will not restart the pod when it returns. The taint must be on the recorded Kubernetes node, not on a new one of the same
-// name.
+// outOfService reports whether the out-of-service taint proves that the pod has stopped. Two things must hold: an operator
+// has confirmed with the taint that the pod's Kubernetes node is switched off, and the node will not restart the pod when it
+// comes back. The taint must be on the very node that was recorded for the pod, not on a new node with the same name.
 func (e *Evidence) outOfService() bool {
 	last := e.LastStatus
 	node := e.NodeStatus

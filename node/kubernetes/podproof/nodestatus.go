@@ -16,12 +16,12 @@ type NodeStatus struct {
 	Known bool
 	// Ready means that the condition Ready is true: the kubelet has recently reported that it is ready.
 	Ready bool
-	// OutOfService means that the Kubernetes node has the taint node.kubernetes.io/out-of-service, with which an operator
-	// confirms that it is switched off.
+	// OutOfService means that the Kubernetes node has the taint node.kubernetes.io/out-of-service. An operator sets this
+	// taint to confirm that the node is switched off.
 	OutOfService bool
 }
 
-// ReadNode returns the status of a Kubernetes node without keeping its object.
+// ReadNode extracts the status of a Kubernetes node. The result keeps no reference to the Node object.
 func ReadNode(node *core.Node) NodeStatus {
 	return NodeStatus{
 		Name: node.Name, UID: string(node.UID), Known: true,

@@ -30,11 +30,11 @@ type PodStatus struct {
 	UnprovenReason string
 }
 
-// reasonPodGC is the reason of the condition DisruptionTarget that the pod garbage collector
-// sets (k8s.io/kubernetes/pkg/controller/podgc).
+// reasonPodGC is the reason that the pod garbage collector writes into a pod's DisruptionTarget condition
+// (k8s.io/kubernetes/pkg/controller/podgc).
 const reasonPodGC = "DeletionByPodGC"
 
-// ReadPod returns the status of a pod without keeping its object.
+// ReadPod extracts the status of a pod. The result keeps no reference to the Pod object.
 func ReadPod(pod *core.Pod) PodStatus {
 	_, mirror := pod.Annotations[core.MirrorPodAnnotationKey]
 	s := PodStatus{

@@ -25,7 +25,7 @@ type client struct {
 
 func newClient(from *rest.Config, wrap func(http.RoundTripper) http.RoundTripper) (*client, error) {
 	config := rest.CopyConfig(from)
-	// The callers have their own timeouts and rate limits.
+	// Turn off client-go's timeout and rate limit, because the callers set their own.
 	config.Timeout = 0
 	config.QPS = -1
 	config.UserAgent = "keysteward"
@@ -54,8 +54,8 @@ func newClient(from *rest.Config, wrap func(http.RoundTripper) http.RoundTripper
 // close closes idle connections.
 func (c *client) close() { utilnet.CloseIdleConnectionsFor(c.transport) }
 
-// identity returns the UID of the namespace kube-system, which exists in every Kubernetes cluster
-// and is never deleted. It is read consistently, not from a cache.
+// identity returns a value that identifies the Kubernetes cluster: the UID of the namespace kube-system, which exists in
+// every cluster and is never deleted. The read is consistent, and does not come from a cache.
 func (c *client) identity(ctx context.Context) (string, error) {
 	ns, err := c.api.Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
 	if err != nil {

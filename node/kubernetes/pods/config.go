@@ -20,29 +20,31 @@ var ErrConfig = errors.New("invalid pod watcher configuration")
 type Config struct {
 	// Kubernetes is the connection to the cluster that runs the pods.
 	Kubernetes *rest.Config
-	// View returns the applied state of this node. Pods that the state references are remembered after their deletion.
+	// View returns the replicated state as this node has applied it. The watcher remembers a deleted pod for as long as that
+	// state refers to the pod.
 	View func() *fsm.View
 	// Namespaces lists the namespaces to watch. If it is empty, all are watched.
 	Namespaces []string
-	// Node is the ID of this node, recorded in proofs and Events.
+	// Node is the ID of this Keysteward node. It is recorded in proofs of termination and in Kubernetes Events.
 	Node string
-	// RestAfterProof is how long keys stay in quarantine after proof of termination, in cluster time.
+	// RestAfterProof is how long keys stay in quarantine after their pod is proven to have stopped. It is measured in
+	// cluster time.
 	RestAfterProof time.Duration
-	// Logger discards everything by default.
+	// Logger receives the log messages. By default they are discarded.
 	Logger *slog.Logger
-	// Metrics is a new registry by default.
+	// Metrics is where the metrics are registered. The default is a new registry.
 	Metrics prometheus.Registerer
 	// RetryMin and RetryMax bound the backoff after a failure. The defaults are 0.2 and 15 seconds.
 	RetryMin, RetryMax time.Duration
 
 	// wrap lets tests intercept requests.
 	wrap func(http.RoundTripper) http.RoundTripper
-	// now is the clock for remembered pods.
+	// now returns the current time. Tests replace it.
 	now func() time.Time
-	// lagging is how long an existing pod may be missing from the list, because a watch can be slightly behind. If a pod is
-	// missing for longer, the pods are listed again, but at most once per relistPause.
+	// lagging is how long an existing pod may be missing from the watcher's list, since a watch can be slightly behind. If a
+	// pod is missing for longer, the watcher lists the pods again. relistPause is the minimum time between two such lists.
 	lagging, relistPause time.Duration
-	// withdrawAfter is the time from a pod's deletion until its request is withdrawn.
+	// withdrawAfter is how long to wait after a pod was deleted before its pending request for keys is withdrawn.
 	withdrawAfter time.Duration
 }
 

@@ -12,8 +12,9 @@ import (
 // maxLookups limits concurrent reads.
 const maxLookups = 8
 
-// confirmer reads pods that are missing from the list, to confirm that they were deleted. If such a pod still exists, the
-// list is wrong and is read again. The confirmer also reads Kubernetes nodes, for example to confirm a taint.
+// confirmer reads individual pods that are missing from the watcher's list, to confirm that they were deleted. If such a pod
+// still exists, the list is wrong and the pods are listed again. The confirmer also reads Kubernetes nodes, for example to
+// confirm a taint.
 type confirmer struct {
 	w        *Watcher
 	answered chan struct{} // answered signals that there are new results.
@@ -39,8 +40,8 @@ func newConfirmer(w *Watcher) *confirmer {
 	return &confirmer{w: w, answered: make(chan struct{}, 1), wake: make(chan struct{}, 1), wanted: make(map[string]*lookup)}
 }
 
-// begin starts a pass over the state. During the pass, want and wantNode add lookups. The method end then drops the lookups
-// that this pass did not add.
+// begin is called at the start of each iteration of the control loop. During the iteration, want and wantNode request
+// lookups. Afterwards, the method end drops every lookup that was not requested in this iteration.
 func (c *confirmer) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,7 +50,8 @@ func (c *confirmer) begin() {
 
 func (c *confirmer) want(pod *fsmpb.Pod) { c.add(pod.GetUid(), lookup{pod: pod}) }
 
-// wantNode schedules a consistent read of a Kubernetes node. Each pass that still needs the read schedules it again.
+// wantNode schedules a consistent read of a Kubernetes node. The control loop must call it in every iteration for as long as
+// it needs the read.
 func (c *confirmer) wantNode(name string) { c.add("/"+name, lookup{node: name}) }
 
 func (c *confirmer) add(key string, l lookup) {
@@ -99,7 +101,7 @@ func (c *confirmer) run(ctx context.Context) {
 	}
 }
 
-// due returns up to maxLookups lookups that are due, or how long to wait for the next.
+// due returns up to maxLookups lookups that should run now. If there are none, pause is the time until the next one.
 func (c *confirmer) due(now time.Time) (list []*lookup, pause time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,7 +149,8 @@ func (c *confirmer) ask(ctx context.Context, l *lookup) {
 	}
 }
 
-// relistLocked handles a pod that exists although it is not listed.
+// relistLocked handles a pod that exists in Kubernetes but is missing from the watcher's list. The first time, it only
+// schedules another read, because the watch may be behind. After that, it has the pods listed again.
 func (c *confirmer) relistLocked(l *lookup, now time.Time) {
 	l.found++
 	l.failures = 0

@@ -16,27 +16,29 @@ import (
 
 // Session is the leadership session in which the controller runs.
 type Session interface {
-	// View returns the applied state, including everything logged before the session began.
+	// View returns the applied state. It includes every entry that was in the Raft log before the session began.
 	View() *fsm.View
-	// Propose completes the command with version, session and wall clock, and returns its result
-	// once it is applied. After it returns without an error, View shows the change.
+	// Propose fills in the command's version, session and wall-clock time, proposes the command, and returns its result once
+	// it is applied. After Propose returns without an error, View shows the change.
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 
 const (
 	maxObservations = 500 // This many observations fit into one command.
-	// coalesce is how long to collect further changes after the first one.
+	// coalesce is how long the control loop waits after a change, so that it can handle further changes in the same
+	// iteration.
 	coalesce = 20 * time.Millisecond
-	// busyShare throttles the control loop: after a pass, the loop sleeps at least this many times as long as the pass took.
-	// So passes take at most a tenth of the time.
+	// busyShare throttles the control loop. After each iteration, the loop sleeps at least busyShare times as long as the
+	// iteration took. So the loop is busy for at most a tenth of the time.
 	busyShare = 9
-	// maxPause is the longest time between two passes, in case a notification is missed.
+	// maxPause is the longest time between two iterations of the control loop, in case a notification is missed.
 	maxPause = time.Minute
 	// proposeAgainAfter is how long to wait before repeating an observation that did not change the state.
 	proposeAgainAfter = time.Minute
 )
 
-// Controller reports to the state what a [Watcher] observes. It keeps nothing between sessions.
+// Controller writes what a [Watcher] observes to the replicated state. It keeps no state from one leadership session to the
+// next.
 type Controller struct{ w *Watcher }
 
 // Controller returns the controller for the leader.
@@ -81,7 +83,8 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 type run struct {
 	w       *Watcher
 	session Session
-	// proposed holds the time of each recently proposed observation that may not have changed the state.
+	// proposed remembers when recent observations were proposed, so that they are not repeated at once. It contains only
+	// observations that may have left the state unchanged.
 	proposed  map[observationKey]time.Time
 	confirmer *confirmer
 	keyEvents *keyEvents
@@ -103,8 +106,8 @@ func keyOf(o *fsmpb.PodObservation) observationKey {
 	return observationKey{o.GetPod().GetUid(), o.GetFence(), o.GetKind(), o.GetProof().GetKind(), o.GetCode(), o.GetDetail()}
 }
 
-// pass checks every allocation and returns observations that the state lacks, and the identity of
-// the Kubernetes cluster that they come from.
+// pass is one iteration of the control loop. It checks the pod of every allocation, and returns the observations that the
+// replicated state does not have yet. identity says which Kubernetes cluster the observations come from.
 func (r *run) pass(view *fsm.View) (identity string, list []*fsmpb.PodObservation) {
 	now := time.Now()
 	for key, at := range r.proposed {
@@ -133,7 +136,7 @@ func (r *run) pass(view *fsm.View) (identity string, list []*fsmpb.PodObservatio
 }
 
 // checkPod returns the observation to propose for the pod of one allocation. It returns nil if there is nothing new, or if
-// it has to schedule a lookup first.
+// the pod or its Kubernetes node must be read from the API server before anything can be decided.
 func (r *run) checkPod(view *fsm.View, a *fsmpb.Allocation, identity string) *fsmpb.PodObservation {
 	if o := otherClusterObservation(view, a, identity); o != nil {
 		return o
@@ -164,7 +167,7 @@ func (r *run) checkPod(view *fsm.View, a *fsmpb.Allocation, identity string) *fs
 	return o
 }
 
-// listedIdentity returns the identity of the Kubernetes cluster whose pods are listed, or "" if none is.
+// listedIdentity returns the identity of the connected Kubernetes cluster, or "" if no pods have been listed from it yet.
 func (w *Watcher) listedIdentity() string {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -176,7 +179,7 @@ func (w *Watcher) listedIdentity() string {
 	return ""
 }
 
-// propose proposes observations in commands of limited size.
+// propose proposes the observations in batches of at most maxObservations.
 func (r *run) propose(ctx context.Context, identity string, list []*fsmpb.PodObservation) error {
 	for len(list) > 0 {
 		n := min(len(list), maxObservations)
@@ -215,7 +218,8 @@ func (r *run) logObservation(o *fsmpb.PodObservation) {
 			"pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(), "seen", o.GetProof().GetDetail())
 	case fsmpb.PodObservation_KIND_GONE:
 		a := r.session.View().Allocation(o.GetPod().GetNamespace(), o.GetPod().GetName())
-		// The allocation has ended. The remote signer held its keys, so they need no quarantine.
+		// The allocation has already ended. This happens if only the remote signer had the keys, which then need no
+		// quarantine.
 		if a.GetPod().GetUid() != o.GetPod().GetUid() {
 			r.w.log.Info("keys freed", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
 			return

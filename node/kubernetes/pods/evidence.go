@@ -13,17 +13,18 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// confirmationValidFor is how long a consistent read counts as confirmation that a Kubernetes node is out of service.
+// confirmationValidFor is how long we trust a consistent read that found a Kubernetes node to be out of service.
 const confirmationValidFor = 10 * time.Second
 
-// absence is the result of a consistent read of a pod that is not listed.
+// absence records that a consistent read confirmed that a pod no longer exists.
 type absence struct {
 	name     podName
 	presence podproof.Presence // presence is Gone or Replaced.
 }
 
-// evidence returns what the Kubernetes cluster with this identity shows about the pod of an allocation. It sets ask if the
-// pod is not listed and its deletion was not observed. The caller must then have the pod read by Watcher.confirm.
+// evidence returns what is known about the pod of an allocation in the Kubernetes cluster with this identity. If the pod is
+// missing from the watcher's list and no deletion was observed, it sets ask. The caller must then schedule a read of the pod
+// by Watcher.confirm.
 func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evidence, ask bool) {
 	pod := a.GetPod()
 	w.mu.RLock()
@@ -57,9 +58,9 @@ func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evi
 	return e, false
 }
 
-// lastStatusOf returns the last status of a deleted pod. If this node never saw the pod, it builds a status from the
-// allocation. That status may leave ToleratesOutOfService false, because an allocation records the Kubernetes node only for
-// pods that do not tolerate the taint.
+// lastStatusOf returns the last status of a deleted pod. If this Keysteward node never saw the pod, it builds a status from
+// the allocation. It is safe to leave ToleratesOutOfService false in that status, because an allocation records a Kubernetes
+// node only if the pod does not tolerate the taint.
 func (w *Watcher) lastStatusOf(a *fsmpb.Allocation, past *pastPod) podproof.PodStatus {
 	if past != nil {
 		return past.last
@@ -71,7 +72,8 @@ func (w *Watcher) lastStatusOf(a *fsmpb.Allocation, past *pastPod) podproof.PodS
 	return s
 }
 
-// confirm does a consistent read of a pod that is not listed. If the pod is gone or replaced, it remembers that.
+// confirm checks with a consistent read whether a pod that is missing from the watcher's list still exists. If the pod was
+// deleted or replaced, confirm records this in w.absent and returns true.
 func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (gone bool, err error) {
 	w.mu.RLock()
 	before := w.identity
@@ -86,7 +88,8 @@ func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (gone bool, err e
 	case string(found.UID) == pod.GetUid():
 		return false, nil
 	}
-	// The response may have come from a different Kubernetes cluster than the list.
+	// Check the cluster's identity again, because the response may have come from a different Kubernetes cluster than the
+	// list of pods did.
 	now, err := w.client.identity(ctx)
 	if err != nil {
 		return false, err
@@ -115,9 +118,9 @@ func (w *Watcher) isConfirmedOff(status podproof.NodeStatus) bool {
 	return known && confirmed.uid == status.UID && w.cfg.now().Sub(confirmed.at) < confirmationValidFor
 }
 
-// isNodeKnown reports whether the pod's Kubernetes node was read, even if the read found that it does not exist. known is
-// also true without permission to read Kubernetes nodes, because the wait would never end. ask means that a direct read may
-// help, because the watch of Kubernetes nodes may be slightly behind the watch of pods.
+// isNodeKnown reports whether the pod's Kubernetes node has been looked up, even if it turned out not to exist. known is
+// also true if we may not read Kubernetes nodes, because the caller would otherwise wait forever. ask is true if reading the
+// node directly may help, because the watch of nodes can lag slightly behind the watch of pods.
 func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, ask bool) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -169,11 +172,12 @@ func (w *Watcher) relist(namespace string) {
 type Status struct {
 	// Identity identifies the Kubernetes cluster by the UID of its namespace kube-system. It is empty before the first response.
 	Identity string
-	// Code and Detail say why information is missing or outdated. It is empty if it is not.
+	// Code and Detail say why information about pods is missing or outdated. Both are empty if the information is up to
+	// date.
 	Code, Detail string
 	// Pods is the number of watched pods.
 	Pods int
-	// Age is the longest time since the last event of a watch.
+	// Age is the time since the last event on the watch that has been quiet for longest.
 	Age time.Duration
 }
 
@@ -200,8 +204,8 @@ func (w *Watcher) Status() Status {
 	return s
 }
 
-// Check returns a readiness check that never makes the node unready. Without information about pods, the node still serves
-// requests, and no key is taken from a pod.
+// Check returns a readiness check. The check is informational and never makes the node unready: without information about
+// pods, the node still serves requests, and no pod loses its keys.
 func (w *Watcher) Check() node.Check {
 	s := w.Status()
 	if s.Code != "" {

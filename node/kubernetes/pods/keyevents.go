@@ -11,17 +11,17 @@ import (
 )
 
 // keyEvents posts Kubernetes Events about changes of allocations, whatever caused them. It finds the changes by comparing
-// each pass with the previous one.
+// the allocations in each iteration of the control loop with those in the previous iteration.
 //
-// The first pass of a session posts only why pods wait for keys or still hold them, because the previous leader has posted
-// the rest. A change between the two leaders is reported in the next eventPeriod, when Events about lasting states are
-// repeated.
+// In the first iteration of a leadership session, it posts only why pods are waiting for keys or still hold them, because
+// the previous leader has posted everything else. A change that happened between two leaders is reported in the next
+// eventPeriod, when the Events about ongoing states are repeated.
 type keyEvents struct {
 	w           *Watcher
 	pass        int
 	allocations map[podName]*keyState
 	waiting     map[podName]*keyState // waiting has the pods that wait for the keys of an earlier pod of the same name.
-	unreachable map[string]int64      // unreachable has the period of the last EventKeysHeld, by pod UID.
+	unreachable map[string]int64      // unreachable maps a pod's UID to the eventPeriod of its last EventKeysHeld.
 }
 
 // keyState is the last seen state of an allocation or request.
@@ -36,7 +36,7 @@ type keyState struct {
 	period int64 // period is the eventPeriod of the last Event about this state.
 }
 
-// reported reports whether the Event of the previous state still describes this one.
+// reported reports whether no new Event is needed: the state has not changed, and it is not yet time to repeat its Event.
 func (e *keyEvents) reported(was, is *keyState) bool {
 	return was != nil && was.uid == is.uid && was.state == is.state && was.code == is.code && was.proof == is.proof && !e.w.repeats(was.period)
 }
@@ -49,7 +49,7 @@ func newKeyEvents(w *Watcher) *keyEvents {
 
 func (e *keyEvents) begin() { e.pass++ }
 
-// update compares an allocation with its last seen state.
+// update compares an allocation with its state in the previous iteration, and posts Events about the changes.
 func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	pod := a.GetPod()
 	name := podName{pod.GetNamespace(), pod.GetName()}
@@ -94,8 +94,8 @@ func codeOf(a *fsmpb.Allocation) string {
 	return a.GetCode()
 }
 
-// holder describes the pod of an allocation. It omits when the lease expires, so that the text of the Event stays the same
-// and is not posted again at each renewal.
+// holder describes the pod of an allocation. It leaves out the expiry time of the lease. Otherwise the text of the Event
+// would change, and be posted again, each time the lease is renewed.
 func holder(a *fsmpb.Allocation) podproof.Holder {
 	p := a.GetPod()
 	h := podproof.Holder{Namespace: p.GetNamespace(), Name: p.GetName(), UID: p.GetUid(), Node: a.GetNode(), NodeUID: a.GetNodeUid()}
@@ -123,7 +123,7 @@ func deletion(name podName) string {
 	return "kubectl delete pod -n " + name.namespace + " " + name.name
 }
 
-// freeIn returns a phrase that says when keys with proof of termination become free.
+// freeIn returns a phrase that says when the keys become free. The allocation's pod must be proven to have stopped.
 func (e *keyEvents) freeIn(view *fsm.View, a *fsmpb.Allocation) string {
 	//nolint:gosec // bounded by the state
 	left := time.Duration(a.GetFreeAtMs()-min(a.GetFreeAtMs(), view.Meta().GetClusterTimeMs())) * time.Millisecond
@@ -134,7 +134,7 @@ func (e *keyEvents) freeIn(view *fsm.View, a *fsmpb.Allocation) string {
 		left.Round(time.Second))
 }
 
-// postWaiting tells the next pod of the same name why it waits.
+// postWaiting posts an Event on a new pod that is waiting for the keys of an earlier pod with the same name.
 func (e *keyEvents) postWaiting(view *fsm.View, name podName, is *keyState, a *fsmpb.Allocation) {
 	r := view.Request(name.namespace, name.name)
 	if !r.GetBlocked() || r.GetPod().GetUid() == is.uid {
@@ -158,7 +158,7 @@ func (e *keyEvents) postWaiting(view *fsm.View, name podName, is *keyState, a *f
 		now.keys, is.uid, codeOf(a), a.GetDetail(), endedBy(a))
 }
 
-// updateTerminating reports a pod that cannot terminate because its Kubernetes node is unreachable.
+// updateTerminating posts an Event if a pod cannot terminate because its Kubernetes node is unreachable.
 func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) {
 	uid := a.GetPod().GetUid()
 	if d.Kind != podproof.Terminating || d.Code == "" || a.GetRemote() {
@@ -173,7 +173,7 @@ func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) 
 	}
 }
 
-// end reports allocations that no longer exist.
+// end is called after each iteration of the control loop. It posts an Event for each allocation that no longer exists.
 func (e *keyEvents) end(view *fsm.View) {
 	for name, was := range e.allocations {
 		if was.pass != e.pass {

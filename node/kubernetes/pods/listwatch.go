@@ -19,10 +19,11 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// maxRetrySteps is more than enough to double the shortest pause up to the longest.
+// maxRetrySteps limits how often a backoff is doubled. It is more than enough to get from RetryMin to RetryMax.
 const maxRetrySteps = 30
 
-// fewRestarts caps the backoff before a restart at a second or two, because restarts are rare and have unrelated causes.
+// fewRestarts caps the failure count that is used for the backoff before a watch is restarted. This keeps the backoff to a
+// second or two. A longer one would not help, because restarts are rare and have unrelated causes.
 const fewRestarts = 4
 
 // listWatch keeps one list up to date with a watch. The list holds either pods or the Kubernetes nodes.
@@ -64,7 +65,7 @@ func (l *listWatch) run(ctx context.Context) {
 	}
 }
 
-// begin creates the context of one list and watch, which restart cancels.
+// begin creates the context for one run of the reflector. Calling l.restart cancels that context.
 func (l *listWatch) begin(ctx context.Context) (lifetime context.Context, stop context.CancelFunc) {
 	lifetime, stop = context.WithCancel(ctx)
 	l.w.mu.Lock()
@@ -86,9 +87,9 @@ func (l *listWatch) listing(ctx context.Context, o metav1.ListOptions) (runtime.
 	return list, nil
 }
 
-// watching continues a watch, or starts one that begins with the list as events. Only a watch that continues at the same
-// resource version delivers the events that were missed during an outage. So watching retries such a watch until it
-// succeeds, or until the API server no longer has those events.
+// watching opens a watch for the reflector. The watch either resumes at a resource version, or starts afresh and delivers
+// the initial list as events. Only a resumed watch delivers the events that were missed during an outage. So watching
+// retries a resumed watch until it succeeds, or until the API server no longer has those events.
 func (l *listWatch) watching(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	begins := o.ResourceVersion == "" || o.SendInitialEvents != nil && *o.SendInitialEvents
 	for failures := 1; ; failures++ {
@@ -100,7 +101,7 @@ func (l *listWatch) watching(ctx context.Context, o metav1.ListOptions) (watch.I
 	}
 }
 
-// open opens a watch. It refuses to continue from a list that came from another Kubernetes cluster.
+// open opens a watch. It refuses to resume a watch if the stored list came from another Kubernetes cluster.
 func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, begins bool) (watch.Interface, error) {
 	listed, err := l.identify(ctx)
 	if err != nil {
@@ -120,8 +121,8 @@ func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, begins bool)
 	return newWatchFilter(w, l.event), nil
 }
 
-// identify reads the identity of the Kubernetes cluster, and discards everything known if it
-// changed. It reports whether the present list is from that cluster.
+// identify reads the identity of the connected Kubernetes cluster. If the identity has changed, the watcher discards
+// everything it knows. identify reports whether the stored list came from the connected cluster.
 func (l *listWatch) identify(ctx context.Context) (listed bool, err error) {
 	is, err := l.w.client.identity(ctx)
 	if err != nil {
@@ -133,7 +134,8 @@ func (l *listWatch) identify(ctx context.Context) (listed bool, err error) {
 	return l.synced && l.identity == is, nil
 }
 
-// acceptList stores a list if the same Kubernetes cluster is connected before and after it.
+// acceptList calls take to store a list that was just read. It returns an error instead if the identity of the Kubernetes
+// cluster changed while the list was being read.
 func (l *listWatch) acceptList(take func()) error {
 	l.w.mu.RLock()
 	before := l.w.identity
@@ -169,9 +171,9 @@ func (l *listWatch) event(e watch.Event) {
 	}
 }
 
-// noteError records and logs the state of the connection. It strips the type from most errors, so that the reflector takes
-// its normal backoff. Given the original error of a refused connection, the reflector would wait for the API server and
-// ignore its context.
+// noteError records the outcome of a request, and logs it if it differs from the previous outcome. It returns most errors as
+// plain text errors, so that the reflector uses its normal backoff. If the reflector recognized a refused connection, it
+// would wait for the API server and ignore its context.
 func (l *listWatch) noteError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err

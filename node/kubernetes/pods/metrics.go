@@ -51,7 +51,7 @@ func newMetrics(registry prometheus.Registerer, w *Watcher) (*metrics, error) {
 
 func (m *metrics) begin(s Session) { m.session.Store(&s) }
 
-// end stops the export of leader metrics.
+// end stops exporting the metrics that only the leader has.
 func (m *metrics) end() { m.session.Store(nil) }
 
 func (m *metrics) proof(kind fsmpb.Proof_Kind) { m.proofs.WithLabelValues(proofLabel(kind)).Inc() }

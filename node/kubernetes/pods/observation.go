@@ -6,7 +6,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// specificity orders the codes of a quarantine: a code is replaced only by a more specific one.
+// specificity ranks the codes that explain a quarantine. A recorded code is replaced only by one with a higher rank.
 func specificity(code string) int {
 	switch code {
 	case "":
@@ -21,8 +21,8 @@ func specificity(code string) int {
 	return 4
 }
 
-// newObservation returns what to propose for an allocation after a decision about its pod, or nil if the state has it
-// already. Proposing it twice changes nothing.
+// newObservation turns a decision about a pod into an observation to propose for the pod's allocation. It returns nil if the
+// replicated state needs no update. Proposing the same observation twice is harmless.
 func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decision, identity string) *fsmpb.PodObservation {
 	if a.GetProof() != nil {
 		return nil
@@ -59,14 +59,14 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 	return nil
 }
 
-// isGone reports whether the pod loses its keys. If the remote signer holds the keys, no proof of termination is needed,
-// because the signer refuses the pod's requests from then on.
+// isGone reports whether the pod loses its keys. If the pod signs through the remote signer, no proof of termination is
+// needed, because the signer refuses the pod's requests once the pod has lost the keys.
 func isGone(a *fsmpb.Allocation, d podproof.Decision) bool {
 	return d.Kind == podproof.Quarantine || a.GetRemote() && d.Code == podproof.CodeNodeUnreachable
 }
 
-// terminatingChanged reports whether the state has an outdated reason why a pod that is being
-// deleted still holds its keys.
+// terminatingChanged reports whether the pod still holds its keys and the allocation's code is out of date. That code says
+// why a pod that is being deleted has not terminated yet.
 func terminatingChanged(a *fsmpb.Allocation, d podproof.Decision) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && a.GetCode() != d.Code
 }
@@ -87,9 +87,10 @@ func withProof(o *fsmpb.PodObservation, kind fsmpb.Proof_Kind) *fsmpb.PodObserva
 	return o
 }
 
-// otherClusterObservation returns what to propose for an allocation whose pod ran in a different Kubernetes cluster than
-// the connected one. The connected cluster says nothing about that pod, and a wrong address must not quarantine all keys.
-// So the keys are quarantined only when the next pod of the same name waits for them, which lets that pod learn the reason.
+// otherClusterObservation handles an allocation whose pod ran in a different Kubernetes cluster than the connected one. The
+// connected cluster knows nothing about that pod, and a misconfigured address must not put all keys into quarantine. So the
+// result is nil unless a new pod with the same name is waiting for the keys. In that case the observation quarantines the
+// keys, which lets the new pod learn why it has to wait.
 func otherClusterObservation(view *fsm.View, a *fsmpb.Allocation, identity string) *fsmpb.PodObservation {
 	if a.GetKubernetesUid() == "" || a.GetKubernetesUid() == identity || a.GetProof() != nil ||
 		a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD ||

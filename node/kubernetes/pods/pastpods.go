@@ -11,10 +11,12 @@ import (
 )
 
 const (
-	// keepUnreferenced is how long a deleted pod is remembered if the state does not reference it. The reference may still
-	// arrive: this node's state may be behind the leader's, and a pod may be deleted while it gets its keys.
+	// keepUnreferenced is how long a deleted pod is remembered if the replicated state has no allocation or request for it.
+	// One may still appear, because this node's state can lag behind the leader's, and because a pod can be deleted while
+	// its keys are being assigned.
 	keepUnreferenced = 10 * time.Minute
-	// maxUnreferenced limits the number of such pods. They take about 2 MB at the limit.
+	// maxUnreferenced limits how many deleted pods without an allocation or request are remembered. At the limit, they take
+	// about 2 MB.
 	maxUnreferenced = 8192
 )
 
@@ -34,8 +36,8 @@ func (w *Watcher) rememberDeletedLocked(pod *core.Pod) {
 	w.notifyLocked()
 }
 
-// rememberMissingLocked remembers the last status of a pod that is missing from a list, if the
-// state references it.
+// rememberMissingLocked remembers the last status of a pod that has disappeared without a deletion event. It does so only if
+// the pod has an allocation or a request.
 func (w *Watcher) rememberMissingLocked(s *podproof.PodStatus) {
 	if past := w.pastPods[s.UID]; past == nil && w.referenced(s) {
 		w.pastPods[s.UID] = &pastPod{last: *s, at: w.cfg.now()}
@@ -55,8 +57,9 @@ func (w *Watcher) limitPastPodsLocked() {
 	}
 }
 
-// forgetPastPodsLocked drops the pods that the state does not reference and that are older than keepUnreferenced. If more
-// than maxUnreferenced remain, it keeps only the newest maxUnreferenced/2, so that the cleanup is rarely needed.
+// forgetPastPodsLocked forgets the pods that have no allocation or request and were deleted more than keepUnreferenced ago.
+// If too many pods without an allocation or request remain, it also forgets the oldest of them. It then goes down to half of
+// maxUnreferenced, so that the next cleanup is not needed soon.
 func (w *Watcher) forgetPastPodsLocked() {
 	now := w.cfg.now()
 	var unreferenced []string

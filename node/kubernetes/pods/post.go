@@ -16,7 +16,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// These are the reasons of the Events that are posted on pods. They are stable.
+// These constants are the values of the Reason field in the Kubernetes Events that are posted on pods. They are stable.
 const (
 	// EventKeysRest reports that the pod's keys are in quarantine; the message says why and what ends it.
 	EventKeysRest = "KeysRest"
@@ -56,8 +56,8 @@ const eventPeriod = 20 * time.Minute
 // period returns the number of the current eventPeriod. All nodes compute it in the same way from their clocks.
 func (w *Watcher) period() int64 { return w.cfg.now().Truncate(eventPeriod).Unix() }
 
-// repeats reports whether an Event that was last posted in this period should be posted again now. Repetitions wait while
-// the queue is half full, so that new Events are not dropped.
+// repeats reports whether an Event should be posted again now, given the period in which it was last posted. Repetitions are
+// postponed while the queue is at least half full, so that new Events are not dropped.
 func (w *Watcher) repeats(period int64) bool {
 	return period != w.period() && len(w.poster.queue) < maxPosts/2
 }
@@ -78,8 +78,9 @@ func newPoster(w *Watcher, maxQueued, perSec, burst int) *poster {
 	}
 }
 
-// Post posts an Event of type Warning or Normal on a pod, at most once per period, without blocking. This node remembers
-// the posted Events for a while. Equal Events have the same name on all nodes, so Kubernetes stores only one.
+// Post posts an Event of type Warning or Normal on a pod, without blocking. The same Event is posted at most once per
+// eventPeriod, because this node remembers what it has recently posted. All Keysteward nodes give identical Events the same
+// name, so Kubernetes stores only one of them.
 func (w *Watcher) Post(namespace, name, uid string, warning bool, reason, message string) {
 	if len(message) > maxMessage {
 		message = message[:maxMessage]

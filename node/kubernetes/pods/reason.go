@@ -19,7 +19,7 @@ const (
 	CodeAuthority = "kubernetes-authority"
 	// CodeUnauthorized means that the API server rejects the credentials (401).
 	CodeUnauthorized = "kubernetes-unauthorized"
-	// CodeForbidden means that the credentials lack a permission, which the detail names.
+	// CodeForbidden means that the credentials lack a permission. The detail says which one.
 	CodeForbidden = "kubernetes-forbidden"
 	// CodeContradiction means that a pod exists, but the API server does not list it.
 	CodeContradiction = "kubernetes-contradiction"
@@ -30,8 +30,8 @@ const (
 // reason says why something does not work. The zero value means that there is no problem.
 type reason struct{ code, detail string }
 
-// explain returns the reason for an error, or the zero value for nil. A repeated error yields the same reason, so that
-// callers can log it once.
+// explain converts an error into a code and a detail text. It returns the zero value for nil. The same failure always yields
+// the same result, so that callers can avoid logging it repeatedly.
 func explain(err error) reason {
 	if err == nil {
 		return reason{}

@@ -10,11 +10,12 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// maxWithdrawn limits the requests that one pass withdraws.
+// maxWithdrawn is the maximum number of key requests that one iteration of the control loop withdraws.
 const maxWithdrawn = 64
 
-// withdraw withdraws the key requests of pods that were deleted a while ago and not replaced. Such a request could cause a
-// deposit that stakes ETH for no pod. No key moves, so no proof of termination is required.
+// withdraw cancels the key requests of pods that were deleted a while ago and not replaced. Otherwise such a request could
+// trigger a deposit, which would stake ETH for a pod that does not exist. No key moves to another pod, so no proof of
+// termination is required.
 func (r *run) withdraw(ctx context.Context, view *fsm.View) error {
 	taken := 0
 	for request := range view.Requests() {

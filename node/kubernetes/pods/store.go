@@ -21,7 +21,7 @@ type listed[T any] struct {
 	status T
 }
 
-// store stores the status of objects for a reflector.
+// store is the store of a reflector. It keeps only the status of each object, not the whole object.
 type store[T any] struct {
 	listWatch *listWatch
 	read      func(any) (*T, *metav1.ObjectMeta, error)
@@ -37,7 +37,7 @@ func (s *store[T]) of(obj any) (*T, *metav1.ObjectMeta, error) {
 	return s.read(obj)
 }
 
-// Transformer implements cache.TransformingStore: it reduces each object as soon as it is read.
+// Transformer implements cache.TransformingStore. It reduces each object to its status as soon as the object is read.
 func (s *store[T]) Transformer() cache.TransformFunc {
 	return func(obj any) (any, error) {
 		status, meta, err := s.of(obj)

@@ -8,11 +8,11 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// maxNamed limits the number of namespaces that unwatchedPods.String names.
+// maxNamed is the maximum number of namespaces that unwatchedPods.String lists.
 const maxNamed = 5
 
-// unwatchedPods summarizes the pods in unwatched namespaces that hold keys, or whose keys are in quarantine without proof.
-// The termination of these pods is not observed, so an operator must confirm it.
+// unwatchedPods summarizes the pods that have an allocation, are not proven to have stopped, and are in a namespace that is
+// not watched. We cannot see when these pods terminate, so an operator must confirm it.
 type unwatchedPods struct {
 	pods       int
 	namespaces []string // The names are sorted.
@@ -52,7 +52,7 @@ func (e unwatchedPods) String() string {
 		e.pods, strings.Join(names, ", "), more)
 }
 
-// logUnwatchedPods logs a warning about pods in unwatched namespaces whenever its text changes.
+// logUnwatchedPods logs a warning about pods in unwatched namespaces, unless the warning is the same as last time.
 func (r *run) logUnwatchedPods(view *fsm.View) {
 	is := r.w.unwatchedPods(view).String()
 	if is != r.unwatchedPods && is != "" {

@@ -36,8 +36,8 @@ type Watcher struct {
 	changed        chan struct{}
 }
 
-// New returns a watcher that has not connected yet. Errors wrap [ErrConfig] or are about
-// registering metrics.
+// New returns a watcher that has not connected yet. It fails if the configuration is invalid ([ErrConfig]) or if the metrics
+// cannot be registered.
 func New(cfg Config) (*Watcher, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -89,8 +89,8 @@ func (w *Watcher) Run(ctx context.Context) error {
 	}
 }
 
-// setIdentity records the identity of the connected Kubernetes cluster. If it changed, everything
-// known is discarded and listed again.
+// setIdentity records the identity of the connected Kubernetes cluster. If the identity has changed, the watcher discards
+// all that it knows about pods and Kubernetes nodes, and lists them again.
 func (w *Watcher) setIdentity(is string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -125,7 +125,7 @@ func (w *Watcher) notifyLocked() {
 	}
 }
 
-// listWatchOf returns the source of a namespace's pods, or nil if it is not watched.
+// listWatchOf returns the listWatch that covers the pods of a namespace, or nil if the namespace is not watched.
 func (w *Watcher) listWatchOf(namespace string) *listWatch {
 	for _, l := range w.listWatches[:len(w.listWatches)-1] {
 		if l.namespace == "" || l.namespace == namespace {

@@ -9,12 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// shortWatch is the least time for which a watch without events must appear to last. If such a watch ends within a second,
-// the reflector lists again instead of continuing the watch.
+// shortWatch is how long a watch that delivered no events is kept open for the reflector, even if it ended sooner. If such a
+// watch closed within a second, the reflector would list everything again instead of resuming the watch.
 const shortWatch = 1100 * time.Millisecond
 
-// watchFilter passes each event to a function first, and then to the reflector. It hides connection
-// errors from the reflector, which would otherwise list again and lose what happened in between.
+// watchFilter wraps a watch. It passes each event to a callback before the reflector receives it. It also hides connection
+// errors from the reflector, which would otherwise list everything again and miss the events in between.
 type watchFilter struct {
 	from   watch.Interface
 	result chan watch.Event

@@ -15,8 +15,8 @@ import (
 
 // These constants are the limits of a [Cache].
 const (
-	// KeepAccepted bounds how long an accepted token is cached, and so how long the token of a
-	// deleted pod still works.
+	// KeepAccepted is the longest time that an accepted token is cached. So the token of a deleted pod can keep working for
+	// this long.
 	KeepAccepted = 10 * time.Second
 	// KeepRefused is how long a rejection is cached.
 	KeepRefused = 2 * time.Second
@@ -29,8 +29,8 @@ const (
 	maxConcurrent = 64
 )
 
-// Cache sends at most one review per token at a time, and caches results briefly under the token's
-// hash. Tokens are never stored.
+// Cache caches the results of token reviews for a short time, and runs at most one review per token at a time. It stores
+// only the hash of a token, never the token itself.
 type Cache struct {
 	reviewer Reviewer
 	audience string
@@ -50,8 +50,8 @@ type acceptedPod struct {
 	refresh time.Time // refresh is when the next review is due.
 }
 
-// Recall returns the pod of a token that Kubernetes accepted earlier, until the token expires or a review rejects it. The
-// result may be outdated, so use it only for requests that keep a pod's current state.
+// Recall returns the pod of a token that Kubernetes accepted earlier. It keeps doing so until the token expires or a later
+// review rejects it. The result may be outdated, so use it only for requests that let a pod keep what it already has.
 func (c *Cache) Recall(token string) (Pod, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,9 +59,10 @@ func (c *Cache) Recall(token string) (Pod, bool) {
 	return v.pod, known && failpoint.Now().Before(v.expires)
 }
 
-// Refresh starts a background review of a recalled token if one is due. The reviews are spread over a second, because all
-// pods send their requests at the same moment of a slot, when signing needs the processors. A review has its own timeout
-// and does not end with ctx.
+// Refresh starts a new review in the background for a token that [Cache.Recall] knows, if the last review is old enough.
+// Each review is delayed by up to a second. Without the delay, the reviews would compete with signing for the CPU, because
+// all pods send their requests at the same moment of an Ethereum slot. A review has its own timeout and does not end with
+// ctx.
 func (c *Cache) Refresh(ctx context.Context, token string) {
 	key := sha256.Sum256([]byte(token))
 	now := failpoint.Now()
@@ -120,8 +121,9 @@ func (c *Cache) CheckClaims(token string) error {
 	return err
 }
 
-// stillAccepted returns the pod of a token whose acceptance is cached. The claims need no new check: they were checked
-// before the review, and the cached result expires no later than the token. A pending result does not count.
+// stillAccepted returns the token's pod if the cache has an unexpired, successful review of the token. A review that is
+// still running does not count. The token's claims need not be checked again: they were checked before the review, and the
+// cached result expires no later than the token.
 func (c *Cache) stillAccepted(key [sha256.Size]byte) (Pod, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,8 +133,7 @@ func (c *Cache) stillAccepted(key [sha256.Size]byte) (Pod, bool) {
 	return Pod{}, false
 }
 
-// Review implements [Reviewer]. It sends a request only for plausible tokens without a cached
-// result.
+// Review implements [Reviewer]. It asks Kubernetes only if the token passes [CheckClaims] and no result is cached.
 func (c *Cache) Review(ctx context.Context, token string) (Pod, error) {
 	key := sha256.Sum256([]byte(token))
 	if pod, ok := c.stillAccepted(key); ok {
@@ -157,8 +158,8 @@ func (c *Cache) Review(ctx context.Context, token string) (Pod, error) {
 	}
 }
 
-// join returns the cached or pending result for a token; mine means that there was none and the
-// caller must review it.
+// join returns the cached or pending result for a token. If there is none, it creates a pending result and sets mine. The
+// caller must then review the token.
 func (c *Cache) join(key [sha256.Size]byte) (r *result, mine bool) {
 	now := failpoint.Now()
 	c.mu.Lock()
@@ -177,7 +178,7 @@ func (c *Cache) join(key [sha256.Size]byte) (r *result, mine bool) {
 	return r, true
 }
 
-// evict drops expired results, and the oldest ones beyond the limit.
+// evict drops expired results. If the cache is over its size limit, it also drops the oldest results.
 func (c *Cache) evict(now time.Time) {
 	for len(c.order) > 0 {
 		oldest := c.results[c.order[0]]

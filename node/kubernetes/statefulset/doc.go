@@ -1,3 +1,3 @@
-// Package statefulset watches the desired number of replicas of the StatefulSet whose pods are the
-// members of the cluster.
+// Package statefulset watches the StatefulSet that runs the members of the Keysteward cluster, and reports how many replicas
+// it should have.
 package statefulset

@@ -27,15 +27,15 @@ import (
 // ErrUnknown means that the desired number of replicas is unknown.
 var ErrUnknown = errors.New("replica count unknown")
 
-// Config names the StatefulSet.
+// Config identifies the StatefulSet, and says how to reach Kubernetes.
 type Config struct {
 	Kubernetes      *rest.Config
 	Namespace, Name string
 	Logger          *slog.Logger
 }
 
-// Watcher knows the desired number of replicas while Run runs. It requires get, list and watch on
-// this StatefulSet.
+// Watcher tracks the desired number of replicas while [Watcher.Run] is running. It requires permission to get, list and
+// watch the StatefulSet.
 type Watcher struct {
 	cfg        Config
 	sets       *kubeclient.StatefulSets // sets has a timeout for each request.
@@ -91,7 +91,7 @@ func (w *Watcher) lister() *cache.ListWatch {
 	}
 }
 
-// logProblem logs changes of the watch's state.
+// logProblem logs when the watch starts to fail, when it fails for a new reason, and when it recovers.
 func (w *Watcher) logProblem(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -112,7 +112,7 @@ func (w *Watcher) logProblem(ctx context.Context, err error) {
 	}
 }
 
-// reason describes an error without parts that differ each time.
+// reason describes an error in a text that stays the same when the failure repeats.
 func reason(err error) string {
 	if r := apierrors.ReasonForError(err); r != metav1.StatusReasonUnknown {
 		return string(r)
@@ -138,7 +138,7 @@ func (w *Watcher) Wanted(context.Context) (int, error) {
 	return 0, fmt.Errorf("%s does not exist: %w", w, ErrUnknown)
 }
 
-// Confirmed reads the current number of replicas, not from a cache. The error wraps [ErrUnknown].
+// Confirmed reads the desired number of replicas directly from the API server. The error wraps [ErrUnknown].
 func (w *Watcher) Confirmed(ctx context.Context) (int, error) {
 	set, err := w.sets.Get(ctx, w.cfg.Name, metav1.GetOptions{}) // Without a resource version, the read is consistent.
 	if err != nil {
@@ -176,7 +176,8 @@ func firstOrdinal(set *apps.StatefulSet) int {
 }
 
 // Ordinal returns the position of a pod among the replicas, counted from spec.ordinals.start. ok is false if the name does
-// not belong to this StatefulSet. A pod before the start gets math.MaxInt, which is beyond any number of replicas.
+// not belong to this StatefulSet. If the pod's number is below spec.ordinals.start, Ordinal returns math.MaxInt, so that the
+// pod lies outside any number of replicas.
 func (w *Watcher) Ordinal(name string) (i int, ok bool) {
 	text, ok := strings.CutPrefix(name, w.cfg.Name+"-")
 	i, err := strconv.Atoi(text)
