@@ -25,7 +25,7 @@ type AllocateOptions struct {
 	Keys int64
 	// Pool names the pool from which the keys come. An empty name means [DefaultPool].
 	Pool string
-	// Shrink lets a pod that holds more than Keys keys release its last ones. Only AllocateToSigner uses it.
+	// Shrink lets a pod that holds more than Keys keys release the keys at the end of its list. Only AllocateToSigner uses it.
 	Shrink bool
 	// KEM is the HPKE key encapsulation mechanism. The default is ML-KEM-768 with X25519.
 	KEM wire.RecipientKem
@@ -35,18 +35,17 @@ type AllocateOptions struct {
 	// rejected.
 	MinFence int64
 	// Has lists the keys that the caller already has for this pod. If the pod has lost any of them, AllocateKeys returns
-	// ErrKeysLost before it requests new keys, which could cost deposits. Retired keys are not an error: they are returned in
-	// KeySet.Retired.
+	// ErrKeysLost and requests nothing, because new keys could cost deposits. Retired keys are not an error: they are
+	// returned in KeySet.Retired.
 	Has []validator.PublicKey
-	// SlashingProtection promises that the caller imports the low watermarks of the
-	// answer before it signs.
+	// SlashingProtection is the caller's promise to import the answer's slashing protection (the low watermarks) before it signs.
 	SlashingProtection bool
-	// Hold is how long the server may hold each request while keys are pending. The maximum is a minute, and the default is
-	// 20 s. Progress is reported once per Hold.
+	// Hold is how long the server may keep each request open while keys are pending. The maximum is a minute, and the
+	// default is 20 s. Progress is reported once per Hold.
 	Hold time.Duration
 }
 
-// Progress is reported while keys are pending. One of the fields is nil.
+// Progress is what AllocateKeys reports while keys are pending. Only one of its fields is set.
 type Progress struct {
 	// Pending is the server's last answer.
 	Pending *wire.PendingAllocation
@@ -61,7 +60,7 @@ type PendingError struct {
 	Cause   error
 }
 
-// Error gives the counts and the reason for which the keys were waiting.
+// Error says how many keys were still pending, and why.
 func (e *PendingError) Error() string {
 	p := e.Pending
 	return fmt.Sprintf("%d of %d keys pending: %s (%s): %v", p.Keys-p.Held-p.Ready, p.Keys, p.Reason.Detail, p.Reason.Code, e.Cause)
@@ -112,8 +111,8 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 	return set, nil
 }
 
-// AllocateToSigner is AllocateKeys for keys that the pod uses through the remote signer: it
-// returns no secrets, and ignores KEM, Has and SlashingProtection of the options.
+// AllocateToSigner is like AllocateKeys, but the pod uses the keys through the remote signer. It returns no secrets, and
+// ignores the options KEM, Has and SlashingProtection.
 func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, progress func(Progress)) (*wire.Allocation, error) {
 	request := options.request()
 	request.RemoteSigner = true
@@ -153,7 +152,7 @@ func retryUntilDone(ctx context.Context, progress func(Progress)) (context.Conte
 	return ensureRequestID(ctx), call{retryForever: true, trouble: func(err error) { progress(Progress{Trouble: err}) }}, progress
 }
 
-// sameCluster returns the cluster's ID. It fails if options.ClusterID names another cluster.
+// sameCluster returns the cluster's ID. It fails if options.ClusterID is set to a different ID.
 func (c *Client) sameCluster(ctx context.Context, options AllocateOptions, retryOptions call) (string, error) {
 	id, err := c.clusterID(ctx, retryOptions)
 	if err == nil && options.ClusterID != "" && id != options.ClusterID {
@@ -162,8 +161,8 @@ func (c *Client) sameCluster(ctx context.Context, options AllocateOptions, retry
 	return id, err
 }
 
-// awaitAllocation repeats the request until it is granted. The server does not hold the
-// first one, so that progress is reported at once.
+// awaitAllocation repeats the request until it is granted. The first request asks for an immediate answer, so that progress
+// is reported at once.
 func (c *Client) awaitAllocation(
 	ctx context.Context, request wire.AllocationRequest, hold time.Duration, retryOptions call, progress func(Progress),
 ) (*wire.Allocation, error) {
@@ -184,7 +183,7 @@ func (c *Client) awaitAllocation(
 		progress(Progress{Pending: pending})
 		pause := min(max(answer.retryAfter, pollPause), maxPollPause)
 		if c.config.Clock.Now().Sub(began) >= wait {
-			// The server has already held the request for the whole wait.
+			// The server already kept the request open for the whole wait, so no further pause is needed.
 			pause = 0
 		}
 		if err := c.config.Clock.Sleep(ctx, pause); err != nil {
@@ -221,7 +220,7 @@ func (c *Client) clusterID(ctx context.Context, retryOptions call) (string, erro
 	}
 }
 
-// checkClusterID stores the first cluster ID and rejects other ones.
+// checkClusterID remembers the first cluster ID that it is given, and returns an error for any different ID after that.
 func (c *Client) checkClusterID(id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

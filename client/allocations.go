@@ -16,12 +16,12 @@ const (
 	pathAllocations = "/v1/allocations"
 	pathAssignments = "/assignments"
 
-	// maxWait is the longest time for which servers hold a request.
+	// maxWait is the longest time that a server keeps a request open before it answers.
 	maxWait = time.Minute
 )
 
-// Allocate requests keys for a pod once. While keys are pending, the server may hold the request for the duration wait, up
-// to a minute. Exactly one of the three results is not nil. Repeat the call while the allocation is pending. The secrets
+// Allocate requests keys for a pod once. While keys are pending, the server may delay its answer by up to wait, but by at
+// most a minute. Exactly one of the three results is non-nil. Repeat the call while the allocation is pending. The secrets
 // stay encrypted: use AllocateKeys to decrypt them.
 func (c *Client) Allocate(
 	ctx context.Context, request wire.AllocationRequest, wait time.Duration,
@@ -39,7 +39,7 @@ type allocationAnswer struct {
 	uncertain bool
 }
 
-// allocate is Allocate with the retry options of q.
+// allocate is like Allocate, but takes its retry options from q.
 func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, wait time.Duration, q call) (allocationAnswer, error) {
 	var answer allocationAnswer
 	if err := checkRequest(request); err != nil {
@@ -82,9 +82,9 @@ type ReleaseOptions struct {
 	Namespace, Pod string
 	// PodUID prevents the release of another pod that has the same name. It is required with ConfirmStopped.
 	PodUID string
-	// Fence is the fencing token of the allocation. The value 0 withdraws a waiting request.
+	// Fence is the fencing token of the allocation. With the value 0, the call withdraws the pod's pending request for keys.
 	Fence int64
-	// ConfirmStopped confirms that the holder is stopped permanently.
+	// ConfirmStopped confirms that the pod has stopped permanently.
 	ConfirmStopped bool
 }
 
@@ -99,8 +99,8 @@ func (o ReleaseOptions) check() error {
 	return nil
 }
 
-// Release releases a pod's keys. A Problem of type stale-fence means that the allocation has changed. One of type not-found
-// means that the pod has no allocation, or none with this UID.
+// Release releases a pod's keys. A Problem of type stale-fence means that the allocation has changed. A Problem of type
+// not-found means that the pod has no allocation, or none with this UID.
 func (c *Client) Release(ctx context.Context, o ReleaseOptions) error {
 	q, err := podCall(http.MethodDelete, o.Namespace, o.Pod)
 	if err != nil {
@@ -126,8 +126,8 @@ func (c *Client) Release(ctx context.Context, o ReleaseOptions) error {
 	return nil
 }
 
-// wasReleased handles a rejection that follows an attempt whose answer was lost. It returns nil if the lost attempt has
-// released the keys, and otherwise the rejection.
+// wasReleased is called if the answer to one release attempt was lost and the server rejected the retry. It returns nil if
+// the earlier attempt released the keys. Otherwise it returns the rejection.
 func (c *Client) wasReleased(ctx context.Context, o ReleaseOptions, refusal error) error {
 	switch {
 	case IsType(refusal, TypeNotFound):
@@ -142,15 +142,16 @@ func (c *Client) wasReleased(ctx context.Context, o ReleaseOptions, refusal erro
 	if err != nil {
 		return errors.Join(refusal, err)
 	}
-	// A release can leave the keys in quarantine, but a release with ConfirmStopped does not.
+	// Keys in quarantine show that the earlier attempt succeeded, unless ConfirmStopped is set: such a release skips the
+	// quarantine.
 	if status.Allocation.State == wire.AllocationStateResting && !o.ConfirmStopped {
 		return nil
 	}
 	return refusal
 }
 
-// Allocation returns a pod's allocation and its waiting request. If only one of them exists, the other has an empty cluster
-// ID. A Problem of type not-found means that neither exists.
+// Allocation returns a pod's allocation and its pending request for keys. If only one of the two exists, the missing one has
+// an empty cluster ID. A Problem of type not-found means that neither exists.
 func (c *Client) Allocation(ctx context.Context, namespace, pod string) (wire.PodStatus, error) {
 	return c.podStatus(ctx, namespace, pod, call{})
 }
@@ -171,12 +172,12 @@ func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOpti
 }
 
 // Assignments returns the keys of each pod, sorted by namespace and pod. With stale consistency, any node may answer, and
-// the answer includes its age.
+// the answer says how old its data is.
 func (c *Client) Assignments(ctx context.Context, consistency wire.Consistency) (wire.Assignments, error) {
 	return c.Pool("").Assignments(ctx, consistency)
 }
 
-// Assignments is [Client.Assignments] for the pool.
+// Assignments is like [Client.Assignments], but covers only this pool.
 func (p Pool) Assignments(ctx context.Context, consistency wire.Consistency) (wire.Assignments, error) {
 	q := p.listCall(pathAssignments, "consistency", string(consistency))
 	q.limit = maxList
@@ -187,7 +188,7 @@ func (p Pool) Assignments(ctx context.Context, consistency wire.Consistency) (wi
 	return assignments, nil
 }
 
-// podCall returns a call about the allocation of one pod.
+// podCall builds a request to the API path of one pod's allocation.
 func podCall(method, namespace, pod string) (call, error) {
 	if err := CheckPod(namespace, pod); err != nil {
 		return call{}, err

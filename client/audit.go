@@ -44,8 +44,7 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 	return page, nil
 }
 
-// AuditRecord converts a record for package audit, which verifies it. Errors wrap
-// [ErrAnswer].
+// AuditRecord converts a record from the API into the type that package audit can verify. Errors wrap [ErrAnswer].
 func AuditRecord(w wire.AuditRecord) (audit.Record, error) {
 	hash, err := audit.ParseHash(w.Hash)
 	if err != nil || w.Seq < 1 || w.Index < 0 || w.Term < 0 || w.Version < 0 || w.Version > 1<<31 {
@@ -58,7 +57,8 @@ func AuditRecord(w wire.AuditRecord) (audit.Record, error) {
 	}, nil
 }
 
-// AuditHead converts a head for package audit. Errors wrap [ErrAnswer].
+// AuditHead converts a head (a record's sequence number and hash) from the API into the type that package audit uses. Errors
+// wrap [ErrAnswer].
 func AuditHead(w wire.AuditHead) (audit.Head, error) {
 	hash, err := audit.ParseHash(w.Hash)
 	if err != nil || w.Seq < 0 {

@@ -19,8 +19,8 @@ const (
 	pathBackups  = "/v1/backups"
 )
 
-// Backup downloads a backup from the leader. The backup contains every change that was acknowledged before the call. With
-// stale, any member may answer, and recent changes may be missing.
+// Backup downloads a backup from the leader. The backup contains every change that was acknowledged before the call. If
+// stale is true, any member may answer, and recent changes may be missing.
 //
 // The function begin receives the file name and returns the destination. It is called again if a download is interrupted and
 // starts over. An error from begin ends the call. Check the result with [backup.Verify].
@@ -63,11 +63,11 @@ func (l localWriter) Write(p []byte) (int, error) {
 // restoreWait is how long a cluster may take to restore a received backup.
 const restoreWait = time.Hour
 
-// RestoreOptions confirm what a restore discards.
+// RestoreOptions let the caller confirm that a restore may discard data.
 type RestoreOptions struct {
 	// ReplaceCluster must be the ID of the current cluster if the backup is from another cluster.
 	ReplaceCluster string
-	// ForceOlder allows the restore to discard the changes that the same cluster made after the backup.
+	// ForceOlder allows restoring a backup of this cluster although the cluster has changed since. Those changes are lost.
 	ForceOlder bool
 }
 
@@ -107,7 +107,7 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 	return b, nil
 }
 
-// BackupsWithFiles is Backups with the list of files and their key-encryption keys.
+// BackupsWithFiles is like Backups, but also lists the backup files and their key-encryption keys.
 func (c *Client) BackupsWithFiles(ctx context.Context) (wire.Backups, error) {
 	const readTime = 20 * time.Second // This is the server's own time limit.
 	b, err := get[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups, query: url.Values{"files": {"true"}}, wait: readTime})

@@ -14,12 +14,12 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Client calls the API of one cluster. It is safe for concurrent use. Close it.
+// Client calls the API of one cluster. It is safe for concurrent use. Call Close when it is no longer needed.
 type Client struct {
 	config Config
 	// servers are the base URLs from the configuration.
 	servers []*url.URL
-	// transport, unlike an http.Client, follows no redirects and keeps no cookies.
+	// transport is used instead of an http.Client, because it follows no redirects and keeps no cookies.
 	transport Transport
 	// silentAfter has the value of the constant silentAfter, except in tests.
 	silentAfter time.Duration
@@ -56,9 +56,9 @@ type Transport interface {
 	CloseIdleConnections()
 }
 
-// Open checks a configuration and returns its servers and a transport, for requests for which [Client] has no method. It
-// sends nothing. When the files CAFile, CertFile or KeyFile change, the transport makes new connections with their new
-// content.
+// Open checks a configuration and returns its servers and a transport. Use it for requests that [Client] has no method for.
+// Open sends nothing. When CAFile, CertFile or KeyFile changes on disk, the transport reloads the files and makes new
+// connections.
 func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
 	transport, err := reload.NewTransport("CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
 		files.Add(c.CAFile, c.CertFile, c.KeyFile)
@@ -128,7 +128,7 @@ func newTransport(config Config) (*http.Transport, error) {
 		TLSClientConfig:     secure,
 		TLSHandshakeTimeout: config.DialTimeout,
 		ForceAttemptHTTP2:   true,
-		// HTTP/2 pings detect a server that fails while it holds a request.
+		// HTTP/2 pings detect a server that fails while a request waits for its answer.
 		HTTP2:                  &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 5 * time.Second},
 		MaxIdleConnsPerHost:    64,
 		ExpectContinueTimeout:  5 * time.Second,

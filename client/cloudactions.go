@@ -42,11 +42,11 @@ func (c *Client) cloudStatus(ctx context.Context, project, cloud string) (wire.L
 }
 
 // Act starts an action and returns the cloud's status. Use AwaitCloud to wait for the action to finish. A Problem of type
-// wrong-state means that the action is not possible in the cloud's state. One of type incomplete means that the cloud lacks
-// a required part.
+// wrong-state means that the action is not possible in the cloud's state. A Problem of type incomplete means that the cloud
+// lacks a required part.
 //
 // Actions are not idempotent: two rotate-key actions create two new keys. So Act reads the status before it sends the
-// action. If the answer is lost, it reads the status again to see whether the action has started. It cannot distinguish its
+// action. If the answer is lost, Act reads the status again to see whether the action has started. It cannot distinguish its
 // own action from the same action of another caller.
 func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAction) (wire.LogicalCloudStatus, error) {
 	since := c.config.Clock.Now()
@@ -67,7 +67,7 @@ func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAct
 	return before, fmt.Errorf("%s logical cloud %s/%s: %w", action, project, cloud, err)
 }
 
-// errNotStarted means that an answer was lost and the status shows no new action, so the action can be sent again.
+// errNotStarted means that the answer to an action was lost and the status shows no new action, so the action can be sent again.
 var errNotStarted = errors.New("the status shows that it did not start")
 
 // actOnce sends an action once. After a lost answer it reads the status.
@@ -91,7 +91,7 @@ func (c *Client) actOnce(ctx context.Context, project, cloud string, action Clou
 	return now, nil
 }
 
-// started reports whether the status lists the action with a revision later than after.
+// started reports whether the status lists the action with a revision greater than the argument after.
 func started(s wire.LogicalCloudStatus, action CloudAction, after int64) bool {
 	for _, a := range s.Actions {
 		if a.Action == string(action) && a.Revision > after {
@@ -107,8 +107,8 @@ const (
 	statusPause      = time.Second
 )
 
-// AwaitCloud polls the status of a logical cloud until done returns true, and passes each
-// status to look. The error is a CloudPendingError if ctx ends first.
+// AwaitCloud polls the status of a logical cloud until done returns true, and passes each status to the callback look. The
+// error is a CloudPendingError if ctx ends first.
 func (c *Client) AwaitCloud(
 	ctx context.Context, project, cloud string, done func(wire.LogicalCloudStatus) bool, look func(wire.LogicalCloudStatus),
 ) (wire.LogicalCloudStatus, error) {

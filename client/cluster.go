@@ -17,7 +17,7 @@ const (
 	pathReady   = "/readyz"
 )
 
-// optionalTimeout bounds a request for optional details, without which the call still succeeds.
+// optionalTimeout is the timeout of a request for optional details. The call succeeds even if such a request fails.
 const optionalTimeout = 2 * time.Second
 
 // Cluster returns the members and the leader, as known to whichever node answers. If that node is a configured server, the
@@ -56,7 +56,7 @@ func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	return better, nil
 }
 
-// clusterOfOthers returns the answer of the first other server that is in a cluster.
+// clusterOfOthers asks the other configured servers in turn, and returns the first answer from a node that belongs to a cluster.
 func (c *Client) clusterOfOthers(ctx context.Context, empty wire.Cluster, asked *url.URL) (wire.Cluster, *url.URL) {
 	for _, server := range c.servers {
 		if origin(server) == origin(asked) {
@@ -136,7 +136,7 @@ func (c *Client) Ready(ctx context.Context) (wire.Readiness, error) {
 	return answer, fmt.Errorf("readiness: %w: %w", ErrUnavailable, failure)
 }
 
-// Seed returns whether the cluster has a seed, and the recipient for encrypting a new one.
+// Seed returns whether the cluster has a seed, and the recipient (the leader's public key) to which a new seed must be encrypted.
 func (c *Client) Seed(ctx context.Context) (wire.SeedStatus, error) {
 	status, err := get[wire.SeedStatus](ctx, c, call{method: http.MethodGet, path: pathSeed})
 	if err != nil {
@@ -145,8 +145,9 @@ func (c *Client) Seed(ctx context.Context) (wire.SeedStatus, error) {
 	return status, nil
 }
 
-// PutSeed sets the cluster's seed, which must be encrypted for the recipient that Seed returned. A Problem of type
-// seed-exists means that the cluster has a different seed. One of type stale-recipient means that the leader has changed.
+// PutSeed sets the cluster's seed, which must be encrypted to the public key (the recipient) that [Client.Seed] returned. A
+// Problem of type seed-exists means that the cluster has a different seed. A Problem of type stale-recipient means that the
+// leader has changed.
 func (c *Client) PutSeed(ctx context.Context, seed wire.SealedSeed) error {
 	if _, err := c.do(ctx, call{method: http.MethodPut, path: pathSeed, json: seed}); err != nil {
 		return fmt.Errorf("set the cluster's seed: %w", err)

@@ -13,11 +13,11 @@ type Config struct {
 	Servers []string
 	// Token is the bearer token. At most one of Token and TokenFile is set.
 	Token Token
-	// TokenFile contains the bearer token. It is read for every request, because
-	// projected tokens are replaced while the process runs.
+	// TokenFile is the path of a file with the bearer token. The file is read for every request, because Kubernetes replaces
+	// projected tokens while the process runs.
 	TokenFile string
-	// CAFile contains the PEM certificates of the members' CAs. It is read again when it changes. By default, the system's CAs
-	// are used.
+	// CAFile is the path of a file with the PEM certificates of the members' CAs. The file is read again when it changes. By
+	// default, the system's CAs are used.
 	CAFile string
 	// CA contains the PEM certificates of the members' CAs directly. It overrides CAFile.
 	CA []byte
@@ -25,11 +25,11 @@ type Config struct {
 	// client replaces its connections when the files change, because short-lived certificates expire. A client certificate
 	// requires that all Servers use https.
 	CertFile, KeyFile string
-	// DialTimeout bounds the TCP connection and the TLS handshake separately. The default is 3 s.
+	// DialTimeout is the timeout for the TCP connection, and again for the TLS handshake. The default is 3 s.
 	DialTimeout time.Duration
-	// RequestTimeout bounds one request to one server. The time for which the server may hold the request is added to it. The
-	// default is 10 s. If a server does not answer for 2 s, the call asks the other servers first, unless the request must not
-	// be repeated.
+	// RequestTimeout is the timeout of one request to one server. The default is 10 s. A long-polling request gets its wait
+	// time in addition. If a server does not answer for 2 s, the client tries the other servers before it waits the full
+	// time, unless the request must not be repeated.
 	RequestTimeout time.Duration
 	// RetryFor bounds a call with all its attempts. The default is 30 s. If it is negative, only the context ends the call.
 	RetryFor time.Duration
@@ -38,9 +38,9 @@ type Config struct {
 	BackoffMin, BackoffMax time.Duration
 	// Logger logs retries and redirects; it may be nil.
 	Logger *slog.Logger
-	// Trouble receives the reasons why a call is delayed. It is called when a server does not answer for 2 s, and with the
-	// errors of all servers after each round in which all of them failed. It must be safe for concurrent use if calls run
-	// concurrently. It may be nil.
+	// Trouble receives the reasons why a call is delayed. It is called when a server does not answer for 2 s. It is also
+	// called, with all their errors, each time that all servers have been tried and have failed. It must be safe for
+	// concurrent use if calls run concurrently. It may be nil.
 	Trouble func(error)
 	// Clock defaults to the system clock.
 	Clock Clock
@@ -52,7 +52,7 @@ type Config struct {
 type Clock interface {
 	// Now returns the time.
 	Now() time.Time
-	// Sleep returns nil after d, or the context's error when that ends first.
+	// Sleep returns nil after d, or the context's error if the context ends first.
 	Sleep(ctx context.Context, d time.Duration) error
 }
 

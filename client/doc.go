@@ -9,10 +9,11 @@
 //
 // # Retries
 //
-// Most requests are idempotent. For example, a POST of an allocation joins the waiting request, a DELETE names the fencing
-// token of the allocation that it releases, and a PUT of the same seed changes nothing. So the client repeats them after a
-// lost connection, a 503 or an unknown outcome, until the call times out. If the outcome is still unknown then, the error
-// wraps ErrOutcomeUnknown. The few methods that are not idempotent say how they handle a lost answer.
+// Most requests are idempotent. For example, a repeated POST of an allocation continues the pod's pending request, a DELETE
+// carries the fencing token of the allocation that it releases, and a PUT of the same seed changes nothing. So the client
+// repeats them after a lost connection, a 503 or an unknown outcome, until the call times out. If the outcome is still
+// unknown then, the error wraps ErrOutcomeUnknown. The few methods that are not idempotent say how they handle a lost
+// answer.
 //
 // # Checks
 //

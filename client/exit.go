@@ -10,13 +10,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// TypeNoBeaconNode is the type of a [Problem] that means that the servers cannot look up validators or submit exits.
+// TypeNoBeaconNode is a [Problem] type. It means that the servers cannot look up validators or submit exits.
 const TypeNoBeaconNode = "no-beacon-node"
 
-// TypeBeaconUnavailable is the type of a [Problem] that means that the servers answer, but cannot use their beacon node.
+// TypeBeaconUnavailable is a [Problem] type. It means that the servers answer, but cannot use their beacon node.
 const TypeBeaconUnavailable = "beacon-unavailable"
 
-// TypeExitLimit is the type of a [Problem] that means that the pool has reached the servers' daily limit of exits.
+// TypeExitLimit is a [Problem] type. It means that the pool has reached the daily limit of exits that the servers allow.
 const TypeExitLimit = "exit-limit"
 
 // PreviewExit describes the effects that a voluntary exit of the key's validator would have.
@@ -28,7 +28,7 @@ func (c *Client) PreviewExit(ctx context.Context, pubkey validator.PublicKey) (w
 	return preview, nil
 }
 
-// ExitValidator signs a voluntary exit, and submits it if the request says so. That cannot be undone.
+// ExitValidator signs a voluntary exit, and submits it if the request says so. A submitted exit cannot be undone.
 func (c *Client) ExitValidator(ctx context.Context, pubkey validator.PublicKey, request wire.ExitRequest) (wire.SignedExit, error) {
 	exit, err := get[wire.SignedExit](ctx, c, call{method: http.MethodPost, path: exitPath(pubkey), json: request})
 	if err != nil {
@@ -52,8 +52,8 @@ func exitPath(pubkey validator.PublicKey) string { return pathKeys + "/" + pubke
 // MaxExitBatch is the maximum number of keys for [Client.PreviewExits] and [Client.SignExits].
 const MaxExitBatch = 500
 
-// PreviewExits is [Client.PreviewExit] for several keys, with few requests to the servers' beacon node. Servers that
-// lack this operation answer with a [Problem] of [TypeNotFound].
+// PreviewExits is like [Client.PreviewExit], but for several keys. The servers need only a few requests to their beacon node
+// for the whole batch. Servers that lack this operation answer with a [Problem] of [TypeNotFound].
 func (c *Client) PreviewExits(ctx context.Context, batch wire.ExitBatch) (wire.ExitPreviews, error) {
 	previews, err := get[wire.ExitPreviews](ctx, c, call{method: http.MethodPost, path: "/v1/exit-previews", json: batch})
 	if err != nil {

@@ -18,12 +18,12 @@ const maxEventLine = 1 << 20
 
 // Follow calls changed for each change from now on, until the context ends or a server rejects the request. If its server
 // fails, it continues on another server, after the last event that it received. An event without an ID means that changes
-// may have been missed. The first event is always of this kind.
+// may have been missed. The first event never has an ID.
 func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
 	// This request makes the client learn the other members, which it needs if the configured servers fail later. Its error can
 	// be ignored, because the request below reports a rejection too.
 	_, _, _ = c.clusterAndServer(ctx, call{trouble: func(error) {}})
-	// Each attempt encodes this query again, so it resumes after the last event.
+	// Each retry encodes this query again, so it sends the latest value of "after" and resumes after the last event.
 	query := url.Values{}
 	readAnswer := func(_ http.Header, body io.Reader) error {
 		if !query.Has("after") {
@@ -52,8 +52,8 @@ func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
 	return fmt.Errorf("follow events: %w", err)
 }
 
-// readEvents reads server-sent events, each with one line of data, as the API writes them. The stream has no regular end, so
-// the error is never nil.
+// readEvents reads server-sent events, each with one line of data, as the API writes them. The stream is never supposed to
+// end, so the error is never nil.
 func readEvents(body io.Reader, handle func(name, data string) error) error {
 	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, maxEventLine)

@@ -65,14 +65,14 @@ func checkHistories(keys []signinghistory.Key, results []wire.ImportedHistory) e
 }
 
 // ExportHistory returns slashing protection for another signer, in the order of the keys. A Problem of type key-in-use means
-// that the holder of a key may still sign. The export then requires force.
+// that the pod that holds a key may still sign. The export then requires force.
 func (c *Client) ExportHistory(ctx context.Context, keys []validator.PublicKey, force bool) (*signinghistory.File, error) {
 	return c.exportHistory(ctx, keys, wire.HistoryExport{Force: force})
 }
 
-// HistoryOfExport is like ExportHistory, for keys that ExportKeys has just returned under this ID. Call it before the keys
-// sign elsewhere. For a key with which only the remote signer has signed, the history is then exact, so the validator misses
-// no duty.
+// HistoryOfExport is like ExportHistory, but for keys that ExportKeys has just exported under this ID. Call it before the
+// keys sign elsewhere. If a key has only ever signed through the remote signer, its history is then exact, so its validator
+// misses no duties.
 func (c *Client) HistoryOfExport(ctx context.Context, keys []validator.PublicKey, id string) (*signinghistory.File, error) {
 	file, err := c.exportHistory(ctx, keys, wire.HistoryExport{ExportID: id})
 	if p := (*Problem)(nil); errors.As(err, &p) && p.Status == http.StatusBadRequest {

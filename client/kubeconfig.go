@@ -37,14 +37,13 @@ func (Kubeconfig) MarshalText() ([]byte, error) { return []byte(redaction), nil 
 // KubeconfigOptions select a kubeconfig.
 type KubeconfigOptions struct {
 	Project, Cloud string
-	// Reference selects one cluster reference of the cloud. If it is empty, the kubeconfig has all of them.
+	// Reference selects one cluster reference of the cloud. If it is empty, the kubeconfig covers all the cloud's clusters.
 	Reference string
 	// User selects one user of the cloud. If it is empty, the user of the caller's token or the cloud's default user is selected.
 	User string
-	// Exec requests a kubeconfig without a private key, with which kubectl runs
-	// "keysteward credential".
+	// Exec requests a kubeconfig without a private key. That kubeconfig makes kubectl run "keysteward credential" instead.
 	Exec bool
-	// Hold is how long the server may hold the request while the certificate is pending. The default is 20 s. If it is
+	// Hold is how long the server may keep the request open while the certificate is pending. The default is 20 s. If it is
 	// negative, the server answers at once.
 	Hold time.Duration
 }
@@ -85,8 +84,8 @@ func (o KubeconfigOptions) text() string {
 }
 
 // Kubeconfig requests a kubeconfig once. While the certificate is pending, the error is a KubeconfigPendingError without a
-// Cause. A Problem of type wrong-state means that the cloud is not instantiated. One of type certificate-refused means that
-// Kubernetes issued no certificate.
+// Cause. A Problem of type wrong-state means that the cloud is not instantiated. A Problem of type certificate-refused means
+// that Kubernetes issued no certificate.
 func (c *Client) Kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfig, error) {
 	text, _, err := c.kubeconfig(ctx, o)
 	return text, err

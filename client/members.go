@@ -15,7 +15,7 @@ const (
 	pathTransfer = pathCluster + "/transfer"
 )
 
-// These are the types of problems about membership changes. After any of them, the members are unchanged.
+// These are the [Problem] types for membership changes. Each of them means that the membership did not change.
 const (
 	// TypeQuorumAtRisk means that the reachable members would have no quorum.
 	TypeQuorumAtRisk = "quorum-at-risk"
@@ -63,9 +63,9 @@ func (c *Client) PromoteMember(ctx context.Context, id string) error {
 	return nil
 }
 
-// Transfer transfers the leadership to the member with the ID to. It returns the ID of the new leader, which is empty if
-// there is none yet. If to is empty, any suitable member is chosen. The request is then not repeated after a lost answer,
-// because that could transfer the leadership a second time.
+// Transfer transfers the leadership to the member whose ID is given. It returns the ID of the new leader, which is empty if
+// there is none yet. If the given ID is empty, the cluster chooses a suitable member. In that case the request is not
+// repeated after a lost answer, because that could transfer the leadership a second time.
 func (c *Client) Transfer(ctx context.Context, to string) (leader string, err error) {
 	done, err := get[wire.Transferred](ctx, c, call{method: http.MethodPost, path: pathTransfer, json: wire.Transfer{To: to}, once: to == ""})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// ErrRequest is wrapped by errors about requests that are invalid for every server.
+// ErrRequest is wrapped by errors about requests that no server would accept.
 var ErrRequest = errors.New("invalid request")
 
 const (
@@ -62,7 +62,7 @@ func checkRequest(r wire.AllocationRequest) error {
 }
 
 // CheckObject checks the name of an object under /v2: 1 to 128 letters, digits, dashes, underscores and dots, with a letter
-// or digit at both ends. The argument what names the kind of object in the error, which wraps ErrRequest.
+// or digit at both ends. The error wraps ErrRequest, and uses the argument what as the kind of object, such as "project".
 func CheckObject(what, name string) error {
 	if len(name) > maxObject || !object.MatchString(name) {
 		return fmt.Errorf("%w: %s name %.80q: expected 1 to %d letters, digits, dashes, underscores and dots, "+

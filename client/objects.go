@@ -13,7 +13,7 @@ import (
 // not-found, exists, in-use, wrong-state or incomplete, among others.
 type Objects[T any] struct {
 	c *Client
-	// what names the kind of object in errors, for example "cluster quota".
+	// what is the kind of object as it appears in errors, for example "cluster quota".
 	what   string
 	path   string
 	name   func(T) string
@@ -143,7 +143,7 @@ func (o Objects[T]) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// one sends a call for one object, and checks that the answer is for the same one.
+// one sends a request about a single object, and checks that the object in the answer has the requested name.
 func (o Objects[T]) one(ctx context.Context, name, doing string, q call) (T, error) {
 	var none T
 	if err := checkNames(append(o.parent, named{o.what, name})...); err != nil {

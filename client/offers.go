@@ -13,16 +13,16 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TypeOffersUnknown is the type of a [Problem] that means that deposit data may exist that the cluster does not know. See
-// [Pool.Register] and [Pool.CompleteRegistration].
+// TypeOffersUnknown is a [Problem] type. It means that the cluster may not know all the deposit data that was generated from
+// its seed. See [Pool.Register] and [Pool.CompleteRegistration].
 const TypeOffersUnknown = "offers-unknown"
 
 const (
-	// MaxOffer is the largest batch of [Pool.Offer].
+	// MaxOffer is the maximum number of keys in one call of [Pool.Offer].
 	MaxOffer = 10_000
 
 	registrationBatch = 100
-	// derivationTime is the extra time that a server gets for a request that makes it derive keys.
+	// derivationTime is added to the timeout of requests for which the server has to derive keys.
 	derivationTime = 20 * time.Second
 )
 
@@ -36,7 +36,8 @@ func (p Pool) Offer(ctx context.Context, request wire.OfferRequest) iter.Seq2[wi
 	})
 }
 
-// OfferedDepositData yields the deposit data of the keys that are still offered, without verifying it.
+// OfferedDepositData yields the deposit data of the keys that are still waiting for another party to pay for them (see
+// [Pool.Offer]). It does not verify the data.
 func (p Pool) OfferedDepositData(ctx context.Context) iter.Seq2[wire.DepositDataPage, error] {
 	return p.depositData(ctx, "deposit data of", func(from int64) call {
 		return call{method: http.MethodGet, path: "/deposit-data", query: url.Values{"from": {strconv.FormatInt(from, 10)}}}
@@ -60,8 +61,9 @@ func (p Pool) depositData(ctx context.Context, what string, page func(from int64
 	}
 }
 
-// Register adds the keys of earlier deposit data to the pool. Known keys do not change. It stops at the first batch with
-// keys that are not derived from the cluster's seed, and returns those keys. The function progress may be nil.
+// Register adds keys to the pool whose deposit data was generated earlier. Keys that the cluster already has are left
+// unchanged. If a batch contains keys that are not derived from the cluster's seed, Register stops and returns those keys.
+// The function progress may be nil.
 func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progress func(done int)) (missing []string, err error) {
 	done := 0
 	for batch := range slices.Chunk(deposits, registrationBatch) {
@@ -87,8 +89,8 @@ func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progres
 	return nil, nil
 }
 
-// CompleteRegistration confirms that all deposit data that was ever generated from the cluster's seed, for any pool, is
-// registered. If a file of deposit data was forgotten, its keys would be offered a second time.
+// CompleteRegistration confirms that the caller has registered all deposit data that was ever generated from the cluster's
+// seed, for any pool. If a file of deposit data was forgotten, [Pool.Offer] would generate its keys a second time.
 func (p Pool) CompleteRegistration(ctx context.Context) error {
 	_, err := p.register(ctx, wire.Registration{Complete: true})
 	return err

@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// Overview returns the cluster's figures and the items that need attention. A node that knows no leader may be disconnected,
-// so its answer is used only if no other server knows a leader.
+// Overview returns the cluster's statistics and the items that need attention. A node that knows no leader may be
+// disconnected, so its answer is used only if no other server knows a leader.
 func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
 	q := call{method: http.MethodGet, path: "/v1/overview"}
 	overview, err := get[wire.Overview](ctx, c, q)

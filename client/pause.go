@@ -19,7 +19,7 @@ func (c *Client) Pause(ctx context.Context, request wire.PauseRequest) (wire.Pau
 	return answer, nil
 }
 
-// Resume ends the pauses of exactly these targets, and returns those that remain.
+// Resume ends the signing pauses of exactly the request's targets, and returns the pauses that remain.
 func (c *Client) Resume(ctx context.Context, request wire.ResumeRequest) (wire.Pauses, error) {
 	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/resume", json: request})
 	if err != nil {
@@ -37,7 +37,7 @@ func (c *Client) Pauses(ctx context.Context) (wire.Pauses, error) {
 	return answer, nil
 }
 
-// ConfirmStoppedWith is ConfirmStopped with all options.
+// ConfirmStoppedWith is like ConfirmStopped, but lets the caller set every field of the request.
 func (c *Client) ConfirmStoppedWith(ctx context.Context, pubkey validator.PublicKey, stopped wire.StoppedKey) error {
 	return c.confirmStopped(ctx, pubkey, stopped)
 }

@@ -11,10 +11,10 @@ import (
 
 const pathPools = "/v1/pools"
 
-// DefaultPool is the pool of the keys for which no pool was named. Its settings come from the servers' flags.
+// DefaultPool is the pool that is used if no pool is specified. Its settings come from the servers' flags.
 const DefaultPool = "default"
 
-// TypeNoKeystores is the type of a [Problem] that means that the pool lets no secret leave the cluster.
+// TypeNoKeystores is a [Problem] type. It means that the pool does not allow its secret keys to leave the cluster.
 const TypeNoKeystores = "no-keystores"
 
 // MaxMovedKeys is the maximum number of keys for [Pool.MoveKeys].
@@ -85,7 +85,8 @@ func (p Pool) CheckMove(ctx context.Context, pubkeys []string) (wire.MoveEffects
 	return effects, nil
 }
 
-// do sends a call whose path is relative to the pool's path. Errors name the operation what and the pool.
+// do sends a call whose path is relative to the pool's path. Errors begin with the argument what, which describes the
+// operation, and the pool's name.
 func (p Pool) do(ctx context.Context, what string, q call) (reply, error) {
 	if !object.MatchString(p.name) {
 		return reply{}, refused{fmt.Errorf("%w: pool %.80q: expected lower-case letters, digits and dashes", ErrRequest, p.name)}
@@ -107,8 +108,8 @@ func askPool[T any](ctx context.Context, p Pool, what string, q call) (T, error)
 	return decode[T](r)
 }
 
-// poolField returns a pool's name as requests spell it. The default pool has an empty name there, because older servers do
-// not know it by name.
+// poolField returns the value that stands for a pool in a request. The default pool is sent as an empty name, because older
+// servers do not know it by name.
 func poolField(name string) string {
 	if name == DefaultPool {
 		return ""

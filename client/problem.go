@@ -32,7 +32,7 @@ const (
 	TypeExists = "exists"
 	// TypeInUse means that another object refers to this one.
 	TypeInUse = "in-use"
-	// TypeWrongState means that the request is not possible in the current state, for example that of a logical cloud.
+	// TypeWrongState means that the request is not possible in the current state of an object, such as a logical cloud.
 	TypeWrongState = "wrong-state"
 	// TypeIncomplete means that the logical cloud cannot be instantiated yet.
 	TypeIncomplete = "incomplete"
@@ -49,8 +49,7 @@ var (
 	// ErrRedirect is wrapped when a server redirects to an origin that is not a member, or
 	// from https to http. Nothing was sent there.
 	ErrRedirect = errors.New("redirect rejected")
-	// ErrAnswer is wrapped when an answer does not match the request, or is inconsistent.
-	// Nothing in it is used.
+	// ErrAnswer is wrapped when an answer does not match the request, or is inconsistent. The client discards such an answer.
 	ErrAnswer = errors.New("the server's answer cannot be trusted")
 )
 

@@ -24,8 +24,9 @@ func (c *Client) attempt(ctx context.Context, base *url.URL, q call) (reply, err
 	visited := map[string]bool{}
 	for range maxRedirects + 1 {
 		visited[target.String()] = true
-		// If the target was silent earlier in this call, it now gets the full RequestTimeout. This includes a leader to which
-		// other servers still redirect: they still hear from it, so it is probably only slow.
+		// If the target already failed to answer quickly during this call, it now gets the full RequestTimeout. This also
+		// applies to a leader that other servers still redirect to. Those servers still hear from the leader, so it is
+		// probably just slow.
 		one := q
 		one.skipSilent = q.skipSilent && !q.silent[origin(target)]
 		r, err := c.sendReported(ctx, target, one)
@@ -103,7 +104,8 @@ func (c *Client) member(wanted string) *url.URL {
 	return nil
 }
 
-// fetchMembers reads the list of members from a configured server, never from another one.
+// fetchMembers reads the list of members from one of Config.Servers. It never asks a server that it only learned about from
+// the cluster.
 func (c *Client) fetchMembers(ctx context.Context) error {
 	var failures []error
 	for i, server := range c.servers {

@@ -11,8 +11,8 @@ import (
 
 const pathRestore = "/v1/restore"
 
-// Restore returns the last restore, and what is missing before it can be confirmed. The restore's number is 0 if the cluster
-// was never restored.
+// Restore describes the cluster's last restore from a backup, and what is still needed before that restore can be confirmed.
+// The restore's number is 0 if the cluster was never restored.
 func (c *Client) Restore(ctx context.Context) (wire.Restore, error) {
 	r, err := get[wire.Restore](ctx, c, call{method: http.MethodGet, path: pathRestore})
 	if err != nil {
@@ -21,9 +21,9 @@ func (c *Client) Restore(ctx context.Context) (wire.Restore, error) {
 	return r, nil
 }
 
-// ConfirmRestore confirms that validators with the cluster's keys run only in the pods of the cluster's allocations. With
-// noDeposits, it also confirms that no deposit was ever made for the cluster's seed. The cluster then resumes operation. A
-// Problem of type restore-incomplete says what is missing. Repeating the call is safe.
+// ConfirmRestore confirms, after a restore, that no validator uses the cluster's keys except in the pods that they are
+// allocated to. If noDeposits is true, the call also confirms that no deposit was ever made for the cluster's seed. The
+// cluster then resumes operation. A Problem of type restore-incomplete says what is missing. Repeating the call is safe.
 func (c *Client) ConfirmRestore(ctx context.Context, number int64, noDeposits bool) error {
 	if _, err := c.do(ctx, call{
 		method: http.MethodPost, path: pathRestore + "/confirm",

@@ -9,11 +9,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// TypeKeyInUse is the type of a [Problem] that means that the key is held, is quarantined, or has a pending deposit.
+// TypeKeyInUse is a [Problem] type. It means that the key is held by a pod, is in quarantine, or has a pending deposit.
 const TypeKeyInUse = "key-in-use"
 
-// TypeOnlyCopy is the type of a [Problem] that means that the key was imported. The mnemonic cannot restore its secret, and
-// the cluster may have the only copy.
+// TypeOnlyCopy is a [Problem] type. It means that the key was imported. The mnemonic cannot restore its secret, and the
+// cluster may have the only copy.
 const TypeOnlyCopy = "only-copy"
 
 // RetireKey retires a key permanently and returns it. A Problem of type key-in-use or only-copy means that the key can be

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Retired lists those of a caller's keys that the cluster has retired. No pod gets them again.
+// Retired lists the caller's keys that the cluster has retired. No pod gets them again.
 type Retired struct {
 	// Ended are keys of exited, slashed or withdrawn validators, which sign nothing.
 	Ended []validator.PublicKey
@@ -32,7 +32,7 @@ func (r Retired) includes(key validator.PublicKey) bool {
 	return false
 }
 
-// addIfRetired adds a key if it is retired, and reports whether it is.
+// addIfRetired asks the cluster whether a key is retired. If it is, addIfRetired adds the key to r and returns true.
 func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.PublicKey, retryOptions call) (bool, error) {
 	key, err := get[wire.Key](ctx, c, call{
 		method: http.MethodGet, path: pathKeys + "/" + pubkey.String(), retryForever: retryOptions.retryForever, trouble: retryOptions.trouble,

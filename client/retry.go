@@ -19,9 +19,9 @@ import (
 
 const (
 	maxRetryAfter = time.Minute
-	// Followers notice within milliseconds that their leader's process has ended, and then hold requests for the next leader.
-	// So after a redirect to a leader that is down, up to quickRounds rounds follow with quickPause instead of the usual
-	// backoff.
+	// Followers notice within milliseconds that the leader's process has ended. They then keep requests waiting until a new
+	// leader is elected. So if a redirect leads to a leader that is down, the client retries after only quickPause instead
+	// of the usual backoff. It does so at most quickRounds times per call.
 	quickRounds = 3
 	quickPause  = 2 * time.Millisecond
 )
@@ -37,7 +37,7 @@ type callState struct {
 	since time.Time
 	// pause is the backoff before the next round, before jitter is applied.
 	pause time.Duration
-	// retryAfter is the shortest Retry-After of this round, or 0 if there was none.
+	// retryAfter is the shortest Retry-After that a server sent in the current round of attempts, or 0 if none did.
 	retryAfter time.Duration
 	// skipped contains the origins that are not asked again during this call.
 	skipped map[string]bool
@@ -47,12 +47,12 @@ type callState struct {
 	uncertain bool
 	// leaderDown means that a redirect in this round led to a server that refused or reset the connection.
 	leaderDown bool
-	// quick counts the rounds that started without the usual backoff.
+	// quick counts how often the client has tried all servers again after only quickPause, instead of the usual backoff.
 	quick int
 	last  error
 	// beacon is the last answer that reported the servers' beacon node as unavailable.
 	beacon error
-	// failures are the errors of this round. Each names its server.
+	// failures are the errors of this round. Each one includes the origin of its server.
 	failures []error
 	// previous are the failures of the previous round. They are needed if the timeout ends a round before it has any failures.
 	previous []error
@@ -138,21 +138,22 @@ func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, e
 	return r, len(t.order(c.candidates())) == 0, t.withOutcome(t.last)
 }
 
-// endedByTimeout reports whether an attempt failed only because the caller's time was up.
+// endedByTimeout reports whether an attempt failed only because the caller's deadline passed.
 func endedByTimeout(ctx context.Context, err error) bool {
 	return errors.Is(ctx.Err(), context.DeadlineExceeded) && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
 }
 
-// keepReason handles an attempt that the caller's timeout ended soon after it started. Such an attempt says nothing about
-// the server, so the call reports the server's previous failure instead. The result is false if no previous failure applies.
+// keepReason handles an attempt that had only just started when the caller's deadline passed. Such an attempt says nothing
+// about the server, so keepReason makes the server's previous failure the call's error. It returns false if there is no
+// previous failure, or if that failure no longer applies.
 func (t *callState) keepReason(server string, connected bool) bool {
 	reason := t.reasons[server]
 	if reason == nil {
 		return false
 	}
 	if connected {
-		// The server accepted this connection, so a previous failure to connect is outdated. A request that must not be repeated
-		// also reports the outcome of this attempt.
+		// The server accepted this connection, so its previous failure still applies only if that failure was an error
+		// answer. For a request that must not be repeated, the outcome of this attempt is always reported.
 		if _, answered := errors.AsType[*Problem](reason); !answered || t.q.once {
 			return false
 		}
@@ -163,7 +164,8 @@ func (t *callState) keepReason(server string, connected bool) bool {
 	return true
 }
 
-// order returns the servers to ask in a round. It puts silent servers last and omits skipped ones.
+// order returns the servers to ask in a round. Servers that did not answer in time come last. Servers that would fail every
+// time are omitted.
 func (t *callState) order(servers []*url.URL) []*url.URL {
 	var first, last []*url.URL
 	for _, server := range servers {
@@ -240,7 +242,8 @@ func (t *callState) timeout(cause error) error {
 		what = unavailableError("no beacon node of the servers could answer")
 		why = t.beacon
 	}
-	// A no-leader answer is the most useful reason, because the other failures may only be those of the former leader.
+	// A no-leader answer is the most useful reason, because the other failures may just be failed attempts to reach the
+	// former leader.
 	for _, failure := range t.failures {
 		if IsType(failure, TypeNoLeader) {
 			what = unavailableError("no leader")

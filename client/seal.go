@@ -17,7 +17,8 @@ const pathSeal = "/v1/seal"
 const (
 	// TypeLastKey means that the key cannot be removed, because it is the last one.
 	TypeLastKey = "last-key"
-	// TypeMembersStranded means that members would stay sealed. The argument force overrides this check.
+	// TypeMembersStranded means that some members would be left without a usable key-encryption key. The argument force
+	// overrides this check.
 	TypeMembersStranded = "members-stranded"
 	// TypeKeyRemoved means that the key was removed earlier. It can be added again with force.
 	TypeKeyRemoved = "key-removed"
@@ -30,15 +31,15 @@ func (c *Client) RotateSeal(ctx context.Context) error {
 	return c.changeSeal(ctx, call{method: http.MethodPost, path: pathSeal + "/rotate"})
 }
 
-// AddSealKey adds a key-encryption key. Anyone who has that key can then decrypt every secret. With this call, the caller
-// confirms that it has compared the ID on the machine that has the key. A Problem of type [TypeKeyRemoved] means that the
-// key can be added only with force.
+// AddSealKey adds a key-encryption key. Anyone who has that key can then decrypt every secret. By calling this method, the
+// caller confirms that it has checked the key's ID on the machine that has the key. A Problem of type [TypeKeyRemoved] means
+// that the key can be added only with force.
 func (c *Client) AddSealKey(ctx context.Context, id string, force bool) error {
 	return c.changeSeal(ctx, call{method: http.MethodPost, path: pathSeal + "/keys", json: wire.SealKeyID{ID: id, Force: force}})
 }
 
-// RemoveSealKey removes a key-encryption key. The removed key can still decrypt older data. A Problem of type
-// [TypeMembersStranded] means that the key can be removed only with force.
+// RemoveSealKey removes a key-encryption key. The removed key can still decrypt data from before its removal. A Problem of
+// type [TypeMembersStranded] means that the key can be removed only with force.
 func (c *Client) RemoveSealKey(ctx context.Context, id string, force bool) error {
 	q := call{method: http.MethodDelete, path: pathSeal + "/keys/" + url.PathEscape(id)}
 	if force {
@@ -62,7 +63,7 @@ func (c *Client) changeSeal(ctx context.Context, q call) error {
 	return nil
 }
 
-// NodeSeal is the answer of one member.
+// NodeSeal is one member's answer to [Client.Seal] or [Client.VerifySeal].
 type NodeSeal struct {
 	// Node is the member's ID.
 	Node string

@@ -12,13 +12,14 @@ import (
 
 // KeySet is an allocation with its secrets.
 type KeySet struct {
-	// Allocation is the public part.
+	// Allocation is the server's answer without the secrets.
 	Allocation wire.Allocation
 	// Keys are in the order of the allocation, which never changes.
 	Keys []ValidatorKey
 	// Retired are those keys of AllocateOptions.Has that were retired.
 	Retired Retired
-	// Pauses are the signing pauses that cover exported keys. They cannot stop the exported copies from signing.
+	// Pauses is set by ExportKeys. It lists the signing pauses that apply to the exported keys. A pause cannot stop an
+	// exported copy from signing.
 	Pauses []wire.Pause
 }
 
@@ -110,7 +111,7 @@ func openKeys(private hpke.PrivateKey, info []byte, sealed wire.Sealed, pubkeys 
 // derivationPath matches an EIP-2334 path or the empty string.
 var derivationPath = regexp.MustCompile(`^(m(/[0-9]{1,10}){1,8})?$`)
 
-// openKey checks that a secret belongs to the public key at its place in the allocation.
+// openKey parses a secret, and checks that it belongs to the public key that the allocation lists at the same position.
 func openKey(named string, secret wire.KeySecret) (ValidatorKey, error) {
 	public, err := validator.ParsePublicKey(named)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 const (
 	// maxAnswer bounds an answer in bytes. A page of 10,000 keys, or the secrets of 1,000 keys, take a few megabytes.
 	maxAnswer = 16 << 20
-	// maxList bounds, in bytes, a list that has no pages. A list of 100,000 assignments takes 10 MB.
+	// maxList is the maximum size in bytes of an answer with an unpaginated list. A list of 100,000 assignments takes 10 MB.
 	maxList = 256 << 20
 
 	mediaJSON = "application/json"
@@ -30,10 +30,10 @@ type call struct {
 	// The segments of path are already escaped.
 	path  string
 	query url.Values
-	// If json is not nil, do encodes it into body.
+	// If json is not nil, Client.do encodes it into body.
 	json any
 	body []byte
-	// wait is how long the server may hold the request.
+	// wait is how long the server may keep the request open before it answers.
 	wait time.Duration
 	// limit bounds the answer in bytes. Zero means maxAnswer.
 	limit int64
@@ -50,9 +50,9 @@ type call struct {
 	once bool
 	// stream is set if the body or the answer is too large for memory.
 	stream *stream
-	// skipSilent cancels the request if the server does not answer for silentAfter.
+	// skipSilent cancels the request if the server does not answer within silentAfter.
 	skipSilent bool
-	// silent is the same map as callState.silent.
+	// silent contains the origins that did not answer in time during this call. The map is shared with callState.silent.
 	silent map[string]bool
 }
 
@@ -142,8 +142,8 @@ func withServer(target *url.URL, err error) error {
 	return fmt.Errorf("%s: %w", origin(target), err)
 }
 
-// dialError shortens the text of a failed dial. It includes the dialed address only if that differs from the host in the
-// server's URL, as it does for a DNS name.
+// dialError shortens the text of a failed dial. The text includes the dialed IP address only if the server's URL does not
+// already show it, for example if the URL has a DNS name.
 type dialError struct {
 	*net.OpError
 

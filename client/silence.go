@@ -14,15 +14,16 @@ import (
 // ask another server.
 const silentAfter = 2 * time.Second
 
-// ErrSilent is wrapped in the errors for [Config].Trouble when a server does not answer yet. The
-// call then asks another server, if there is one and the request may be repeated.
+// ErrSilent is wrapped by the error that [Config].Trouble receives when a server is slow to answer. The call then asks
+// another server, if there is one and the request may be repeated.
 var ErrSilent = errors.New("no answer yet")
 
 // errNoConnection replaces errNoAnswer if the server certainly did not receive the request.
 var errNoConnection = errors.New("no connection in time")
 
-// sendReported is like send, but calls the failure reporter once if the server does not answer for silentAfter. If
-// q.skipSilent is set, it then cancels the request. It never calls the reporter after it has returned.
+// sendReported is like send, but calls the failure reporter once if the server does not answer within silentAfter. If
+// q.skipSilent is set, it also cancels the request at that point. The reporter is never called after sendReported has
+// returned.
 func (c *Client) sendReported(ctx context.Context, target *url.URL, q call) (reply, error) {
 	report := c.failureReporter(q)
 	if report == nil && !q.skipSilent {

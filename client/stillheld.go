@@ -11,11 +11,11 @@ import (
 )
 
 var (
-	// ErrKeysLost is wrapped when keys of the caller no longer belong to its pod. Another
-	// pod may hold them, so they must not sign.
+	// ErrKeysLost is wrapped when the caller has keys that are no longer allocated to its pod. Another pod may hold them, so
+	// they must not sign.
 	ErrKeysLost = errors.New("keys no longer belong to the pod")
-	// ErrRefused is wrapped when AllocateKeys certainly requested no keys: the request was rejected, and no earlier attempt can
-	// have succeeded.
+	// ErrRefused is wrapped when it is certain that the cluster accepted no request for keys: the request was rejected, and
+	// no earlier attempt can have succeeded.
 	ErrRefused = errors.New("rejected")
 )
 
@@ -27,8 +27,8 @@ func (r refused) Unwrap() error { return r.error }
 // Is implements the interface of [errors.Is].
 func (r refused) Is(target error) bool { return target == ErrRefused }
 
-// markRefused makes an error match ErrRefused if it is a definite rejection. It does not do so if asked is true, which means
-// that an earlier attempt may have succeeded.
+// markRefused makes an error match ErrRefused if it is a definite rejection. If asked is true, an earlier attempt may have
+// succeeded, so the error is returned unchanged.
 func markRefused(err error, asked bool) error {
 	p, answered := errors.AsType[*Problem](err)
 	definite := answered && p.Status >= 400 && p.Status < 500 && p.Status != http.StatusRequestTimeout && !isTemporary(p.Status)

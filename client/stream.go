@@ -70,8 +70,8 @@ func streamError(caller, watched context.Context, target *url.URL, err error) er
 	return withServer(target, err)
 }
 
-// watch cancels a request if no data is transferred for the duration limit. After the whole body is sent, the server gets
-// the duration wait in addition.
+// watch cancels a request whose transfer stalls for longer than limit. Once the whole body is sent, the timeout is limit +
+// wait, so that the server has time to process the body.
 type watch struct {
 	limit, wait time.Duration
 	timer       *time.Timer

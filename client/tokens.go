@@ -40,11 +40,11 @@ type TokenGrant struct {
 	Namespaces, Projects []string
 	// Pools limit the caller to the keys of these pools.
 	Pools []string
-	// Cloud and User limit a token with the role user. Cloud is a logical cloud of the only entry in Projects. If User is
-	// empty, the token is for the cloud's default user. If Cloud is empty, the token's first request for a kubeconfig selects
-	// the cloud.
+	// Cloud and User apply to a token with the role "user". Projects must then have exactly one entry, and Cloud is a
+	// logical cloud in that project. If User is empty, the token acts as the cloud's default user. If Cloud is empty, the
+	// token's first request for a kubeconfig selects the cloud.
 	Cloud, User string
-	// Pod and MaxKeys limit a token with the role pod. The pod is in the only entry of Namespaces.
+	// Pod and MaxKeys limit a token with the role "pod". Namespaces must then have exactly one entry, which is the pod's namespace.
 	Pod     string
 	MaxKeys int
 	// Expires is zero for a token that never expires.
@@ -57,7 +57,7 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 	hash := sha256.Sum256([]byte(token))
 	path := pathTokens
 	if to.Role == wire.TokenRoleUser && to.Cloud != "" && len(to.Projects) == 1 {
-		// The cloud's own path for tokens is used, because operators may create tokens there too.
+		// This request goes to the logical cloud's own token endpoint, because that endpoint is open to operators too.
 		if err := checkNames(cloudNames(to.Projects[0], to.Cloud)...); err != nil {
 			return wire.Token{}, err
 		}
@@ -105,7 +105,7 @@ func (c *Client) RevokeToken(ctx context.Context, id string) error {
 	return c.revokeToken(ctx, pathTokens, id)
 }
 
-// RevokeCloudToken is [Client.RevokeToken] for a user of a logical cloud. Operators may call it.
+// RevokeCloudToken is like [Client.RevokeToken], but revokes a token of a logical cloud's user. Operators may call it.
 func (c *Client) RevokeCloudToken(ctx context.Context, project, cloud, id string) error {
 	if err := checkNames(cloudNames(project, cloud)...); err != nil {
 		return err

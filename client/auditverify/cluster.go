@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// Source is implemented by [client.Client].
+// Source provides a cluster's audit records. [client.Client] implements it.
 type Source interface {
 	// AuditPage returns a page of matching records, beginning at the sequence number from.
 	AuditPage(ctx context.Context, f client.AuditFilter, from int64) (wire.AuditPage, error)
@@ -21,17 +21,18 @@ type Source interface {
 type walk struct {
 	*Report
 	chain *audit.Chain
-	// firsts holds the first record of each run in the files, by sequence number.
+	// firsts holds the first record of each run (a sequence of records without a gap) in the audit files, by sequence number.
 	firsts  map[uint64]audit.Record
 	lasts   []audit.Head
 	fileEnd uint64
-	// next is the cluster's first record after fileEnd.
+	// next is the cluster's record that directly follows the last record in the audit files.
 	next audit.Record
 }
 
-// Cluster verifies all records that a cluster keeps. It compares them with the files, and with the saved heads that the
-// files did not contain. The error is an [audit.BrokenError], wraps [ErrDifferent] or [ErrIncomplete], or comes from a
-// failed request. If all records were read, the report is returned even with an error.
+// Cluster verifies all records that a cluster keeps. It compares the records with the audit files in s. It also checks the
+// saved heads (sequence numbers and hashes) that were not found in those files. The error is an [audit.BrokenError], wraps
+// [ErrDifferent] or [ErrIncomplete], or comes from a failed request. If all records were read, the report is returned even
+// with an error.
 func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
 	w := &walk{Report: &Report{}, firsts: make(map[uint64]audit.Record), fileEnd: s.end()}
 	s.fill(w.Report)
@@ -47,7 +48,8 @@ func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report,
 	return report, err
 }
 
-// unmatched returns the heads that caused the error. These are saved heads or the last records of runs in the files.
+// unmatched returns the expected heads (sequence numbers and hashes) that caused err because no record of the cluster
+// matched them. Each is either a saved head, or the last record of a gapless run in the audit files.
 func (w *walk) unmatched(err error) []audit.Head {
 	if broken, ok := errors.AsType[*audit.BrokenError](err); ok {
 		return slices.DeleteFunc(w.chain.Unseen(), func(h audit.Head) bool { return h.Seq != broken.Seq })
@@ -142,7 +144,7 @@ func (w *walk) end(page wire.AuditPage) error {
 	return nil
 }
 
-// conclude reports heads and runs that match no record of the cluster.
+// conclude handles the expected heads that matched no record of the cluster. Each one results in an error or a note.
 func (w *walk) conclude(s *Shipped) error {
 	var errs []error
 	for _, h := range w.chain.Unseen() {

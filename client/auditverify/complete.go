@@ -14,25 +14,26 @@ import (
 // ErrIncomplete is wrapped if records are missing from the files, but the records that are present are unchanged.
 var ErrIncomplete = errors.New("the audit files are incomplete")
 
-// fresh is the age up to which records may be missing at the end of the files. Nodes write a record within a second, and the
-// remaining time allows for clock skew.
+// fresh is how old a record may be and still be missing from the end of the audit files. Nodes write a record within a
+// second. The rest of the time allows for clock skew.
 const fresh = 5 * time.Second
 
-// Bounds say which records may be missing in files.
+// Bounds say which records may be missing from the audit files.
 type Bounds struct {
 	// Newest is the cluster's newest record before the files were read, as returned by [Newest]. If it is the zero value, the
 	// end of the files is not checked.
 	Newest audit.Head
-	// Asked is the time at which Newest was requested. Records that were at most 5 s old at that time may be missing.
+	// Asked is the time at which Newest was requested. Records that were at most 5 s old at that time may be missing from
+	// the files.
 	Asked time.Time
-	// MaxLag is the number of records up to Newest that may be missing, whatever their age.
+	// MaxLag is how many records the files may lag behind Newest, however old those records are.
 	MaxLag uint64
-	// AllowGaps accepts missing records before the first record of the files and between their records.
+	// AllowGaps allows records to be missing at the beginning or in the middle of the files.
 	AllowGaps bool
 }
 
-// Newest returns the cluster's newest record. Call it before reading files, which should
-// contain all records up to it.
+// Newest returns the cluster's newest record. Call it before reading the audit files. The files should then contain every
+// record up to the returned one.
 func Newest(ctx context.Context, source Source) (audit.Head, error) {
 	page, err := source.AuditPage(ctx, client.AuditFilter{}, math.MaxInt64)
 	if err != nil {

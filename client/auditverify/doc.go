@@ -3,8 +3,8 @@
 // number and hash of a record.
 //
 // A hash chain alone cannot reveal that the whole log was rewritten, or that its end was truncated. A saved head, or a file
-// that is kept outside the cluster, reveals a rewrite. To reveal truncated files, they are compared with the cluster's
-// newest record.
+// that is kept outside the cluster, reveals a rewrite. To detect truncated files, the package compares them with the
+// cluster's newest record.
 package auditverify
 
 import (
@@ -21,17 +21,17 @@ var ErrDifferent = errors.New("the audit log was changed")
 type Report struct {
 	// Records is the number of the cluster's records that were verified. It is -1 if only files were verified.
 	Records int `json:"records"`
-	// Anchor is the head before the oldest record of the cluster.
+	// Anchor is the sequence number and hash of the record just before the oldest one that the cluster still keeps.
 	Anchor audit.Head `json:"anchor"`
 	// Head is the cluster's newest record, or the files' newest record if only files were verified. Save it for later verifications.
 	Head audit.Head `json:"head"`
 	// FileRecords is the number of records in all files.
 	FileRecords int `json:"fileRecords"`
 	// FileFirst and FileLast are the sequence numbers of the first and the last record in the files, or 0 if there are no
-	// records. After a restore, they refer to the current history only.
+	// records. If the files span a restore, both fields describe only the audit log that replaced the earlier ones.
 	FileFirst uint64 `json:"fileFirst"`
 	FileLast  uint64 `json:"fileLast"`
-	// Gaps are the records that the files lack, between their records and before the first one.
+	// Gaps are the ranges of records that are missing at the beginning or in the middle of the files.
 	Gaps []audit.Gap `json:"gaps"`
 	// Notes describe restores, and what could not be verified.
 	Notes []string `json:"notes"`

@@ -18,8 +18,8 @@ type File struct {
 	io.Reader
 }
 
-// text returns the file's content in UTF-8. It decodes only files with a byte-order mark, because a file that a node wrote
-// can end in the middle of a character.
+// text returns the file's content in UTF-8. It converts the encoding only if the file has a byte-order mark. Other files are
+// read as they are, because a node's audit file can end in the middle of a character.
 func (f File) text() io.Reader {
 	r := bufio.NewReader(f)
 	if start, _ := r.Peek(4); textfile.HasMark(start) {
@@ -30,7 +30,7 @@ func (f File) text() io.Reader {
 
 // Shipped is the verified content of audit files.
 type Shipped struct {
-	// The embedded history is the last one in the files.
+	// history is the newest part of the files. The parts that restores have replaced are in the field replaced.
 	history
 	replaced []replacedHistory
 	files    int
@@ -48,16 +48,17 @@ type reader struct {
 	chain *audit.Chain
 	// begun is true once a record of the current history has been read.
 	begun bool
-	// fresh is true if the next record begins a new run.
+	// fresh is true if the next record begins a new run, which is a sequence of records without a gap.
 	fresh bool
 	noted []audit.Head
 }
 
-// ReadFiles verifies audit files, which must be ordered from oldest to newest, and those of the saved heads in noted that
-// the files contain.
+// ReadFiles verifies audit files, which must be ordered from oldest to newest. The argument noted lists heads that were
+// saved earlier. ReadFiles checks each of these heads if the files contain its record.
 //
-// Records that are missing between two files are reported as a gap. Within a file, a gap is accepted only if a line records
-// it. Sequence numbers may start over only if the record of a restore follows. An empty file is an error.
+// Records that are missing between two files are reported as a gap. Within a file, a gap is accepted only if a line of the
+// file declares the gap. Sequence numbers may start over only if a later record shows that a backup was restored. An empty
+// file is an error.
 //
 // The error is an [audit.BrokenError], or wraps [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or a read error.
 func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
@@ -115,7 +116,7 @@ func (r *reader) note(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-// gap continues after a recorded gap.
+// gap handles a line that declares missing records, and continues the hash chain after them.
 func (r *reader) gap(g audit.Gap, begin bool) error {
 	if r.begun && g.First > g.Last {
 		r.replace(fmt.Errorf("%w: after record %d: %s", ErrDifferent, r.chain.Head().Seq, g.Reason), true)
@@ -160,7 +161,7 @@ func (r *reader) record(rec audit.Record, begin bool) error {
 	return nil
 }
 
-// replace begins another history.
+// replace sets the current history aside and begins a new one. It is called when the sequence numbers start over.
 func (r *reader) replace(unexplained error, announced bool) {
 	r.note("%s: another history follows record %d; the records until there are not compared with the cluster", r.name, r.end())
 	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained), announced})
@@ -176,7 +177,7 @@ func (r *reader) starts(seq uint64) {
 	}
 }
 
-// begin starts another run.
+// begin starts a new run of consecutive records, whose hash chain continues from anchor.
 func (r *reader) begin(anchor audit.Head) {
 	r.chain = audit.NewChain(anchor)
 	r.fresh = true

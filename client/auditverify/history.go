@@ -8,7 +8,7 @@ import (
 
 // history is a part of the files in which sequence numbers only increase. A restore begins a new history.
 type history struct {
-	// start is the sequence number of the first record, or of the first missing record if the history begins with a recorded gap.
+	// start is the sequence number of the first record. If the history begins with a declared gap, start is the gap's first number.
 	start    uint64
 	runs     []run
 	restores []restore
@@ -22,7 +22,7 @@ type run struct {
 	hashes []shortHash
 }
 
-// shortHash is the first half of a hash. It saves memory, because one is kept for each of millions of records.
+// shortHash is the first half of a hash. Halving saves memory, because a hash is kept for every record, and there can be millions.
 type shortHash [16]byte
 
 func shorten(h audit.Hash) (s shortHash) {

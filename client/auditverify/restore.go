@@ -12,10 +12,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// restoreAction is the action of the record with which a restore continues the backup's hash chain.
+// restoreAction is the action in the audit record that a restore writes. That record continues the backup's hash chain.
 const restoreAction = "restore.finish"
 
-// restoreDetail matches the detail of that record. The detail is part of the hash, so its format never changes.
+// restoreDetail matches the Detail field of a restore's audit record. The detail is part of the hash, so its format never changes.
 var restoreDetail = regexp.MustCompile(`^restore (\d+) of .*; cluster (\S*) is given up at index \d+, its audit log ended at (\S+)$`)
 
 // restore is the record of a restore.
@@ -33,7 +33,7 @@ func restoreOf(r audit.Record) (_ restore, ok bool) {
 	}
 	m := restoreDetail.FindStringSubmatch(r.Detail)
 	if m == nil {
-		// The record is of a restore that was refused.
+		// This record describes a restore that was refused.
 		return restore{}, false
 	}
 	number, err := strconv.ParseUint(m[1], 10, 64)
@@ -48,17 +48,17 @@ func (r restore) String() string {
 		r.number, r.Caller[audit.CallerName], time.UnixMilli(r.WallMs).UTC().Format(time.RFC3339), r.Seq-1)
 }
 
-// replacedHistory is a history that is followed by another history in the files.
+// replacedHistory is a part of the audit files after which the sequence numbers start over, normally because of a restore.
 type replacedHistory struct {
 	history
 	// unexplained is the error to report if no restore record explains why the history was replaced.
 	unexplained error
-	// announced is true if a node wrote a line that announces the next history.
+	// announced is true if a node wrote a line into the file to declare that the sequence numbers start over.
 	announced bool
 }
 
-// checkReplaced requires that a restore explains the end of each history except the last. The restore's record can be in any
-// later history, because the history of an empty cluster may lie in between.
+// checkReplaced checks that a restore record exists for each place where the sequence numbers start over. The record can be
+// in any later history, not only in the next one, because the log of an empty cluster may lie in between.
 func (s *Shipped) checkReplaced() error {
 	next := &s.history
 	// restored is the nearest later history that contains a restore. It starts as the last history.
@@ -97,8 +97,8 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 	return nil
 }
 
-// explainByRestore extends an error with the cluster's most recent restore that may have discarded one of the heads. The
-// result is still an error, because otherwise a restore could remove records unnoticed.
+// explainByRestore looks for the most recent restore that may have discarded the record of one of the heads, and mentions
+// that restore in the error. The result is still an error, because otherwise a restore could remove records unnoticed.
 func explainByRestore(ctx context.Context, source Source, heads []audit.Head, cause error) error {
 	page, err := source.AuditPage(ctx, client.AuditFilter{Action: restoreAction}, 0)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 // Validator is what a [BeaconNode] knows of a key.
 type Validator = beacon.Validator
 
-// BeaconNode is a beacon node on which every key has an active validator with index 7.
+// BeaconNode is a fake beacon node on which every key has an active validator with index 7.
 type BeaconNode struct {
-	// Change, if set, returns another validator for a key, or nil for none.
+	// Change, if set, replaces the validator that is reported for a key. It returns nil to report that the key has no validator.
 	Change func(validator.PublicKey, *Validator) *Validator
 
 	mu    sync.Mutex

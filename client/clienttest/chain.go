@@ -49,7 +49,7 @@ type Chain struct {
 	Final    uint64
 	Payments []Payment // Payments are sorted by block.
 	Nonces   map[common.Address]uint64
-	// Hidden is the number of payments, counted from the first, whose logs the chain omits.
+	// Hidden makes the chain omit the logs of the first Hidden payments.
 	Hidden int
 	// MostBlocks is the maximum number of blocks in one search for logs. Zero means no limit.
 	MostBlocks uint64
@@ -207,7 +207,7 @@ func (c *Chain) transaction(raw json.RawMessage) any {
 	return nil
 }
 
-// pack encodes values of the ABI's type bytes.
+// pack ABI-encodes each value as the Solidity type "bytes".
 func pack(values ...[]byte) []byte {
 	kind, err := abi.NewType("bytes", "", nil)
 	if err != nil {

@@ -44,15 +44,15 @@ type Request struct {
 // Cluster is a cluster for tests. Its fields are set before the first request; its methods are safe
 // for concurrent use.
 type Cluster struct {
-	// Intercept can answer a request instead of the server, and then returns true.
+	// Intercept is called before the server sees a request. It returns true if it has answered the request itself.
 	Intercept func(node int, w http.ResponseWriter, r *http.Request) bool
 	// Tamper can change the answer to an allocation, and the secrets in it.
 	Tamper func(outer *wire.Allocation, inner *wire.AllocationSecrets)
-	// Info replaces the HPKE info of secrets.
+	// Info, if set, returns the HPKE info that is used to encrypt an allocation's secrets, in place of the correct one.
 	Info func(wire.AllocationRequest) []byte
-	// PendingFor is how often an allocation is answered with 202 before it is granted. A negative number means forever.
+	// PendingFor is how many times an allocation is answered with 202 before it is granted. A negative number means forever.
 	PendingFor int
-	// Members replaces the API URLs of GET /v1/cluster.
+	// Members, if set, replaces the members' API URLs in the answer to GET /v1/cluster.
 	Members []string
 	// ChangeDeposit can change deposits in answers.
 	ChangeDeposit func(*wire.Deposit)
@@ -85,7 +85,7 @@ type Cluster struct {
 	mu       sync.Mutex
 	leader   int
 	requests []Request
-	// waited counts the requests for keys of each pending pod, by UID.
+	// waited counts how often each pod has polled for its pending keys, by pod UID.
 	waited map[string]int
 	// recipients counts the calls of ChangeRecipient.
 	recipients int
@@ -170,7 +170,7 @@ func (c *Cluster) Lead(node int) {
 	c.leader = node
 }
 
-// Serve answers a request without Intercept.
+// Serve passes a request to a node's server, bypassing Intercept.
 func (c *Cluster) Serve(node int, w http.ResponseWriter, r *http.Request) {
 	c.routes[node].ServeHTTP(w, r)
 }

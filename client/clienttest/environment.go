@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// ClearEnvironment removes the variables that commands would read as flags or credentials, except those in keep. A TestMain
-// calls it if its tests run commands in their own process, or in a child that inherits its environment.
+// ClearEnvironment removes the variables that commands would read as flags or credentials, except those in keep. Call it
+// from TestMain if the tests run commands in the test process, or in a child process that inherits the environment.
 func ClearEnvironment(keep ...string) {
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")

@@ -42,8 +42,8 @@ func (m member) routes() http.Handler {
 	return mux
 }
 
-// atOnce answers without holding the request, because the fake cluster would not change while the request waits. It asks
-// clients to repeat a pending request after a second.
+// atOnce answers immediately and ignores the parameter "wait", because the fake cluster would not change while the request
+// waits. It asks clients to repeat a pending request after a second.
 func (m member) atOnce(w http.ResponseWriter, r *http.Request) {
 	m.serve(retrySoonWriter{w}, withQuery(r, func(q url.Values) { q.Del("wait") }))
 }
@@ -119,7 +119,8 @@ func (m member) allocate(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// tamper decrypts, changes and encrypts the secrets between client and server.
+// tamper acts as a man in the middle: it decrypts the secrets in the server's answer, changes them, and encrypts them for
+// the client.
 func (m member) tamper(w http.ResponseWriter, r *http.Request) error {
 	var asked wire.AllocationRequest
 	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil {

@@ -20,16 +20,16 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// kubernetes is a fake of all Kubernetes clusters and of the leader's controller of logical clouds. The fake controller runs
+// kubernetes simulates all Kubernetes clusters, and the leader's controller for logical clouds. The fake controller runs
 // whenever a client reads the status or the kubeconfig of a cloud.
 type kubernetes struct {
 	key       *ecdsa.PrivateKey
 	authority *x509.Certificate
 	serial    int64
-	// waits is the number of reads for which a cloud stays pending. A negative number means forever.
+	// waits is how many times a client must read a cloud before the cloud stops being pending. A negative number means forever.
 	waits  int
 	reason wire.WaitReason
-	// looks counts the reads for each revision of a cloud's plan.
+	// looks counts how many times clients have read a cloud, for each revision of the cloud's plan.
 	looks map[uint64]int
 }
 
@@ -63,7 +63,8 @@ func (c *Cluster) Registered(provider, cluster string) kubeconfig.Cluster {
 // ClientAuthority returns the CA of client certificates.
 func (c *Cluster) ClientAuthority() *x509.Certificate { return c.kubernetes.authority }
 
-// Await keeps logical clouds pending, with this reason, for the given number of reads. A negative number means forever.
+// Await keeps logical clouds pending, with the given reason, until clients have read a cloud's status or kubeconfig the
+// given number of times. A negative number means forever.
 func (c *Cluster) Await(looks int, reason wire.WaitReason) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -23,10 +23,10 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// wallMs is the wall clock of all changes: 2027-01-15T08:00:00Z.
+// wallMs is the fixed wall-clock time, in Unix milliseconds, at which all changes happen: 2027-01-15T08:00:00Z.
 const wallMs = 1_800_000_000_000
 
-// settings are those that tests can change while the servers run.
+// settings are the server settings that tests can change while the servers run.
 type settings struct {
 	quarantine bool
 	lease      time.Duration
@@ -34,7 +34,7 @@ type settings struct {
 	offers     bool
 }
 
-// server is the API's server of one node.
+// server is the API server of one node.
 type server struct {
 	settings settings
 	handler  http.Handler
@@ -103,7 +103,7 @@ func (m member) Status() node.Status {
 		s.LeaderID = nodeName(leader)
 	}
 	if leader >= 0 && leader < len(m.c.servers) {
-		// A leader with a higher number exists only in Members, and has no server.
+		// The upper bound is needed because a test can choose a leader that is only listed in Members and has no server.
 		s.LeaderAPI = m.c.servers[leader].URL
 	}
 	urls := m.c.Members

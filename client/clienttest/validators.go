@@ -33,8 +33,8 @@ func (c *Cluster) SeedFingerprint() string {
 	return c.state.View().Secret(fsm.SecretSeed).GetFingerprint()
 }
 
-// ChangeRecipient replaces the recipient of seeds and imported keys, as a change of the leader
-// does.
+// ChangeRecipient replaces the public key to which clients encrypt seeds and imported keys. A real cluster does this when
+// its leader changes.
 func (c *Cluster) ChangeRecipient() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +74,7 @@ func (c *Cluster) deposit() {
 	c.state.ObserveDeposits(fsmpb.Observation_KIND_FINAL, paid...)
 }
 
-// PayOffers makes the deposits of all offered keys final.
+// PayOffers simulates finalized deposits for all offered keys, which are the keys that another party is expected to pay for.
 func (c *Cluster) PayOffers() {
 	view := c.state.View()
 	paid := &fsmpb.ObserveOffers{}
@@ -87,8 +87,8 @@ func (c *Cluster) PayOffers() {
 	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveOffers{ObserveOffers: paid}})
 }
 
-// AllowOffers sets the fixed seed and marks the leader's searches for its deposits as finished. If [Cluster.Adopt] was
-// called, the seed counts as used.
+// AllowOffers prepares the cluster to generate keys that another party pays for. It sets the fixed seed, and marks the
+// leader's searches for existing deposits of that seed as finished. If [Cluster.Adopt] was called, the seed counts as used.
 func (c *Cluster) AllowOffers() {
 	c.needSeed()
 	if !c.state.View().Meta().GetSeedSearch().GetDone() {
@@ -120,7 +120,7 @@ func (c *Cluster) Allocation(namespace, pod string) *wire.Allocation {
 	return &status.Allocation
 }
 
-// Imported returns imported and adopted keys, in the order of their fences.
+// Imported returns the imported keys and the keys added by [Cluster.Adopt], sorted by fencing token.
 func (c *Cluster) Imported() []wire.Key {
 	var page wire.KeyPage
 	c.read("/v1/keys", &page)
@@ -144,8 +144,8 @@ func (c *Cluster) ImportKeys(secrets ...*validator.SecretKey) {
 	}
 }
 
-// Import imports a key without its secret, so the request of a pod that gets the key fails with status 500. It uses only the
-// fields Pubkey and State. The key is quarantined unless State is free.
+// Import imports a key without its secret. If a pod is assigned that key, its request fails with status 500. It uses only
+// the fields Pubkey and State. The key is quarantined unless State is free.
 //
 // Deprecated: use [Cluster.ImportKeys].
 func (c *Cluster) Import(key wire.Key) {
@@ -161,7 +161,7 @@ func (c *Cluster) Import(key wire.Key) {
 	}
 }
 
-// Adopt makes the cluster find a deposit for the key with index n.
+// Adopt makes the cluster act as if it had found an existing deposit on the chain for the seed's key with index n.
 func (c *Cluster) Adopt(n uint64) {
 	c.needSeed()
 	c.state.AdoptKey(c.sealer.Seed, n)
@@ -174,7 +174,7 @@ func (c *Cluster) Retire(pubkey, reason, detail string) {
 	}}})
 }
 
-// LackMoney sets a funding account with too little money, and a number of spare keys.
+// LackMoney makes the cluster report that its funding account has too little ETH. It also sets the number of spare keys to 3.
 func (c *Cluster) LackMoney() {
 	c.state.Must(&fsmpb.Command{Body: &fsmpb.Command_SetDepositStatus{SetDepositStatus: &fsmpb.SetDepositStatus{
 		Code: "too-little-money", Detail: "the account lacks 32 ETH",

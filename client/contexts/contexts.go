@@ -1,4 +1,4 @@
-// Package contexts reads and writes the file in which the command line keeps named clusters with their credentials. The file
+// Package contexts reads and writes the CLI's configuration file, which lists named clusters and their credentials. The file
 // contains only the paths of secrets, never the secrets themselves.
 package contexts
 
@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Variable is the environment variable with the path of the file.
+// Variable is the name of the environment variable that sets the path of the contexts file.
 const Variable = "KEYSTEWARD_CONFIG"
 
 // Context is a cluster and the credentials for it. Relative paths are resolved against the folder of the contexts file.
@@ -28,16 +28,16 @@ type Context struct {
 	ClientKey  string   `json:"clientKey,omitempty"  yaml:"client-key,omitempty"`
 	// LocalDir is the folder of a development cluster. keysteward-local replaces a context only if this field is set.
 	LocalDir string `json:"localDir,omitempty" yaml:"local-dir,omitempty"`
-	// Unknown keeps the fields of newer versions.
+	// Unknown preserves fields that a newer version of Keysteward has written.
 	Unknown map[string]any `json:"-" yaml:",inline"`
 }
 
-// File is the content of the file.
+// File is the content of a contexts file.
 type File struct {
-	// Current names the context that a command uses by default. It may be empty.
+	// Current is the name of the context that a command uses by default. It may be empty.
 	Current  string    `json:"currentContext" yaml:"current-context"`
 	Contexts []Context `json:"contexts"       yaml:"contexts"`
-	// Unknown keeps the fields of newer versions.
+	// Unknown preserves fields that a newer version of Keysteward has written.
 	Unknown map[string]any `json:"-" yaml:",inline"`
 
 	path string
@@ -135,7 +135,7 @@ func (f *File) Set(c Context) {
 	}
 }
 
-// Delete removes a context. If it was the current one, there is none afterwards.
+// Delete removes a context. If it was the current context, no context is current afterwards.
 func (f *File) Delete(name string) {
 	f.Contexts = slices.DeleteFunc(f.Contexts, func(c Context) bool { return c.Name == name })
 	if f.Current == name {

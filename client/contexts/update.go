@@ -24,7 +24,7 @@ const (
 )
 
 // Update changes a contexts file atomically, or creates it with mode 0600. Concurrent calls wait for each other. Update also
-// deletes the token files of [File.StoreToken] that no context uses any more.
+// deletes a token file that [File.StoreToken] wrote once no context uses that file.
 func Update(ctx context.Context, path string, change func(*File) error) error {
 	if path == "" {
 		return fmt.Errorf("no file for contexts: set HOME or %s", Variable)
@@ -85,8 +85,8 @@ func (f *File) StoreToken(c *Context, token string) error {
 	if _, err := atomicfile.MakeFolder(f.tokenFolder()); err != nil {
 		return fmt.Errorf("store token: %w", err)
 	}
-	// The file's name depends on the servers. A kubeconfig names the file together with the servers, so the file must never
-	// receive a token for other servers.
+	// The token file's name includes a hash of the servers. A kubeconfig stores this file name together with the servers, so
+	// the same file must never hold a token for other servers.
 	servers := sha256.Sum256([]byte(strings.Join(c.Servers, ",")))
 	c.TokenFile = filepath.Join(f.tokenFolder(), fmt.Sprintf("%s-%x", c.Name, servers[:8]))
 	if err := atomicfile.Write(c.TokenFile, []byte(token+"\n")); err != nil {

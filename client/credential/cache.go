@@ -22,7 +22,7 @@ const (
 	forgetAfter  = 7 * 24 * time.Hour
 )
 
-// ErrCache is wrapped by errors about the cache, which is optional.
+// ErrCache is wrapped by errors about the cache. The plugin also works without a cache.
 var ErrCache = errors.New("cache not available")
 
 // Cache is a file with one credential, in a folder that only its owner can read.
@@ -30,8 +30,8 @@ type Cache struct {
 	path, subject string
 }
 
-// OpenCache opens a cache, and creates its folder if necessary. The subject identifies the credential by its user and by how
-// it was requested. Errors wrap [ErrCache].
+// OpenCache opens a cache, and creates its folder if necessary. The subject is the cache key: it describes the credential's
+// user and how the credential was requested. Errors wrap [ErrCache].
 func OpenCache(folder, subject string) (*Cache, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCache, err)
@@ -54,7 +54,7 @@ func isOurs(info os.FileInfo) bool {
 	return ok && int(stat.Uid) == os.Geteuid()
 }
 
-// record is the content of the file.
+// record is the content of a cache file.
 type record struct {
 	Format  int    `json:"format"`
 	Subject string `json:"subject"`
@@ -120,7 +120,7 @@ func (c *Cache) save(r record) error {
 	return nil
 }
 
-// deleteUnused deletes the cached credentials that have not been saved for the duration forgetAfter.
+// deleteUnused deletes the cached credentials that were last saved more than forgetAfter ago.
 func (c *Cache) deleteUnused() {
 	own, err := os.Stat(c.path)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// ErrKubeconfig is wrapped if a kubeconfig has no valid certificate with its key.
+// ErrKubeconfig is wrapped if a kubeconfig lacks a valid certificate and matching key.
 var ErrKubeconfig = errors.New("no usable certificate in the kubeconfig")
 
 // Credential is a certificate with its intermediate certificates, and its private key, both in PEM. It prints as "[redacted]".
@@ -37,8 +37,7 @@ func (Credential) LogValue() slog.Value { return slog.StringValue("[redacted]") 
 // MarshalText returns "[redacted]" to text encoders, JSON among them.
 func (Credential) MarshalText() ([]byte, error) { return []byte("[redacted]"), nil }
 
-// FromKubeconfig returns the credential of the current context's user. Errors wrap
-// [ErrKubeconfig] and contain nothing of the kubeconfig.
+// FromKubeconfig returns the credential of the current context's user. Errors wrap [ErrKubeconfig] and never quote the kubeconfig.
 func FromKubeconfig(text []byte) (Credential, error) {
 	config, err := clientcmd.Load(text)
 	if err != nil {
@@ -78,8 +77,8 @@ func (c Credential) renewAt() time.Time {
 	return c.NotBefore.Add(c.NotAfter.Sub(c.NotBefore) / 3 * 2)
 }
 
-// expiryMargin is the shortest remaining lifetime with which a cached credential is used. It allows for clock skew and for
-// requests in progress.
+// expiryMargin is how long a cached credential must still be valid in order to be used. The margin allows for clock skew and
+// for requests in progress.
 const expiryMargin = 10 * time.Second
 
 func (c Credential) valid(now time.Time) bool { return now.Add(expiryMargin).Before(c.NotAfter) }

@@ -36,7 +36,7 @@ func CheckExecInfo(text string) error {
 	return nil
 }
 
-// Write writes the answer for client-go. The argument until is the expiration time that client-go gets.
+// Write writes the answer for client-go. The answer tells client-go that the credential expires at the time until.
 func Write(w io.Writer, c Credential, until time.Time) error {
 	text, err := json.Marshal(clientauthentication.ExecCredential{
 		TypeMeta: metav1.TypeMeta{APIVersion: clientauthentication.SchemeGroupVersion.String(), Kind: execKind},

@@ -8,15 +8,15 @@ import (
 const (
 	// refreshTimeout bounds the requests to the cluster while a valid credential is cached.
 	refreshTimeout = 5 * time.Second
-	// retryPause is the pause after the cluster was unreachable.
+	// retryPause is how long the plugin waits before it asks an unreachable cluster again.
 	retryPause = 30 * time.Second
-	// renewalPause is the pause between requests while a renewal is due.
+	// renewalPause is how long the plugin waits between requests once the cluster is expected to renew the certificate.
 	renewalPause = time.Minute
-	// minUse is the shortest time for which client-go is told to use a credential, unless the credential expires earlier.
+	// minUse is the shortest lifetime that the plugin reports to client-go, unless the credential really expires sooner.
 	minUse = 10 * time.Second
 )
 
-// Meaning is what an error of Fetch means for a cached credential.
+// Meaning classifies an error from Source.Fetch, and so decides what happens to the cached credential.
 type Meaning int
 
 const (
@@ -34,7 +34,7 @@ const (
 type Source struct {
 	// Cache may be nil.
 	Cache *Cache
-	// For is how long a cached credential is used without a request.
+	// For is how long a cached credential is used without asking the cluster.
 	For time.Duration
 	// Fetch gets a credential from the cluster. If wait is true, it waits until a credential is issued.
 	Fetch func(ctx context.Context, wait bool) (Credential, error)
@@ -78,7 +78,7 @@ func (s *Source) Get(ctx context.Context) (Credential, time.Time, error) {
 	return s.refresh(ctx, r)
 }
 
-// fresh reports whether a record can be used without a request.
+// fresh reports whether a record can be used without asking the cluster.
 func (s *Source) fresh(r record) bool {
 	now := s.Now()
 	return r.credential.valid(now) && !now.Before(r.Fetched) && now.Before(s.until(r))
@@ -100,7 +100,7 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// answer returns the record's credential and the time until which client-go may use it. It passes an error through.
+// answer returns the record's credential and the time until which client-go may use it. If err is not nil, it returns only err.
 func (s *Source) answer(r record, err error) (Credential, time.Time, error) {
 	if err != nil {
 		return Credential{}, time.Time{}, err

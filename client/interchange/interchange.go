@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// ErrClock means that this machine's clock is too far behind the leader's: the file would
-// prevent signing, or protect too little.
+// ErrClock means that this machine's clock is too far behind the leader's. A slashing protection file would then either
+// block signing or protect too little.
 var ErrClock = errors.New("the clocks differ")
 
 // maxAhead is how many slots the cluster's low watermark may be ahead of this machine's clock. The
@@ -49,10 +49,14 @@ type attestation struct {
 	Target string `json:"target_epoch"`
 }
 
-// Encode returns the file for the given public keys ("0x…"). The low watermark is the later of two slots. The cluster's slot
-// covers earlier holders of the keys. The current slot covers what this pod signed before it lost its database. The source
-// of an attestation is below its target, so the epoch before the watermark covers all earlier sources. If the cluster knows
-// a lower source epoch that covers them, the file has that one.
+// Encode returns the slashing protection file for the given public keys ("0x…").
+//
+// The low watermark is the later of chain.Slot and the current slot. The former covers what earlier holders of the keys
+// signed. The latter covers what this pod signed before it lost its database.
+//
+// The source epoch in the file is the epoch before the watermark. That covers all earlier attestations, because an
+// attestation's source is below its target. If the cluster supplies a lower source epoch that is also safe, Encode uses that
+// epoch instead.
 func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte, error) {
 	if chain.SecondsPerSlot < 1 || chain.SlotsPerEpoch < 1 || len(chain.GenesisValidatorsRoot) != 2+64 {
 		return nil, errors.New("the cluster's answer has no chain parameters")

@@ -41,7 +41,7 @@ type Options struct {
 	// Progress is called after each key, never concurrently.
 	Progress func(done int)
 	// Ended are the keys of exited validators. They may stay in the folder, because validator clients keep a list of their
-	// keystores and fail if one is missing. Only Prysm's wallet loses these keys, when it is rewritten.
+	// keystores and fail if one is missing. The exception is Prysm: these keys are dropped when its wallet is rewritten.
 	Ended []validator.PublicKey
 	// Revoked are keys that must not sign. They are removed from the folder.
 	Revoked []validator.PublicKey

@@ -15,7 +15,7 @@ const (
 
 // disk has a method for every kind of change to the file system, so that tests can make any step fail.
 type disk interface {
-	// makeFolder is [atomicfile.MakeFolder].
+	// makeFolder works like [atomicfile.MakeFolder].
 	makeFolder(path string) (made []string, err error)
 	// mkdir creates a folder with folderMode, whatever the umask.
 	mkdir(path string) error

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// PodUIDFile is the file in the destination with the pod UID for `keysteward allocate`.
+	// PodUIDFile is the file in the destination folder in which `keysteward allocate` keeps the pod UID.
 	PodUIDFile = ".keysteward-pod-uid"
 	// ManifestFile marks a complete folder. Its name does not end with .json, because Teku would load such a file as a key.
 	ManifestFile = ".keysteward-manifest"
@@ -19,7 +19,7 @@ const (
 	stagePrefix = ".keysteward-tmp-"
 )
 
-// folder is a destination, locked against other runs.
+// folder is a destination folder that is locked, so that no other process writes keys to it.
 type folder struct {
 	path string
 	disk disk
@@ -28,8 +28,8 @@ type folder struct {
 	created []string
 }
 
-// openFolder creates the destination if necessary, locks it, and removes incomplete changes of
-// a killed run. The error wraps ErrBusy if another process has the lock.
+// openFolder creates the destination if necessary, locks it, and removes what an earlier, killed process left unfinished.
+// The error wraps ErrBusy if another process has the lock.
 func openFolder(path string, d disk) (*folder, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {

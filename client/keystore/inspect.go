@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// occupiedAdvice ends the error messages about an occupied folder.
+// occupiedAdvice is appended to error messages about an occupied folder.
 const occupiedAdvice = "choose another folder, or move these files away"
 
 // folderState describes a folder that has a manifest or is empty.
@@ -28,8 +28,8 @@ type folderState struct {
 	keys map[validator.PublicKey]bool
 }
 
-// inspect returns ErrOccupied unless the folder is empty or has this package's files in this
-// layout.
+// inspect returns the state of the folder. The error is ErrOccupied unless the folder is empty, or this package wrote it in
+// the given layout.
 func (f *folder) inspect(layout Layout) (folderState, error) {
 	m, err := readManifest(f.path)
 	if err != nil {
@@ -59,8 +59,8 @@ func (f *folder) inspect(layout Layout) (folderState, error) {
 	return found, nil
 }
 
-// requireEmpty fails unless the folder is empty. If the validator client reads keys only from subfolders, it tolerates
-// slashing protection files. For Prysm it also tolerates the folder PrysmData.
+// requireEmpty fails unless the folder is empty. Slashing protection files are ignored if the layout keeps its keystores in
+// subfolders. For Prysm, the folder PrysmData is ignored too.
 func (f *folder) requireEmpty(layout Layout) error {
 	names, err := f.entries()
 	if err != nil {
@@ -137,8 +137,8 @@ func (f *folder) checkMode(found folderState, name string, want os.FileMode) {
 	}
 }
 
-// missing returns the wanted keys that are missing or damaged. The error is ErrOtherKeys if the folder contains keys that
-// are not wanted, ended or revoked.
+// missing returns the wanted keys whose files are missing or damaged. The error is ErrOtherKeys if the folder contains a key
+// that is in none of wanted, options.Ended and options.Revoked.
 func (h folderState) missing(layout Layout, wanted []Key, options Options, where string) ([]Key, error) {
 	if h.manifest == nil {
 		return wanted, nil

@@ -124,7 +124,7 @@ func (p kdfParams) checkScrypt() error {
 	if !powerOfTwo || p.R < 1 || p.P < 1 {
 		return fmt.Errorf("%w: invalid scrypt parameters n=%d r=%d p=%d", ErrKeystore, p.N, p.R, p.P)
 	}
-	// The limits are divided instead of multiplying the parameters, so that nothing overflows.
+	// The checks divide the limits instead of multiplying the parameters, to avoid an overflow.
 	if p.N > maxScryptMemory/128/p.R || p.P > maxScryptBlocks/p.R || p.N > maxScryptWork/p.R/p.P {
 		return fmt.Errorf("%w: scrypt parameters n=%d r=%d p=%d are too expensive", ErrKeystore, p.N, p.R, p.P)
 	}

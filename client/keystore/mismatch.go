@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Unlike reports whether any keystore of a complete folder differs from the given key derivation function or password. An
-// empty kdf and a zero password are not compared. It decrypts nothing, and returns the same errors as Read.
+// Unlike reports whether any keystore in a complete folder uses a different key derivation function or password than the
+// given ones. An empty kdf or a zero password skips that comparison. Unlike decrypts nothing, and returns the same errors as
+// Read.
 func Unlike(dir string, kdf KDF, password Password) (otherKDF, otherPassword bool, err error) {
 	m, err := readManifest(dir)
 	if err != nil {

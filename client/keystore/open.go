@@ -21,13 +21,13 @@ type Opened struct {
 	// Keys has one entry for a keystore, and one entry per key for a wallet. The public keys are derived from the secrets. The
 	// caller must zero the secrets.
 	Keys []Entry
-	// Err is an error of Decrypt, ErrNoPassword, or one about the password file.
+	// Err is an error from Decrypt, an error about the password file, or ErrNoPassword.
 	Err error
 }
 
-// OpenAll decrypts keystores in parallel, and returns the results in the same order. If common is the zero value, it tries
-// the password files of each keystore. Otherwise it tries common, and then the passwords that a configuration or bundle
-// assigns to the keystore.
+// OpenAll decrypts keystores in parallel, and returns the results in the same order. The argument common is a password for
+// all keystores. If it is the zero value, OpenAll tries the password files of each keystore. Otherwise OpenAll tries common,
+// and then only the passwords that a file explicitly assigns to the keystore.
 //
 // Of the options, it uses only Workers and Progress. It returns an error only if the context ends. The errors of individual
 // keystores are in the results.
@@ -74,7 +74,7 @@ func (f Found) open(common Password) ([]Entry, error) {
 	if f.key.Format == finder.Raw {
 		return f.decodeRaw(text)
 	}
-	// failure is the error of the first password that was tried, which is the most likely one.
+	// failure is the error for the first password that was tried, because that password was the most likely to be correct.
 	var failure error
 	if common.given() {
 		keys, err := f.decrypt(text, common)

@@ -39,7 +39,7 @@ func NewPassword(text []byte) (Password, error) {
 	return password, nil
 }
 
-// ReadPassword reads a password file in any text encoding that editors save.
+// ReadPassword reads a password file. It accepts the text encodings that editors commonly use.
 func ReadPassword(name string) (Password, error) {
 	password, err := ReadExistingPassword(name)
 	if err == nil && password.empty() {
@@ -48,7 +48,7 @@ func ReadPassword(name string) (Password, error) {
 	return password, err
 }
 
-// ReadExistingPassword is ReadPassword for existing keystores, whose password can be empty.
+// ReadExistingPassword is like ReadPassword, but accepts an empty password, because an existing keystore can have one.
 // Encrypting with an empty password fails with ErrEmptyPassword.
 func ReadExistingPassword(name string) (Password, error) {
 	raw, err := textfile.Read(name)
@@ -121,7 +121,7 @@ func (p Password) normalized() []byte {
 	return normalize(text)
 }
 
-// normalize returns a password for the key derivation of EIP-2335: NFKD in UTF-8, without control
+// normalize prepares a password for key derivation as EIP-2335 specifies: it converts the text to NFKD and removes control
 // characters.
 func normalize(text []byte) []byte {
 	decomposed := norm.NFKD.Append(nil, text...)

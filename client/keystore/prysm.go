@@ -99,8 +99,8 @@ func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error)
 	return secrets, nil
 }
 
-// requireOwnWallet fails if Prysm has added keys to the wallet, because rewriting the wallet would lose them. A wallet that
-// cannot be decrypted counts as damaged, and may be replaced.
+// requireOwnWallet fails if the wallet contains keys that this package did not write, because rewriting the wallet would
+// lose them. A wallet that cannot be decrypted counts as damaged, and may be replaced.
 func (f *folder) requireOwnWallet(found folderState, wanted []Key) error {
 	// The wanted keys count as ours, because a killed run may have written them without updating the manifest.
 	ours := map[validator.PublicKey]bool{}

@@ -23,7 +23,7 @@ type Entry struct {
 }
 
 // Read decrypts all keys in a folder that Write has written, and returns them sorted by public key. The error wraps
-// ErrIncomplete if the manifest or its keys are missing. It can also wrap the errors of Decrypt.
+// ErrIncomplete if the manifest is missing, or a key that it lists is missing. It can also wrap the errors of Decrypt.
 func Read(ctx context.Context, dir string) ([]Entry, error) {
 	m, err := readManifest(dir)
 	if err != nil {
@@ -38,7 +38,7 @@ func Read(ctx context.Context, dir string) ([]Entry, error) {
 	if m.Layout == Prysm {
 		return readPrysm(dir, m)
 	}
-	// Scrypt is assumed, because that limits the number of workers.
+	// The keystores may use scrypt, which needs much memory. Setting the KDF to Scrypt limits the number of workers.
 	options, err := Options{KDF: Scrypt}.complete()
 	if err != nil {
 		return nil, err

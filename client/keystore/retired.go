@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// ofManifest returns the keys that are in the manifest.
+// ofManifest returns those of the given keys that the manifest lists.
 func (h folderState) ofManifest(keys []validator.PublicKey) []validator.PublicKey {
 	var listed []validator.PublicKey
 	for _, key := range keys {
@@ -25,7 +25,7 @@ func (h folderState) ofManifest(keys []validator.PublicKey) []validator.PublicKe
 	return listed
 }
 
-// staying returns the ended keys that remain in the folder. Prysm's wallet loses its ended keys if it is written again.
+// staying returns the keys of exited validators (ended) that remain in the folder. None remain if Prysm's wallet is rewritten.
 func (h folderState) staying(layout Layout, ended []validator.PublicKey, written bool) []validator.PublicKey {
 	if layout == Prysm && written {
 		return nil
@@ -34,7 +34,7 @@ func (h folderState) staying(layout Layout, ended []validator.PublicKey, written
 }
 
 // removeRevoked removes the files of revoked keys, then updates the manifest. If a run is killed in between, the next run
-// finds the files missing and repeats the removal. It is not used for Prysm, whose wallet is rewritten instead.
+// finds the files missing and repeats the removal. This method is not used for Prysm, whose wallet is rewritten instead.
 func (f *folder) removeRevoked(
 	ctx context.Context, layout Layout, revoked []validator.PublicKey, found folderState, random io.Reader,
 ) error {
@@ -60,9 +60,9 @@ func (f *folder) removeRevoked(
 	return f.commit(ctx, layout, nil, encoded, random)
 }
 
-// pruneDefinitions removes the keys that have lost their keystores from Lighthouse's list of validators. Lighthouse never
-// removes such entries itself, and does not start while they exist. Every run calls this, because an earlier run may have
-// been killed before this step.
+// pruneDefinitions cleans up Lighthouse's list of validators: it removes the entries of retired keys that no longer have a
+// keystore. Lighthouse never removes such entries itself, and does not start while they exist. Every run calls this, because
+// an earlier run may have been killed before this step.
 func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []validator.PublicKey) error {
 	if found.manifest == nil {
 		return nil
@@ -73,7 +73,7 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 			gone[key] = true
 		}
 	}
-	// A key that was retired can be wanted again, and then keeps its entry.
+	// The caller may pass a formerly retired key to Write again. Such a key keeps its entry.
 	for _, key := range wanted {
 		delete(gone, key.name())
 	}
@@ -103,7 +103,8 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 	return nil
 }
 
-// removeFile removes a file and syncs the change. It also removes the file's folder if that is named after a key and is now empty.
+// removeFile removes a file and syncs the change. It also removes the file's folder if the folder is named after a key and
+// is now empty.
 func (f *folder) removeFile(name string) error {
 	if err := f.disk.remove(f.at(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

@@ -8,14 +8,15 @@ import (
 )
 
 // rollBack removes a hidden staging folder. If that folder still contains its manifest, the run did not finish, and rollBack
-// also removes the files that were already moved into place. Files that the current manifest lists stay, even if the run
-// replaced them: they were damaged before, and the next run checks them.
+// also removes the files that were already moved into place. It keeps every file that the destination's manifest lists, even
+// if the unfinished run replaced that file. The next run checks those files against the manifest.
 func (f *folder) rollBack(stage string) error {
 	present, err := readManifest(f.path)
 	if err != nil {
 		return err
 	}
-	// If the journal is invalid, the run ended before it had moved any file.
+	// The staged manifest serves as the journal. If it cannot be read, the run ended before it moved any file, so there is
+	// nothing to undo.
 	if journal, err := readManifest(f.at(stage)); err == nil && journal != nil {
 		if err := f.removeMoved(journal, present); err != nil {
 			return err
@@ -24,8 +25,8 @@ func (f *folder) rollBack(stage string) error {
 	return f.removeTree(f.at(stage))
 }
 
-// removeMoved removes the files that the journal lists and the current manifest does not. It then removes their folders if
-// these are empty.
+// removeMoved removes the files that an unfinished run moved into place: those that the staged manifest (journal) lists, but
+// the current manifest does not. It then removes the folders that are left empty.
 func (f *folder) removeMoved(journal, present *manifest) error {
 	folders := map[string]bool{}
 	for name, sum := range journal.Files {

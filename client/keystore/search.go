@@ -29,20 +29,20 @@ type Found struct {
 	key *finder.Key
 }
 
-// Skipped is a file, or an entry of one, that is not a valid keystore.
+// Skipped is a file, or an entry in a file, that is not a valid keystore.
 type Skipped struct {
 	File   string
 	Reason string
 	// Damaged means that the file may be a damaged keystore.
 	Damaged bool
-	// Unavailable means that the file names or may contain keys that cannot be read, because they are in a remote signer, a
-	// vault, a missing file or an encrypted archive.
+	// Unavailable means that the file refers to keys, or may contain keys, that cannot be read. These keys are in a remote
+	// signer, a vault, a missing file or an encrypted archive.
 	Unavailable bool
-	// PublicKey is the key that the entry names, or zero.
+	// PublicKey is the public key that the entry states, or zero if it states none.
 	PublicKey validator.PublicKey
 }
 
-// History is a file, or an entry of one, that looks like slashing protection (EIP-3076). It has not been validated.
+// History is a file, or an entry in a file, that looks like slashing protection (EIP-3076). It has not been validated.
 type History struct {
 	// File is a path in the same form as Found.File.
 	File string
@@ -50,10 +50,10 @@ type History struct {
 	source finder.Source
 }
 
-// Open returns the content as it was saved.
+// Open returns the raw content, without decoding it.
 func (h History) Open() (io.ReadCloser, error) { return h.source.Open() }
 
-// Inventory accounts for every file that [Find] saw.
+// Inventory is the result of [Find]. It accounts for every file that was searched.
 type Inventory struct {
 	Found     []Found   // Found is sorted by file name.
 	Skipped   []Skipped // Skipped is sorted by file name.
@@ -93,7 +93,8 @@ func Find(ctx context.Context, path string, progress func(done, total int)) (Inv
 	return all, nil
 }
 
-// Search is like [Find], but accepts only a folder. It lists a file that is unrelated to any key only if its name ends with .json.
+// Search is like [Find], but accepts only a folder. Skipped files that cannot hold a key are left out of the result, unless
+// their names end with .json.
 func Search(dir string) ([]Found, []Skipped, error) {
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, nil, fmt.Errorf("search for keystores: %s is not a folder", dir)

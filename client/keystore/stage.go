@@ -11,8 +11,9 @@ import (
 	"strings"
 )
 
-// stage writes and syncs the files in a new hidden folder. It then adds the next manifest, which turns the folder into a
-// journal. It returns the name of the hidden folder even with an error, so that the caller can remove the folder.
+// stage writes and syncs the files in a new hidden folder. It then writes the new manifest there, which tells a rollback
+// which files to remove. It returns the name of the hidden folder even with an error, so that the caller can remove the
+// folder.
 func (f *folder) stage(files []file, next []byte, random io.Reader) (string, error) {
 	var suffix [8]byte
 	if _, err := io.ReadFull(random, suffix[:]); err != nil {
@@ -96,7 +97,8 @@ func rank(layout Layout, name string) int {
 	return 1
 }
 
-// merge moves a file or folder with as few renames as possible. It records the folders that need a sync in changed.
+// merge moves a file or folder with as few renames as possible. It adds each folder that must be synced afterwards to the
+// map changed.
 func (f *folder) merge(from, to string, changed map[string]bool) error {
 	source, err := os.Lstat(from)
 	if err != nil {
@@ -125,7 +127,7 @@ func (f *folder) merge(from, to string, changed map[string]bool) error {
 	return f.disk.remove(from)
 }
 
-// recover removes the incomplete changes of killed runs. The lock guarantees that no other run is in progress.
+// recover removes what killed processes left unfinished. The folder's lock guarantees that no other process is still writing.
 func (f *folder) recover() error {
 	entries, err := os.ReadDir(f.path)
 	if err != nil {

@@ -50,8 +50,8 @@ func Write(ctx context.Context, dir string, layout Layout, keys []Key, options O
 	return result, err
 }
 
-// Check returns the public keys of a folder's keystores, or the error with which Write would reject the folder. It also
-// removes the incomplete changes of a killed run.
+// Check returns the public keys of a folder's keystores, or an error if Write would reject the folder. It also removes what
+// a killed process left unfinished.
 func Check(dir string, layout Layout) ([]validator.PublicKey, error) {
 	if _, err := ParseLayout(string(layout)); err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 	return Result{Written: len(need), Kept: len(keys) - len(need), Ended: len(ended), Revoked: len(revoked)}, nil
 }
 
-// add encrypts and writes the needed keys, or changes nothing.
+// add encrypts and writes the keys in need. If it fails, it rolls the change back.
 func (f *folder) add(ctx context.Context, layout Layout, keys, need []Key, found folderState, options Options) error {
 	files, err := f.render(ctx, layout, need, found, options)
 	if err != nil {
@@ -210,8 +210,8 @@ func (f *folder) render(ctx context.Context, layout Layout, need []Key, found fo
 	return files, nil
 }
 
-// renderPrysm returns the files of the whole wallet. It keeps an intact password, because the password and the wallet are
-// two files, which cannot be replaced together atomically.
+// renderPrysm returns the files of the whole wallet. It reuses the existing password unless the password file is damaged,
+// because the password file and the wallet cannot be replaced together atomically.
 func (f *folder) renderPrysm(ctx context.Context, keys []Key, found folderState, options Options) ([]file, error) {
 	var files []file
 	var err error

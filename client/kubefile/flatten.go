@@ -16,10 +16,9 @@ import (
 // maxToken bounds a token file, in bytes.
 const maxToken = 64 << 10
 
-// Flatten reads a kubeconfig, keeps one context with its cluster and user, and embeds the
-// CA, certificate, key and token files that they refer to. Paths are relative to the
-// kubeconfig's folder, as for kubectl. An empty context means the current one. The caller
-// clears the result, which contains a credential.
+// Flatten reads a kubeconfig, keeps one context with its cluster and user, and embeds the CA, certificate, key and token
+// files that they refer to. Paths are relative to the kubeconfig's folder, as for kubectl. An empty context means the
+// current one. The caller must clear the result, which contains a credential.
 func Flatten(path, context string) ([]byte, error) {
 	config, err := readWrapped(path)
 	if err != nil {
@@ -44,8 +43,8 @@ func Flatten(path, context string) ([]byte, error) {
 	return flat, nil
 }
 
-// readWrapped reads a kubeconfig, including wrapped forms that kubectl cannot read. It must not be used for files that are
-// written back.
+// readWrapped reads a kubeconfig, including the wrapped forms that [kubeconfig.Unwrap] accepts and kubectl does not. It must
+// not be used for files that are written back.
 func readWrapped(path string) (*clientcmdapi.Config, error) {
 	raw, err := textfile.ReadUpTo(path, textfile.MaxDocument)
 	if err != nil {
@@ -89,8 +88,8 @@ func embedFiles(config *clientcmdapi.Config, folder string) error {
 	return nil
 }
 
-// embedToken embeds the user's token file, which client-go's FlattenConfig does not do. As in client-go, the file overrides
-// a token in the kubeconfig.
+// embedToken copies the token from the user's token file into the kubeconfig, which client-go's FlattenConfig does not do.
+// As in client-go, the token file overrides a token that is already in the kubeconfig.
 func embedToken(user *clientcmdapi.AuthInfo, folder string) error {
 	if user.TokenFile == "" {
 		return nil

@@ -18,21 +18,21 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// ErrTaken is wrapped if an entry with another origin has the same name.
+// ErrTaken is wrapped if a name is already used by a kubeconfig entry with a different [Origin], or with none.
 var ErrTaken = errors.New("the name is taken")
 
 // Options configure [Merge].
 type Options struct {
-	// Origin is the kubeconfig's logical cloud.
+	// Origin identifies the logical cloud that the new kubeconfig belongs to.
 	Origin Origin
 	// Context renames the context, if there is exactly one.
 	Context string
-	// SetCurrent sets the current context to that of the kubeconfig.
+	// SetCurrent makes the new kubeconfig's current context the one that kubectl uses.
 	SetCurrent bool
-	// Force replaces entries with another origin and the same name.
+	// Force replaces existing entries of the same name, even if they have a different [Origin].
 	Force bool
-	// FullNames adds each context under the name USER@REFERENCE/PROJECT/CLOUD, and also under its short name unless that is
-	// taken. It is ignored if Context is set.
+	// FullNames adds each context under the name USER@REFERENCE/PROJECT/CLOUD, and also under its short name,
+	// USER@REFERENCE, if that name is free. It is ignored if Context is set.
 	FullNames bool
 }
 
@@ -42,7 +42,8 @@ type Merged struct {
 	Contexts []string
 	// Files are the changed files.
 	Files []string
-	// Taken lists the short names that entries of another origin already use. For these, Contexts has the full names.
+	// Taken lists the short context names that unrelated entries already use. Contexts lists the affected contexts by their
+	// full names.
 	Taken []string
 }
 
@@ -61,14 +62,12 @@ func Paths(variable string) []string {
 	return paths
 }
 
-// Merge adds the contexts of a kubeconfig to the files that kubectl reads. Context, cluster
-// and user get the same name, and an extension with their origin, which allows a later Merge
-// to replace them. If other entries have these names, nothing changes and the error wraps
-// [ErrTaken].
+// Merge adds the contexts of a kubeconfig to the files that kubectl reads. Each context shares its name with its cluster and
+// its user. All three entries are marked with their [Origin], so that a later Merge can replace them. If unrelated entries
+// already use these names, nothing changes and the error wraps [ErrTaken].
 //
-// As with kubectl, new entries go to the first existing file, or else to the last one, and
-// existing entries stay in their file. Symbolic links are followed. Changed files get mode
-// 0600.
+// As with kubectl, new entries go to the first existing file, or to the last path if no file exists. Existing entries stay
+// in their file. Symbolic links are followed. Changed files get mode 0600.
 func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged, error) {
 	fresh, err := entries(text, o)
 	if err != nil {
@@ -202,7 +201,8 @@ func openFile(path string) (*file, error) {
 	return f, err
 }
 
-// put adds an entry. If existing entries of another origin have the same name, it adds nothing and describes them instead.
+// put adds an entry. If the name is already used by entries with a different origin, and force is false, put adds nothing
+// and returns descriptions of those entries.
 func (s fileSet) put(e entry, force bool) (taken []string) {
 	var changes []func()
 	try := func(kind string, has func(*clientcmdapi.Config) (map[string]runtime.Object, bool), set func(*clientcmdapi.Config)) {

@@ -6,7 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// extension is the kubeconfig extension with an entry's [Origin].
+// extension is the name of the kubeconfig extension that stores an entry's [Origin].
 const extension = "keysteward.io/cloud"
 
 // Origin identifies the logical cloud of a kubeconfig entry.
@@ -29,7 +29,7 @@ func (o Origin) mark() map[string]runtime.Object {
 	return map[string]runtime.Object{extension: &runtime.Unknown{Raw: text, ContentType: runtime.ContentTypeJSON}}
 }
 
-// made reports whether an entry with these extensions has this origin.
+// made reports whether the extensions mark a kubeconfig entry as having the origin o.
 func (o Origin) made(extensions map[string]runtime.Object) bool {
 	found, ok := originOf(extensions)
 	return ok && found == o

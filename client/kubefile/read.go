@@ -39,8 +39,8 @@ func readConfig(path string) (*clientcmdapi.Config, error) {
 // place of a file name.
 const maxShownPath = 255
 
-// unreadable returns the error for a field that names a file that cannot be read. If the file holds a secret, the error
-// omits the path, because users sometimes enter the secret itself in that field.
+// unreadable builds the error for an unreadable file that a kubeconfig field refers to. If the file holds a secret, the
+// error omits the path, because users sometimes enter the secret itself in that field.
 func unreadable(field, path string, secret bool, err error) error {
 	if failed := (*fs.PathError)(nil); errors.As(err, &failed) {
 		err = failed.Err // This removes the path from the error.

@@ -17,8 +17,8 @@ type Removed struct {
 	Current bool
 }
 
-// Remove deletes the selected contexts of logical clouds from the files that kubectl reads, with
-// their clusters and users unless another context uses them. Entries without an [Origin] stay.
+// Remove deletes the selected contexts of logical clouds from the files that kubectl reads. It also deletes the cluster and
+// user entries of these contexts, unless another context uses them. Entries without an [Origin] stay.
 func Remove(ctx context.Context, paths []string, selects func(context string, origin Origin) bool) (Removed, error) {
 	var removed Removed
 	unlock, err := lock(ctx, paths)
@@ -55,7 +55,7 @@ func Remove(ctx context.Context, paths []string, selects func(context string, or
 	return removed, err
 }
 
-// contextID is equal for the short and the full name of a context.
+// contextID identifies a context. The short name and the full name of a context have the same contextID.
 type contextID struct {
 	short  string
 	origin Origin
@@ -77,7 +77,7 @@ func (s fileSet) selection(selects func(string, Origin) bool) map[contextID]bool
 	return selected
 }
 
-// dropUnused deletes the given clusters and users, unless a context still uses them or they have no origin.
+// dropUnused deletes the given clusters and users, unless a context still uses them or Keysteward did not write them.
 func (s fileSet) dropUnused(clusters, users map[string]bool) {
 	for _, f := range s {
 		for _, c := range f.config.Contexts {

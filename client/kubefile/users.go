@@ -16,7 +16,7 @@ import (
 // files, use a proxy or trust any server.
 var ErrUnsafe = errors.New("the received kubeconfig is unsafe")
 
-// Plugin is the command with which kubectl gets certificates.
+// Plugin is the command that kubectl runs to get certificates.
 type Plugin struct {
 	// Command is a name on the PATH, or a path.
 	Command string

@@ -12,12 +12,12 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// ErrOccupied is wrapped if a file has other content.
+// ErrOccupied is wrapped if [Write] would overwrite unrelated content.
 var ErrOccupied = errors.New("the file has other content")
 
-// Write writes a kubeconfig to its own file, atomically and with mode 0600. A symbolic link
-// is replaced, not followed. Without force, the error wraps [ErrOccupied] if the file is not
-// a kubeconfig, or has other contexts.
+// Write writes a kubeconfig to its own file, atomically and with mode 0600. A symbolic link is replaced, not followed.
+// Without force, the error wraps [ErrOccupied] if the existing file is not a kubeconfig, or has contexts that the new
+// kubeconfig lacks.
 func Write(path string, text []byte, force bool) error {
 	info, err := os.Lstat(path)
 	switch {

@@ -42,7 +42,7 @@ type Request struct {
 	Hosts []string
 	// Server and Client are the allowed uses.
 	Server, Client bool
-	// Lifetime is shortened if the CA expires earlier.
+	// Lifetime is how long the certificate is valid. It is shortened if the CA expires earlier.
 	Lifetime time.Duration
 }
 

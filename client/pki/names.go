@@ -16,7 +16,7 @@ var ErrName = errors.New("invalid name")
 // Node is a member that gets certificates.
 type Node struct {
 	Name string
-	// Hosts are the node's DNS names and IP addresses. Other members use the first one.
+	// Hosts are the node's DNS names and IP addresses. Other members connect to the first one.
 	Hosts []string
 }
 
@@ -86,7 +86,7 @@ func ParseCaller(text string) (Caller, error) {
 	return c, nil
 }
 
-// Request returns a request for the client certificate. Its organization contains the role.
+// Request returns a request for the client certificate. The caller's role is encoded in the certificate's Organization.
 func (c Caller) Request(lifetime time.Duration) Request {
 	return Request{Name: c.Name, Organization: "keysteward:" + c.Role, Client: true, Lifetime: lifetime}
 }

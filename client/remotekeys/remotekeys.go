@@ -1,5 +1,4 @@
-// Package remotekeys writes the configuration with which a validator client uses its keys
-// through the remote signer.
+// Package remotekeys writes the configuration that makes a validator client sign through the remote signer.
 //
 // The folder must not contain keystores. A volume can outlive its pod, and a validator client would sign with those
 // keystores although another pod may hold the keys by now.
@@ -28,8 +27,8 @@ var ErrKeystores = errors.New("the folder has keystores")
 // configFile is the configuration file for clients that take the list of keys as an option.
 const configFile = clientconfig.RemoteSignerFile
 
-// encoders has a function for each layout that returns the content of its files, by path relative to the folder. The
-// function reads the existing files in dir to keep their settings.
+// encoders has a function for each layout. The function returns the content of the layout's files, keyed by their paths
+// relative to dir. It reads the existing files to keep their settings.
 var encoders = map[keystore.Layout]func(dir, url string, keys []validator.PublicKey) (map[string][]byte, error){
 	keystore.Lighthouse: lighthouse,
 	keystore.Nimbus:     nimbus,

@@ -28,7 +28,7 @@ type File struct {
 	document yaml.Node
 }
 
-// Read reads a YAML file whose root must have this kind. A missing file is treated as empty.
+// Read reads a YAML file whose root node must be of the given kind. A missing file is treated as empty.
 func Read(path string, kind yaml.Kind) (*File, error) {
 	text, err := textfile.ReadDocument(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -80,7 +80,7 @@ type Definition struct {
 	Type      string
 }
 
-// NewDefinition returns an enabled entry of a type.
+// NewDefinition returns an enabled entry for DefinitionsFile, with kind as its "type" field.
 func NewDefinition(key validator.PublicKey, kind string) *yaml.Node {
 	entry := &yaml.Node{Kind: yaml.MappingNode}
 	Set(entry, "enabled", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
@@ -122,7 +122,7 @@ func Text(value string) *yaml.Node {
 	return node
 }
 
-// Set replaces the value of a name in a mapping, or adds it.
+// Set sets a field of a YAML mapping. It adds the field if it is missing.
 func Set(mapping *yaml.Node, name string, value *yaml.Node) {
 	i := place(mapping, name)
 	if i < 0 {
@@ -134,7 +134,7 @@ func Set(mapping *yaml.Node, name string, value *yaml.Node) {
 	mapping.Content[i+1] = value
 }
 
-// Delete removes a name from a mapping.
+// Delete removes a field from a YAML mapping.
 func Delete(mapping *yaml.Node, name string) {
 	if i := place(mapping, name); i >= 0 {
 		mapping.Content = slices.Delete(mapping.Content, i, i+2)

@@ -25,7 +25,7 @@ type Proposer struct {
 	GasLimit     int64
 }
 
-// proposerNames are a client's names for the fields of Proposer.
+// proposerNames are the option names that one validator client uses for the fields of Proposer.
 type proposerNames struct {
 	feeRecipient, gasLimit string
 	gasAsText              bool
@@ -37,9 +37,9 @@ var proposerOptions = map[string]proposerNames{
 	"lodestar": {"suggestedFeeRecipient", "defaultGasLimit", false},
 }
 
-// Write adds the settings to a folder that has these keys in the given layout. If remote is true, the folder is set up for
-// the remote signer instead of keystores. Write returns the path of the options file that must be passed to the validator
-// client. The path is empty if the client needs no such file.
+// Write adds the settings to the validator client's files in dir. The folder must already be set up for these keys in the
+// given layout. If remote is true, the folder is set up for the remote signer instead of keystores. Write returns the path
+// of the options file that must be passed to the validator client. The path is empty if the client needs no such file.
 func (p Proposer) Write(dir, layout string, remote bool, keys []validator.PublicKey) (options string, err error) {
 	switch {
 	case p == Proposer{}:
@@ -80,7 +80,7 @@ func (p Proposer) options(path, layout string) error {
 	}
 	for other, names := range proposerOptions {
 		if other != layout {
-			// Options of another validator client are left from an earlier use of the folder.
+			// Remove the options of other validator clients, which may be left from an earlier use of the folder.
 			Delete(file.Root, names.feeRecipient)
 			Delete(file.Root, names.gasLimit)
 		}

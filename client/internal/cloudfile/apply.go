@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// Apply sends the changes and starts the action. In a live cloud, a rejected change stops neither the other changes nor the
-// update, so that permissions are revoked in any case.
+// Apply sends the changes and then starts the plan's action. If the cloud is instantiated and the server rejects a change,
+// Apply still sends the other changes and starts the update. This ensures that removed permissions are always revoked.
 func (p *Plan) Apply(ctx context.Context) error {
 	if p.state == wire.CloudStateTerminating {
 		if _, err := p.awaitTermination(ctx); err != nil {
@@ -32,8 +32,8 @@ func (p *Plan) Apply(ctx context.Context) error {
 		}
 	}
 	if len(failures) > 0 && len(Differences(p.old.object(), p.wanted.object())) > 0 {
-		// A rejected change may have restricted a permission, which a new user would now get in full. So the cloud is stored again
-		// with only its removals.
+		// One of the rejected changes may have been meant to restrict a permission. A newly added user would then get the
+		// unrestricted permission. To prevent this, the old cloud is stored again with only the removals applied.
 		_, err := p.client.LogicalClouds(p.Project).Put(ctx, onlyRemovals(p.old.object(), p.wanted.Spec.LogicalCloudSpec))
 		failures = append(failures, err)
 	}
@@ -94,7 +94,7 @@ func (p *Plan) awaitTermination(ctx context.Context) (wire.LogicalCloudStatus, e
 	return p.client.AwaitCloud(ctx, p.Project, p.Cloud, ended, func(wire.LogicalCloudStatus) {})
 }
 
-// PlanOthers returns plans that remove the clouds that are in the projects of these documents, but have no document themselves.
+// PlanOthers returns plans that remove the clouds that are not in wanted. It searches only the projects that appear in wanted.
 func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud) ([]*Plan, error) {
 	var plans []*Plan
 	stays := map[string]bool{}

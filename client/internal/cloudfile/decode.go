@@ -22,7 +22,7 @@ const maxValues = 1_000_000
 // would lose the line numbers, and would change texts such as "no" and "1.10".
 type decoder struct {
 	values int
-	// inPool is set while a pool is decoded, because pools accept other spellings of numbers and booleans than clouds do.
+	// inPool is set while a pool is decoded. Numbers and booleans are parsed differently in pools than in clouds.
 	inPool bool
 }
 
@@ -55,7 +55,7 @@ func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error 
 	return nil
 }
 
-// shortForm reads the objects that can be written as one word.
+// shortForm fills target from a single word, such as PROVIDER/CLUSTER. It returns false if target's type has no such short form.
 func shortForm(text string, target any) (ok bool) {
 	switch to := target.(type) {
 	case *wire.CloudUser:
@@ -119,7 +119,7 @@ func (d *decoder) mapping(node *yaml.Node, to reflect.Value, field string) error
 	return nil
 }
 
-// raw reads an object of any content.
+// raw converts a YAML mapping with arbitrary fields to JSON.
 func (d *decoder) raw(node *yaml.Node, to *json.RawMessage, field string) error {
 	keepDates(node)
 	var object map[string]any

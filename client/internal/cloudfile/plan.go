@@ -14,7 +14,7 @@ const (
 	Add    = "add"
 	Modify = "change"
 	Remove = "remove"
-	// Keep marks a difference that is applied only if pruning is requested.
+	// Keep marks a difference that is left alone, because applying it requires pruning.
 	Keep = "keep"
 )
 
@@ -54,8 +54,8 @@ func (p *Plan) Name() string {
 	return p.Project + "/" + p.Cloud
 }
 
-// NewPlan compares a document with the cluster and changes nothing. Without prune, the cloud stays
-// in Kubernetes clusters that the document does not name.
+// NewPlan compares a document with the cluster and changes nothing. Unless prune is true, the plan does not remove the cloud
+// from Kubernetes clusters that the document no longer lists.
 func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, prune bool) (*Plan, error) {
 	p := &Plan{Project: wanted.Metadata.Project, Cloud: wanted.Metadata.Name, Changes: []Change{}, client: c, old: &Cloud{}, wanted: wanted}
 	pending, err := p.read(ctx)
@@ -66,7 +66,8 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, prune bool) (
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", wanted.Path(), err)
 	}
-	// The server checks permissions against the cloud's users and clusters, so those come first.
+	// The server checks permissions against the cloud's users and clusters, so changes to users and clusters are sent before
+	// changes to permissions.
 	p.compareCloud()
 	p.compareClusters(ctx, prune)
 	was := p.old.Spec
@@ -124,7 +125,8 @@ func (p *Plan) checkRegistered(ctx context.Context) error {
 	return nil
 }
 
-// addPending adds the changes that other commands have stored but not applied, because the update applies those too.
+// addPending adds the changes that other commands have stored but not applied yet. The plan shows them because its update
+// will apply them too.
 func (p *Plan) addPending(pending []wire.CloudChange) {
 	var details []string
 	for _, c := range pending {
@@ -176,7 +178,7 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 	}
 }
 
-// compare adds the changes of one list, removals first.
+// compare adds the differences between the lists old and wanted to the plan, removals first.
 func compare[W any, P part[W]](p *Plan, kind string, objects client.Editable[W], old, wanted []P) {
 	for _, was := range old {
 		if _, stays := find(wanted, was.name()); !stays {

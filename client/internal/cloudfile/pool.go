@@ -40,7 +40,7 @@ func ExportPool(from wire.Pool) *Pool {
 	p := &Pool{APIVersion: apiVersion, Kind: kindPool, Spec: from.Spec, Status: struct {
 		wire.Pool
 
-		// Name and Spec hide the embedded pool's fields of the same names, so the status shows only its other fields.
+		// Name and Spec shadow the same fields of wire.Pool and stay empty, so the status does not repeat them.
 		Name string `json:"name,omitempty"`
 		Spec any    `json:"spec,omitempty"`
 	}{Pool: from}}
@@ -119,7 +119,7 @@ func (p *Pool) checkEmptyFields(node *yaml.Node) error {
 
 func isEmpty(node *yaml.Node) bool { return node != nil && isNull(node) }
 
-// fieldsIn returns the fields of a mapping that has been decoded before, and nil for anything else.
+// fieldsIn returns the fields of a YAML mapping by name. It returns nil if the node is missing or is not a mapping.
 func fieldsIn(node *yaml.Node) map[string]*yaml.Node {
 	var entries map[string]yaml.Node
 	if node == nil || node.Decode(&entries) != nil {
@@ -132,7 +132,7 @@ func fieldsIn(node *yaml.Node) map[string]*yaml.Node {
 	return fields
 }
 
-// NewPoolPlan has the servers validate a document, and compares it with the existing pool. It changes nothing.
+// NewPoolPlan asks the servers to validate a pool's document, and compares the document with the existing pool. It changes nothing.
 func NewPoolPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error) {
 	name := wanted.Metadata.Name
 	pool := c.Pool(name)

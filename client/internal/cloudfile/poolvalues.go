@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// YAML would read 60.000 as 60, and 0100 as 64. These patterns are used instead, to accept every common spelling of a number
-// that is unambiguous.
+// YAML would read 60.000 as 60, and 0100 as 64. So numbers are parsed with these patterns instead, which accept the common
+// spellings as long as they are unambiguous.
 var (
 	// groupedNumber matches a number with groups of three digits. Dots count as separators only if there are at least two of them.
 	groupedNumber = regexp.MustCompile(`^[1-9][0-9]{0,2}((,[0-9]{3})+|(\.[0-9]{3}){2,}|(['’ \x{a0}\x{202f}][0-9]{3})+)$`)
@@ -21,10 +21,10 @@ var (
 	numberWithUnit = regexp.MustCompile(`(?i)^(.*[0-9]) ?(eth|ether|gwei|k|m)$`)
 )
 
-// maxNumberLength keeps arithmetic on a number cheap.
+// maxNumberLength limits the characters in a number, so that arithmetic on it stays cheap.
 const maxNumberLength = 60
 
-// setPoolValue reads a number or a boolean of a pool, with or without quotes.
+// setPoolValue parses a numeric or boolean field of a pool into target. The value may be quoted in the file.
 func setPoolValue(text, field string, target any) error {
 	text = strings.TrimSpace(text)
 	var err error
@@ -75,7 +75,8 @@ func parseNumber(text, field string) (int64, error) {
 	return 0, errors.New("expected a whole number, such as 60000 or 60_000")
 }
 
-// factorOf returns by how much a unit multiplies the number of a field.
+// factorOf returns the multiplier for a unit, such as 1,000 for "k". The result known is false if the field does not allow
+// that unit.
 func factorOf(field, unit string) (factor int64, known bool) {
 	isAmount := field == fieldAmountETH || field == fieldAmountGwei
 	switch {

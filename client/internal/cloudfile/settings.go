@@ -47,8 +47,8 @@ const PodSecurityPrefix = "pod-security.kubernetes.io/"
 // PodSecurityLevels are the Pod Security Standards, and "none" for no labels.
 var PodSecurityLevels = []string{"restricted", "baseline", "privileged", "none"}
 
-// WithPodSecurity returns a copy of labels that enforces a Pod Security level. It also sets the label "warn", because with
-// "enforce" alone Kubernetes silently accepts a Deployment and then rejects its pods.
+// WithPodSecurity returns a copy of labels with the label "enforce" set to a Pod Security level. It also sets the label
+// "warn", because with "enforce" alone Kubernetes silently accepts a Deployment and then rejects its pods.
 func WithPodSecurity(labels map[string]string, level string) (map[string]string, error) {
 	if !slices.Contains(PodSecurityLevels, level) {
 		return nil, fmt.Errorf("%.32q: choose one of %s", level, strings.Join(PodSecurityLevels, ", "))
@@ -77,8 +77,8 @@ func SetUsers(s *wire.LogicalCloudSpec, users []string) {
 	}
 }
 
-// TrimGrants removes former users and groups from a cloud's ClusterRoles. It drops a role that loses all its users and
-// groups, because that role would otherwise apply to every user of the cloud.
+// TrimGrants removes users and groups from a cloud's ClusterRoles if they no longer belong to the cloud. It drops a role
+// that loses all its users and groups, because that role would otherwise apply to every user of the cloud.
 func TrimGrants(s *wire.LogicalCloudSpec) {
 	var kept []wire.CloudClusterRole
 	for _, role := range s.ClusterRoles {

@@ -78,7 +78,7 @@ func (s cloudStore) Get(ctx context.Context, name string) (wire.LogicalCloud, er
 	return cloud, err
 }
 
-// stateNotes say what to do next with a cloud.
+// stateNotes returns notes that tell the user what to do next with an imported cloud, depending on its state in EMCO.
 func (im *importer) stateNotes(ctx context.Context, project, address string, cloud wire.LogicalCloud) []string {
 	status, err := read[struct {
 		State wire.CloudState `json:"deployedStatus"`

@@ -17,10 +17,10 @@ import (
 // These are the values of Entry.Result.
 const (
 	Created = "created"
-	// New replaces Created in a dry run.
+	// New is reported instead of Created in a dry run.
 	New       = "new"
 	Unchanged = "unchanged"
-	// Differs means that the two sides differ, and that Keysteward's version was kept.
+	// Differs means that the object differs between EMCO and Keysteward, and that Keysteward's version was kept.
 	Differs = "differs"
 	Failed  = "failed"
 )
@@ -113,7 +113,7 @@ func (im *importer) add(kind, name string) *Entry {
 	return e
 }
 
-// fail ends the import unless the error concerns only this object.
+// fail marks the entry as failed. It also ends the whole import, unless the error affects only this object.
 func (im *importer) fail(e *Entry, err error) *Entry {
 	if p, refused := errors.AsType[*client.Problem](err); !refused || p.Status >= http.StatusInternalServerError ||
 		p.Type == client.TypeUnauthenticated {

@@ -108,7 +108,7 @@ func read[T any](ctx context.Context, im *importer, address string) (value T, er
 	return value, nil
 }
 
-// each reads a list and yields its objects until the import has failed.
+// each reads a list from EMCO and yields its objects. It stops early if the import fails.
 func each[T any](ctx context.Context, im *importer, address string) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		if im.err != nil {

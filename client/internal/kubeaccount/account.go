@@ -1,4 +1,4 @@
-// Package kubeaccount creates the service account with which Keysteward works in a Kubernetes cluster. It runs on the
+// Package kubeaccount creates the service account that Keysteward uses in a Kubernetes cluster. It runs on the
 // administrator's machine, so that the administrator's credential never leaves that machine.
 package kubeaccount
 
@@ -30,8 +30,9 @@ const Name = "keysteward-registered"
 //go:embed account.yaml
 var manifests string
 
-// Create applies the account's manifests and returns the cluster with the account's token. The argument admin is an
-// administrator's flattened kubeconfig, which may run an exec plugin. A repeated call returns the same token.
+// Create applies the account's manifests and returns the cluster's connection settings, with the account's token as the
+// credential. The argument admin is an administrator's flattened kubeconfig, which may run an exec plugin. A repeated call
+// returns the same token.
 func Create(ctx context.Context, admin []byte) (kubeconfig.Cluster, error) {
 	config, err := kubeconfig.Load(admin)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"strings"
 )
 
-// maxNesting allows an archive in an archive.
+// maxNesting is how deeply archives may be nested: an archive may contain an archive, but no further one.
 const maxNesting = 2
 
 // archiveError is an error whose text is safe to show. Errors of the archive libraries can quote the archive's content.
@@ -61,7 +61,7 @@ func startsWith(head []byte, starts ...string) bool {
 
 func isTar(head []byte) bool { return len(head) > 262 && string(head[257:262]) == "ustar" }
 
-// examineArchive reports whether the file is an archive, and lists its files.
+// examineArchive reports whether the file is an archive. If it is, the files inside it are queued for examination.
 func (f *finder) examineArchive(one file, r Reader, head []byte) bool {
 	a := &archive{finder: f, name: filepath.Clean(one.Name), nesting: one.nesting + 1}
 	all := io.MultiReader(bytes.NewReader(head), r)

@@ -17,10 +17,11 @@ const (
 
 var noKey validator.PublicKey
 
-// vaults are Web3Signer's types of keys that are not in files.
+// vaults are the Web3Signer key types whose secrets are in a vault or HSM instead of a file.
 var vaults = []string{"hashicorp", "azure-secret", "azure-key", "aws-secret", "aws-kms", "yubihsm", "yubihsm2", "interlock"}
 
-// configuration is the part of recognize that handles objects which say where a key is, instead of containing a keystore.
+// configuration handles objects that describe keys without containing a keystore, such as an entry that says where a key is.
+// It reports whether it recognized the object.
 func (d *document) configuration(o object) bool {
 	switch {
 	case o.has("voting_public_key", "voting_keystore_path") && !o.has("voting_keystore"):
@@ -99,8 +100,8 @@ func (d *document) clusterLock(o object) {
 	d.addOther(d.entry(), Harmless, "list of distributed validators")
 }
 
-// readNeighbors reads configuration files that are next to the searched path but not part of it. They can describe the keys
-// that were found, but never add keys.
+// readNeighbors reads configuration files that are next to the searched path but not part of it. These files can supply
+// details such as passwords for the keys that were found, but never add keys.
 func (f *finder) readNeighbors() {
 	outside := newFinder(f.limits)
 	outside.shares = f.shares

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// document collects the entries of a JSON or YAML file, wherever they are in it.
+// document is a JSON or YAML file that is being searched. Its entries are the keystores and other recognized objects, at any depth.
 type document struct {
 	*finder
 	file file
@@ -47,7 +47,7 @@ func (d *document) entry() string {
 	return fmt.Sprintf("%s#%d", d.file.Name, d.entries)
 }
 
-// source returns the object as the next entry of the file.
+// source returns a Source for the object, and counts the object as the next entry of the file.
 func (d *document) source(o object) Source {
 	name := d.entry()
 	if d.single && d.isJSON {
@@ -88,7 +88,7 @@ func (d *document) visit(value, password any) {
 	}
 }
 
-// visitEmbedded searches JSON in a string.
+// visitEmbedded searches JSON text that is stored inside a string value.
 func (d *document) visitEmbedded(text []byte, password any) {
 	if isHistory(text) {
 		d.Histories = append(d.Histories, inMemory(d.entry(), text))
@@ -101,8 +101,8 @@ func (d *document) visitEmbedded(text []byte, password any) {
 	}
 }
 
-// visitFields pairs keystores and passwords as the keymanager API and Lighthouse's validator
-// manager do.
+// visitFields searches the fields of an object. It matches keystores with their passwords in the same way as the keymanager
+// API and Lighthouse's validator manager.
 func (d *document) visitFields(o object, password any) {
 	for _, name := range []string{"password", "keystores_password", "voting_keystore_password"} {
 		if o.has(name) {
@@ -147,7 +147,7 @@ func (d *document) recognize(o object, password any) bool {
 	return true
 }
 
-// secret treats the manifest of a Kubernetes Secret as an archive.
+// secret treats the manifest of a Kubernetes Secret as an archive, with one file for each data entry.
 func (d *document) secret(o object) {
 	a := &archive{finder: d.finder, name: d.entry(), nesting: d.file.nesting + 1}
 	a.unpack(func() error {

@@ -44,8 +44,8 @@ func (d *document) encrypted(o object, password any) {
 	d.Keys = append(d.Keys, key)
 }
 
-// otherSecret describes an object that is encrypted like a validator's keystore, but holds something else. It returns "" for
-// any other object.
+// otherSecret recognizes objects that are encrypted like a validator's keystore but hold something else, such as a wallet's
+// seed. It returns a description of such an object, and "" for any other object.
 func otherSecret(o object, name string) string {
 	switch {
 	case o.has("nextaccount", "next_account"):
@@ -63,8 +63,8 @@ func otherSecret(o object, name string) string {
 	return ""
 }
 
-// isCache recognizes the key caches of Lighthouse, ethdo and Lodestar. If Lodestar's cache has only one key, it differs from
-// a keystore only by its name.
+// isCache recognizes the key caches of Lighthouse, ethdo and Lodestar. If Lodestar's cache has only one key, only the file
+// name distinguishes it from a keystore.
 func isCache(o object, name string) bool {
 	keys := len(ciphertext(o)) / secretDigits
 	return o.has("uuids", "entries") || keys > 1 && len(o.text("pubkey")) == keys*publicDigits ||

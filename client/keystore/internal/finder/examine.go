@@ -41,8 +41,8 @@ var (
 		`privatekey):|^\s*type:\W*file-)`)
 )
 
-// Every file in which visit can find something contains one of these markers. A file without a marker is parsed only if its
-// name suggests keys or JSON.
+// markers are strings that hint at keys or their configuration. If document.visit can find anything in a file, the file
+// contains at least one marker. A file without a marker is parsed only if its name suggests keys or JSON.
 var markers = []string{
 	`"cry`, "crypto:", "kdf", "aes-128-ctr", `"keystores"`, `"uuid"`, "voting_", "interchange_format", "public_shares",
 	"type:", `"type"`, "privatekey", "keystorefile", `"remote`, `"url"`, "kind:", `"kind"`,
@@ -104,7 +104,7 @@ func unreadable(name string) Kind {
 	return Unavailable
 }
 
-// examine adds a file to the result.
+// examine classifies a file and adds it to the result.
 func (f *finder) examine(one file) {
 	r, err := one.Open()
 	var head []byte
@@ -186,7 +186,8 @@ func (f *finder) examineDocument(one file, named bool, folded []byte) {
 func (f *finder) invalid(one file, folded []byte, err error) {
 	switch {
 	case bytes.Contains(folded, []byte(`"interchange_format_version`)) && !bytes.Contains(folded, []byte("crypto")):
-		// Damaged slashing protection is still listed as a history, so that its keys are not imported without it.
+		// A damaged slashing protection file is still listed in Histories. Otherwise the keys could be imported without
+		// their protection.
 		f.Histories = append(f.Histories, one.Source)
 	case filepath.Base(one.Name) == definitionsFile:
 		f.addOther(one.Name, Unavailable, cause(err))

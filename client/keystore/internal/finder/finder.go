@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// limits bounds a search. Tests use smaller values than the standard ones, which docs/moving-validators.md states.
+// limits bounds a search. The standard values are documented in docs/moving-validators.md. Tests use smaller ones.
 type limits struct {
 	// files bounds the number of files and folders, including those in archives.
 	files int
@@ -46,11 +46,12 @@ const (
 // Key is the source of one secret key, or of all keys of a wallet.
 type Key struct {
 	Source
-	// Configured are passwords that a configuration or bundle assigns to the key.
+	// Configured are the passwords that are explicitly assigned to the key, by a configuration file or by the file that
+	// contains the key.
 	Configured []Source
-	// Nearby are password files at the places of known layouts, the most likely first.
+	// Nearby are the password files that were found in the usual places near the key, the most likely first.
 	Nearby []Source
-	// PublicKey is not verified, and zero if the file has none.
+	// PublicKey is the public key that the file states, or zero if it states none. It is not verified.
 	PublicKey validator.PublicKey
 	Format    Format
 	Scrypt    bool
@@ -60,7 +61,7 @@ type Key struct {
 	Disabled bool
 }
 
-// Kind says whether skipping a file may leave a key behind.
+// Kind classifies a skipped file by whether it may hold a key that the search could not read.
 type Kind uint8
 
 // These are the kinds of skipped files.
@@ -68,19 +69,19 @@ const (
 	Harmless Kind = iota
 	// Damaged means that the file may be a damaged keystore.
 	Damaged
-	// Unavailable means that the file names or may contain keys that cannot be read from here.
+	// Unavailable means that the file refers to keys, or may contain keys, that this search cannot read.
 	Unavailable
 )
 
-// Other is a file, or an entry of one, without a usable key.
+// Other is a file, or an entry in a file, that has no usable key.
 type Other struct {
 	Name, Reason string
 	Kind         Kind
-	// PublicKey is zero unless the entry names a key.
+	// PublicKey is zero unless the entry states a public key.
 	PublicKey validator.PublicKey
 }
 
-// Result has keys and other files sorted by name.
+// Result is what a search has found. Keys and Others are sorted by name.
 type Result struct {
 	Keys      []*Key
 	Histories []Source

@@ -15,7 +15,8 @@ const (
 
 var (
 	passwordEndings = []string{".txt", ".password", ".pass", ".passwd", ".passphrase", ".pwd", ".pw", ".secret"}
-	// passwordName matches the stem of a password folder, or of a file whose password may apply to all nearby keys.
+	// passwordName matches names that suggest a password, without their file extension. Such a name belongs to a password
+	// folder, or to a file whose password may apply to all nearby keys.
 	passwordName   = regexp.MustCompile(`(pass(word|phrase|wd)s?[^.]*|(^|[-_.]|wallet|keystore)(pass|pwd?|secrets)|^secret)$`)
 	passwordFolder = regexp.MustCompile(`(^|[-_.])(pass(word|phrase|wd)?s?|pwd?|secrets?)$`)
 )
@@ -39,7 +40,8 @@ func stem(name string) string {
 	}
 }
 
-// completeKeys adds what other files say about each key.
+// completeKeys fills in what other files say about each key: its passwords, and whether it is disabled or a share of a
+// distributed key.
 func (f *finder) completeKeys() {
 	isKey := make(map[string]bool, len(f.Keys))
 	used := map[string]bool{}
@@ -94,14 +96,14 @@ func (f *finder) passwordFiles(key *Key, loose map[string][]string) []string {
 	}
 	for _, s := range []string{stem(filepath.Base(key.Name)), stem(key.PublicKey.String())} {
 		if len(loose[s]) == 1 {
-			// Exactly one file has this stem, so it is tried wherever it is.
+			// Exactly one of the searched files is named after this key, so it is tried as the password, whatever folder it is in.
 			own = append(own, loose[s]...)
 		}
 	}
 	return slices.Compact(append(own, common...))
 }
 
-// looseFiles returns the searched files that may hold passwords, indexed by stem.
+// looseFiles returns the searched files that may hold passwords, indexed by their names without extensions (see stem).
 func (f *finder) looseFiles() map[string][]string {
 	loose := map[string][]string{}
 	for _, other := range f.Others {
@@ -113,8 +115,9 @@ func (f *finder) looseFiles() map[string][]string {
 	return loose
 }
 
-// standardPasswords returns the password paths of the layouts that Keysteward writes, and of Teku's pair of folders "keys"
-// and "passwords". These paths are tried first, and finding them needs no permission to list a folder.
+// standardPasswords returns the paths where a keystore's password would be in the layouts that Keysteward writes, and in
+// Teku's layout with the folders "keys" and "passwords". These paths are tried first, and finding them needs no permission
+// to list a folder.
 func standardPasswords(name string) []string {
 	folder := filepath.Dir(name)
 	text := strings.TrimSuffix(filepath.Base(name), filepath.Ext(name)) + ".txt"

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// reference is an entry of a configuration that names a keystore.
+// reference is an entry in a configuration file that points to a keystore.
 type reference struct {
 	// name is the name of the entry, and file is the configuration file that contains it.
 	name, file string
@@ -24,10 +24,11 @@ type reference struct {
 type resolver struct {
 	*finder
 	byPublicKey map[validator.PublicKey][]*Key
-	// byPath holds the keys in each file that is known to be examined, by real path.
+	// byPath maps the real path of a file to the keys in that file. A file with an entry here is not examined again.
 	byPath map[string][]*Key
 	byBase map[string][]Source
-	// guessed maps a file that was located by guessing to the configured path that it stands for.
+	// guessed records the files that were not at their configured path, but were found elsewhere. It maps each file's real
+	// path to the configured path.
 	guessed map[string]string
 }
 

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Source is either a file on disk, which is read again when it is needed, or a part of a file that is kept in memory.
+// Source is content that can be read later. It is either a file on disk, which is read again each time, or data that is kept
+// in memory, such as a file from an archive.
 type Source struct {
 	// Name is a path. An archive appears in the path as a folder, and FILE#2 means the second entry of FILE.
 	Name string
@@ -66,7 +67,7 @@ func (s Source) Text() ([]byte, error) {
 	return text, err
 }
 
-// lookUp returns a regular file on disk or in an archive.
+// lookUp finds a regular file on disk or in an archive.
 func (f *finder) lookUp(name string) (Source, bool) {
 	if s, ok := f.unpacked.files[name]; ok {
 		return s, true
