@@ -44,11 +44,12 @@ const completionTimeout = 3 * time.Second
 var (
 	// argumentWord matches a placeholder in a usage line, such as PUBLICKEY….
 	argumentWord = regexp.MustCompile(`[A-Z][A-Z|:]+(…|\.\.\.)?`)
-	// plainWord matches words that a shell does not expand. Only these are offered, because candidates come from servers.
+	// plainWord matches words that a shell does not expand. Only such words are suggested, because the suggestions come from servers.
 	plainWord = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@:/+=-]*$`)
 	pathWord  = regexp.MustCompile(`FILE|PATH|DIR|FOLDER`)
 
-	// groupSubjects maps a group of commands to the kind of object that NAME and ID stand for in its usage lines.
+	// groupSubjects maps a command group, such as "tokens", to the kind of object that the placeholders NAME and ID stand
+	// for in the usage lines of that group.
 	groupSubjects = map[string]string{
 		"tokens": "TOKEN", "seal": "KEK", "projects": "PROJECT", "providers": "PROVIDER", "clusters": "CLUSTER", "clouds": "CLOUD",
 		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV", "pools": "POOL",
@@ -59,8 +60,8 @@ var (
 	}
 )
 
-// addCompletion completes a command's arguments by the placeholders in its usage line, and its flags by
-// their names.
+// addCompletion sets up shell completion for a command. The placeholders in the usage line determine what is suggested for
+// each argument. The name of a flag determines what is suggested for its value.
 func addCompletion(a *kit.App, cmd *cobra.Command) {
 	for flag, subject := range flagSubjects {
 		if cmd.Flags().Lookup(flag) != nil && cmd.Flags().Lookup("server") != nil {
@@ -91,7 +92,7 @@ func addCompletion(a *kit.App, cmd *cobra.Command) {
 	}
 }
 
-// argumentSubjects returns what each argument names, and whether the last one can be repeated.
+// argumentSubjects returns the kind of object that each argument refers to, and whether the last argument can be repeated.
 func argumentSubjects(cmd *cobra.Command) (subjects []string, repeats bool) {
 	usage, _, _ := strings.Cut(strings.NewReplacer("[", "", "(", "").Replace(cmd.Use), " -")
 	for _, word := range argumentWord.FindAllStringSubmatch(usage, -1) {
@@ -151,7 +152,7 @@ func candidatesFor(a *kit.App, cmd *cobra.Command, subject string, args []string
 	return completers[subject](ctx, c, kit.CommandLine{Word: typed, Names: givenSubjects(cmd, args)})
 }
 
-// givenSubjects returns the names that the command line already has.
+// givenSubjects returns the names that the user has already typed in flags and arguments, keyed by the kind of object.
 func givenSubjects(cmd *cobra.Command, args []string) map[string]string {
 	names := make(map[string]string)
 	for flag, subject := range flagSubjects {

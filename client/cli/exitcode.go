@@ -23,12 +23,12 @@ import (
 const (
 	// ExitOK means success.
 	ExitOK = 0
-	// ExitFailure means that repeating the command alone does not help.
+	// ExitFailure means that the command failed, and that simply repeating it will not help.
 	ExitFailure = 1
 	// ExitUsage means an invalid flag, argument or environment variable. Nothing was sent.
 	ExitUsage = 2
-	// ExitPending means a timeout while keys, certificates or a logical cloud were pending. Repeating
-	// the command continues.
+	// ExitPending means that the command timed out while it waited for keys, certificates or a logical cloud. Repeating the
+	// command continues where it stopped.
 	ExitPending = 3
 	// ExitUnknown means that no server could answer in time, or that the outcome of a change is
 	// unknown. Repeating the command is safe, except for a restore.
@@ -38,7 +38,7 @@ const (
 	ExitPoolShort = 5
 )
 
-// UsageError makes an error lead to [ExitUsage].
+// UsageError wraps err so that the command exits with [ExitUsage].
 func UsageError(err error) error { return kit.UsageError(err) }
 
 func exitCode(err error) int {

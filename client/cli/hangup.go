@@ -33,7 +33,8 @@ func handleHangups(ctx context.Context, service bool, interrupt func()) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	go func() {
-		// An exiting shell sends SIGHUP before the terminal is closed, so the check is repeated every second after a signal.
+		// An exiting shell sends SIGHUP before the terminal is closed. After a signal, the loop therefore checks every
+		// second whether the terminal is still open.
 		var again <-chan time.Time
 		for !slices.ContainsFunc(terminals, func(f *os.File) bool { return !kit.IsTerminal(f) }) {
 			select {

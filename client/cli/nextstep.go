@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// nextStep returns what the user can do about an error of cmd, if the error does not say it.
+// nextStep returns advice on what the user can do about an error of cmd. It is meant for errors whose own text gives no advice.
 func nextStep(cmd *cobra.Command, err error) string {
 	if exitCode(err) == ExitUsage {
 		return fmt.Sprintf("see %s --help", cmd.CommandPath())

@@ -16,8 +16,8 @@ import (
 // EnvName returns the environment variable of a flag: KEYSTEWARD_TOKEN_FILE for token-file.
 func EnvName(flag string) string { return kit.EnvName(flag) }
 
-// BindEnv sets every flag that is not on the command line from its environment variable, unless that
-// is empty. Call it after parsing flags.
+// BindEnv sets every flag that is not on the command line from its environment variable. Empty variables are ignored. Call
+// BindEnv after parsing the flags.
 func BindEnv(cmd *cobra.Command) error { return kit.BindEnv(cmd, os.LookupEnv) }
 
 // New returns the keysteward command with all client commands. `keysteward version` prints version. The flags of commands
@@ -85,7 +85,8 @@ func addConventions(a *kit.App, parent *cobra.Command) {
 	}
 }
 
-// prepare runs after the flags are parsed. It applies environment variables and the earlier meaning of --context.
+// prepare runs after the flags are parsed. It sets flags from environment variables, and supports scripts that still use
+// --context in the sense of --kube-context.
 func prepare(a *kit.App, cmd *cobra.Command) error {
 	if err := kit.BindEnv(cmd, a.LookupEnv); err != nil {
 		return err

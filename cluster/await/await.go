@@ -1,4 +1,4 @@
-// Package await polls conditions that other processes fulfill.
+// Package await polls until a condition that depends on another process becomes true.
 package await
 
 import (
@@ -8,14 +8,15 @@ import (
 
 const interval = 50 * time.Millisecond
 
-// Until calls check until it returns true or fails. If that takes longer than limit, Until returns the error late.
+// Until calls check until it returns true or fails. If that takes longer than limit, Until returns the error that the caller
+// passed as late.
 func Until(ctx context.Context, limit time.Duration, late error, check func() (bool, error)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, late)
 	defer cancel()
 	return Poll(ctx, check)
 }
 
-// Poll is [Until] with the deadline of the context.
+// Poll is like [Until], but has no time limit other than the deadline of ctx.
 func Poll(ctx context.Context, check func() (bool, error)) error {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()

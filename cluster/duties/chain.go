@@ -18,7 +18,7 @@ type Chain struct {
 	SlotsPerEpoch         int64  `json:"slotsPerEpoch"`
 }
 
-// Slot is the slot at a time after the genesis.
+// Slot returns the slot at the time now, which must be after the genesis.
 func (c Chain) Slot(now time.Time) int64 { return (now.Unix() - c.GenesisTime) / c.SecondsPerSlot }
 
 // Start is the time at which a slot begins.
@@ -31,7 +31,7 @@ func (c Chain) Attestation(slot int64, variant byte) []byte {
 	return c.AttestationSince(max(slot/c.SlotsPerEpoch, 1)-1, slot, variant)
 }
 
-// AttestationSince is an Attestation with another source epoch.
+// AttestationSince is like [Chain.Attestation], but lets the caller choose the source epoch.
 func (c Chain) AttestationSince(source, slot int64, variant byte) []byte {
 	target := slot / c.SlotsPerEpoch
 	return fmt.Appendf(nil, `{"type":"ATTESTATION",%s,"attestation":{"slot":"%d","index":"0","beacon_block_root":"%s",`+
@@ -52,7 +52,7 @@ func (c Chain) SyncMessage(slot int64) []byte {
 		c.fork(), root("block", slot, 0), slot)
 }
 
-// SelectionProof is the request for the signature that says whether a validator aggregates in a slot.
+// SelectionProof returns the request to sign a selection proof. That signature determines whether a validator aggregates in a slot.
 func (c Chain) SelectionProof(slot int64) []byte {
 	return fmt.Appendf(nil, `{"type":"AGGREGATION_SLOT",%s,"aggregation_slot":{"slot":"%d"}}`, c.fork(), slot)
 }

@@ -20,7 +20,7 @@ type Client struct {
 	urls           []string
 	user, password string
 	http           *http.Client
-	// last is the index of the node that was asked last. The next request begins with it.
+	// last is the index of the node that was asked most recently. The next request goes to that node first.
 	last atomic.Int32
 }
 
@@ -35,7 +35,7 @@ func New(urls []string, user, password string, tlsConfig *tls.Config) *Client {
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Refused is an answer without a signature.
+// Refused is the error for a signer's answer that contains no signature.
 type Refused struct {
 	Status  int
 	Message string
@@ -43,8 +43,8 @@ type Refused struct {
 
 func (r *Refused) Error() string { return fmt.Sprintf("%d: %s", r.Status, r.Message) }
 
-// Sign returns the signature of a message in hexadecimal digits. It asks the next node if one is
-// unavailable; a [*Refused] with a status below 500 is final.
+// Sign returns the signature of a message in hexadecimal digits. If a node is unavailable, Sign asks the next one. It does
+// not ask another node after a [*Refused] error with a status below 500.
 func (c *Client) Sign(ctx context.Context, pubkey string, message []byte) (signature string, err error) {
 	signature, node, err := c.SignAt(ctx, int(c.last.Load()), pubkey, message)
 	c.last.Store(int32(node)) //nolint:gosec // there are few nodes

@@ -17,10 +17,10 @@ const (
 	pollTime  = 50 * time.Millisecond
 )
 
-// ErrNode is wrapped by errors that contain the end of the node's log.
+// ErrNode means that a node has failed. Errors that wrap it include the last lines of the node's log.
 var ErrNode = errors.New("node failed")
 
-// newClient returns a client that gives up early.
+// newClient returns an API client with short timeouts.
 func (s *site) newClient(token string, servers ...string) (*client.Client, error) {
 	c, err := client.New(client.Config{
 		Servers: servers, TokenFile: token, CAFile: s.tls.ca(), UserAgent: "keysteward-local",

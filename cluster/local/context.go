@@ -26,8 +26,8 @@ func (l *launcher) saveContext(ctx context.Context) savedContext {
 	})
 }
 
-// saveContext stores c and makes it the current context. It never replaces the context of a real cluster, and never
-// switches away from one.
+// saveContext stores c and makes it the current context. It never overwrites a context that points to a real cluster. If the
+// current context points to a real cluster, that context stays current.
 func saveContext(ctx context.Context, path string, c contexts.Context) savedContext {
 	note := c.Name + ", now the current one in " + path
 	err := contexts.Update(ctx, path, func(f *contexts.File) error {

@@ -31,7 +31,7 @@ type folder struct {
 	claims claims
 }
 
-// savedSettings are kept for the next start.
+// savedSettings are the settings that are stored in the data folder for the next start.
 type savedSettings struct {
 	Version int   `json:"version"`
 	Nodes   int   `json:"nodes"`
@@ -79,7 +79,7 @@ func openFolder(path string) (*folder, error) {
 	return f, nil
 }
 
-// recognize reads the data of an earlier start, and rejects other folders that are not empty.
+// recognize reads the settings that an earlier start has left in the folder. A folder without such settings must be empty.
 func (f *folder) recognize() error {
 	raw, err := os.ReadFile(f.in(settingsFile))
 	if errors.Is(err, fs.ErrNotExist) {

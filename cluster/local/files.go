@@ -26,8 +26,8 @@ func writeFile(path string, content []byte) error {
 	return nil
 }
 
-// keepFile returns the trimmed content of the file. If it is missing, it is created with mode 0600 and
-// the result of create.
+// keepFile returns the trimmed content of the file at path. If the file is missing, keepFile calls create to get the
+// content, and writes it to a new file with mode 0600.
 func keepFile(path string, create func() (string, error)) (string, error) {
 	content, err := os.ReadFile(path)
 	if err == nil {
@@ -46,7 +46,7 @@ func keepFile(path string, create func() (string, error)) (string, error) {
 	return text, writeFile(path, []byte(text+"\n"))
 }
 
-// randomHex returns 32 bytes in hexadecimal.
+// randomHex returns 32 random bytes in hexadecimal.
 func randomHex() (string, error) {
 	var secret [32]byte
 	// rand.Read never fails.

@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// funding describes the funding account by the files that the nodes are given.
+// funding has the address of the funding account, and the paths of the files with which the nodes open it.
 type funding struct {
 	// Keystore is the path of a go-ethereum keystore file.
 	Keystore string

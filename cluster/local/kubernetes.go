@@ -44,7 +44,7 @@ func StartKubernetes(ctx context.Context, script, dir string) (*Kubernetes, erro
 	return k, nil
 }
 
-// KubeconfigFile is the path of Kubeconfig.
+// KubeconfigFile returns the path of the file that contains k.Kubeconfig.
 func (k *Kubernetes) KubeconfigFile() string { return filepath.Join(k.dir, "kubeconfig") }
 
 // Close stops the control plane, even if ctx has ended.

@@ -13,7 +13,7 @@ const WithdrawalAddress = "0x000000000000000000000000000000000000dEaD"
 // nodeName returns n1 for index 0.
 func nodeName(i int) string { return "n" + strconv.Itoa(i+1) }
 
-// site is the configuration of all nodes.
+// site has the configuration of all nodes of the local cluster.
 type site struct {
 	folder  *folder
 	ports   ports
@@ -23,13 +23,13 @@ type site struct {
 	tokens tokens
 	// kek is the path of the key-encryption key.
 	kek string
-	// seals, if set, returns the values of --seal for a node, which replace the file kek.
+	// seals, if set, returns the values of --seal for node i. They are used instead of the file in the field kek.
 	seals func(i int) []string
 	tls   certificates
 	chain ClusterChain
-	// founders lists the founding members as NAME=HOST:PORT. If it is empty, all nodes are founders.
+	// founders lists the nodes that bootstrap the cluster, as NAME=HOST:PORT. If it is empty, all nodes take part in the bootstrap.
 	founders []string
-	// more, if set, returns flags for a node that override those of the launcher.
+	// more, if set, returns additional flags for node i. They override the flags that the launcher sets.
 	more func(i int) []string
 	// env contains additional environment variables for the nodes.
 	env []string

@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/duties"
 )
 
-// Nodes is a cluster for tests that control its processes one by one and provide their own chain. Node indexes begin at
-// 0. The caller must close it. Start, Use, Certify and Close are not safe for concurrent use.
+// Nodes is a cluster for tests that need to start and stop individual nodes, and that provide their own chain. Node indexes
+// begin at 0. The caller must close the cluster. Start, Use, Certify and Close are not safe for concurrent use.
 type Nodes struct {
 	launcher *launcher
 
@@ -39,8 +39,8 @@ type NodesOptions struct {
 	WithoutSigner bool
 }
 
-// OpenNodes prepares a cluster in a folder, which is created if missing: ports, tokens and the funding
-// account. Nothing runs yet.
+// OpenNodes prepares the ports, the tokens and the funding account of a cluster. It creates the data folder if it is
+// missing. It does not start any node.
 func OpenNodes(ctx context.Context, n NodesOptions) (*Nodes, error) {
 	// This selects any free ports. The ports of an earlier start are kept unless they are in use.
 	free := Port{Given: true}
@@ -116,7 +116,7 @@ func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int)
 	return n.launcher.initSeed(ctx)
 }
 
-// Use sets the program for commands and for nodes that start from now on, as in an upgrade.
+// Use selects the keysteward binary for client commands, and for nodes that start from now on. Tests simulate an upgrade with it.
 func (n *Nodes) Use(keysteward string) {
 	n.launcher.binary = keysteward
 	n.launcher.nodes.use(keysteward)
@@ -140,7 +140,7 @@ func (n *Nodes) DataDir(i int) string { return n.launcher.site.dataDir(i) }
 // ready in time.
 func (n *Nodes) AwaitReady(ctx context.Context) error { return awaitReady(ctx, n.launcher.nodes) }
 
-// Losses is the number of unexpected exits.
+// Losses returns how many times a node has exited unexpectedly.
 func (n *Nodes) Losses() int { return n.launcher.nodes.losses() }
 
 // PID returns the process ID of the latest process of node i.
@@ -160,8 +160,8 @@ func (n *Nodes) AwaitEnd(ctx context.Context, i int) error {
 	}
 }
 
-// Program starts another program, which ends with the nodes. Its output goes to NAME/log. The channel
-// closes when it ends.
+// Program starts an additional program, which is stopped when the cluster is closed. The program's output goes to NAME/log.
+// The returned channel is closed when the program ends.
 func (n *Nodes) Program(ctx context.Context, name, binary string, args ...string) (ended <-chan struct{}, err error) {
 	l := n.launcher
 	if err := os.MkdirAll(l.folder.in(name), folderMode); err != nil {
@@ -191,7 +191,7 @@ func (n *Nodes) Keysteward(ctx context.Context, name string, args ...string) (st
 	return out.String(), err
 }
 
-// LogTail is the end of the log of a node (n1, n2 and so on) or program.
+// LogTail returns the last lines of a log. name is the name of a node (n1, n2 and so on) or of a program.
 func (n *Nodes) LogTail(name string) string { return logTail(n.launcher.folder.in(name, "log")) }
 
 // CA returns the path of the API's CA, or an empty string without TLS.
@@ -220,5 +220,5 @@ func (n *Nodes) Close() error {
 	return errors.Join(err, l.folder.close())
 }
 
-// MnemonicFile contains the mnemonic of the cluster's seed.
+// MnemonicFile returns the path of the file with the mnemonic of the cluster's seed.
 func (n *Nodes) MnemonicFile() string { return n.launcher.site.mnemonic() }

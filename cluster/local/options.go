@@ -33,19 +33,20 @@ type Port struct {
 type Options struct {
 	// Dir is the data folder: missing, empty, or created by a launcher.
 	Dir string
-	// Nodes is the number of nodes. 0 means the number of the earlier start, or DefaultNodes in a new folder.
+	// Nodes is the number of nodes. If it is 0, an existing folder keeps its number of nodes, and a new folder gets DefaultNodes.
 	Nodes int
 	// APIPort and RaftPort are the ports of the first node. The other nodes use the following ports.
 	APIPort, RaftPort Port
 	// ChainPort serves the chain's JSON-RPC.
 	ChainPort Port
-	// FundingETH is the initial balance of the funding account. 0 means the amount of the earlier start, or a large default.
+	// FundingETH is the initial balance of the funding account. If it is 0, an existing folder keeps its amount, and a new
+	// folder gets a large default.
 	FundingETH uint64
 	// Examples is the number of example pods that get keys.
 	Examples int
 	// Validators is the number of example validators that use the remote signer.
 	Validators int
-	// Shared is the number of example validators that divide the keys of a shared pool.
+	// Shared is the number of example validators among which the keys of a shared pool are divided.
 	Shared int
 	// TLS enables TLS on both ports, with generated certificates. It cannot be disabled for an existing folder.
 	TLS bool

@@ -27,15 +27,16 @@ type ports struct {
 	API   []int `json:"api"`
 	Raft  []int `json:"raft"`
 	Chain int   `json:"chain"`
-	// Signer has the ports of the remote signers, which are any free ports. Folders of earlier versions have none stored.
+	// Signer has the ports of the remote signers. Any free ports are used for them. The field is missing in folders that
+	// earlier versions created.
 	Signer []int `json:"signer,omitempty"`
 }
 
 func (p ports) fit(nodes int) bool { return len(p.API) == nodes && len(p.Raft) == nodes }
 
-// choosePorts returns the ports that the flags name. Without a flag it returns the ports of an earlier start, or the
-// defaults in a new folder. A flag with the value 0 keeps the ports of an earlier start unless they are in use. Raft
-// ports never change, because the cluster's configuration contains them.
+// choosePorts returns the ports that the flags specify. Without a flag it returns the ports of an earlier start, or the
+// defaults in a new folder. If a flag is 0, the ports of an earlier start are kept unless they are in use. Raft ports never
+// change, because the cluster's configuration contains them.
 //
 // The returned ports are free, and stay reserved until the folder is closed.
 func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, error) {
@@ -139,11 +140,11 @@ func (c *chooser) take(ctx context.Context, port int) error {
 	return nil
 }
 
-// claims reserves ports against other launchers by listening on the same port numbers at claimHost. This protects a port
-// while no node listens on it, such as before the node starts or after it was killed.
+// claims keeps other launchers from choosing this launcher's ports. It does so by listening on the same port numbers at
+// claimHost. This protects a port while no node listens on it, such as before the node starts or after it was killed.
 type claims []net.Listener
 
-// claimHost is a loopback address for claims only.
+// claimHost is a loopback address that is used only to reserve ports.
 const claimHost = "127.75.83.1"
 
 // claim reserves a port. It fails if another launcher has reserved it.

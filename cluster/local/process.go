@@ -42,9 +42,9 @@ func command(ctx context.Context, binary string, args []string) *exec.Cmd {
 	return cmd
 }
 
-// startProcess starts a child with additional environment variables and its output in a file.
+// startProcess starts a child process with the additional environment variables env. The child's output goes to log.
 func startProcess(ctx context.Context, s *spawner, name, binary string, args, env []string, log *os.File) (*process, error) {
-	// The process outlives the context of its start.
+	// The process must keep running after ctx ends.
 	p := &process{name: name, cmd: command(context.WithoutCancel(ctx), binary, args), done: make(chan struct{})}
 	p.cmd.Env = append(p.cmd.Env, env...)
 	p.cmd.Stdout = log

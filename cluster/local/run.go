@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 )
 
-// ErrBinary means that the program of the nodes is missing.
+// ErrBinary means that the keysteward binary, which the nodes run, was not found.
 var ErrBinary = errors.New("no keysteward binary")
 
 var errInterrupted = errors.New("interrupted")
@@ -28,7 +28,7 @@ type launcher struct {
 	spawner *spawner
 	nodes   *supervisor
 	chain   *devchain.Chain
-	// killAfter is the time after the first signal from which a second signal kills the nodes.
+	// killAfter is how long after the first signal a second signal must arrive to kill the nodes.
 	killAfter time.Duration
 
 	validators []runningValidator
@@ -123,8 +123,8 @@ func (l *launcher) down() error {
 	})
 }
 
-// reportEnd reports that a node stopped unexpectedly. It prints nothing during the start, because the step that waits for
-// the node fails then.
+// reportEnd reports that a node stopped unexpectedly. It prints nothing while the cluster is starting, because the startup
+// step that waits for the node reports the failure.
 func (l *launcher) reportEnd(p *process) {
 	l.mu.Lock()
 	up := l.written != nil

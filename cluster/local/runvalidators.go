@@ -55,7 +55,7 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 	})
 }
 
-// joined is the text that a pod of a shared pool logs when it gets a share.
+// joined is the text that a pod logs when it gets its share of the keys of a shared pool.
 var joined = []byte("share changed")
 
 // stopValidators kills the example validators that still run. A graceful stop would wait for other pods to take over the

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/term"
 )
 
-// killAfter is the time after the first signal from which a second signal kills the nodes. Earlier signals are ignored,
-// because one Ctrl-C can arrive twice: from the terminal and from the calling script.
+// killAfter is how long after the first signal a second signal must arrive to kill the nodes. A second signal that arrives
+// sooner is ignored, because one Ctrl-C can arrive twice: from the terminal and from the calling script.
 const killAfter = time.Second
 
 func (l *launcher) handleSignals(ctx context.Context, signals <-chan os.Signal, finished <-chan struct{}, cancel context.CancelCauseFunc) {

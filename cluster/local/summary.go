@@ -79,7 +79,7 @@ func (s summary) startValidator() string {
 	return quote(filepath.Join(filepath.Dir(s.Binary), "keysteward-local")) + " validator --dir " + quote(s.Dir) + " "
 }
 
-// moveKeys suggests commands that move the keys of a pod with the remote signer to another pod.
+// moveKeys suggests commands that move keys from a pod that uses the remote signer to another pod.
 func (s summary) moveKeys(b *strings.Builder) {
 	if len(s.Validators) == 0 || s.Validators[0].shared {
 		return
@@ -107,8 +107,9 @@ func (s summary) verify() string {
 		quote(s.Binary), s.access(), s.Chain.RPC, s.Chain.DepositContract, s.Chain.ForkVersion)
 }
 
-// access returns the flags with which a suggested command reaches this cluster. It names the context even if that is the
-// current one, because the user's other terminal may have variables that point to a real cluster.
+// access returns the flags that make a suggested command connect to this cluster. They include --context even if this
+// cluster's context is the current one, because the user's other terminal may have environment variables that point to a
+// real cluster.
 func (s summary) access() string {
 	if s.Context.name != "" {
 		return "--context " + s.Context.name

@@ -11,7 +11,7 @@ import (
 
 var roles = []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer}
 
-// tokens has the paths of the token files, and of the file with their hashes that the nodes read.
+// tokens has the paths of the token files. Hashes is the path of the file with the tokens' hashes, which the nodes read.
 type tokens struct {
 	Admin, Operator, Viewer string
 	Hashes                  string

@@ -165,7 +165,7 @@ func (l *launcher) initSeed(ctx context.Context) error {
 		if exists(l.site.mnemonic()) {
 			mnemonic = []string{"--mnemonic-file", l.site.mnemonic(), "--yes"}
 		}
-		// The output of init is hidden, because it only concerns people who must keep the mnemonic themselves.
+		// The output of init is hidden, because it is meant for users who must store the mnemonic themselves.
 		if err := l.client(ctx, l.site.tokens.Admin, false, "init", mnemonic...); err != nil {
 			return err
 		}

@@ -89,14 +89,14 @@ type exampleValidator struct {
 	polls bool
 }
 
-// ValidatorPod is what an example validator remembers.
+// ValidatorPod is the state that an example validator keeps across restarts.
 type ValidatorPod struct {
 	Name string   `json:"name"`
 	UID  string   `json:"uid"`
 	Keys []string `json:"keys"`
 }
 
-// openValidator reads the identity of an earlier start, or allocates keys.
+// openValidator loads the pod that an earlier start of this validator has saved. If there is none, it allocates keys.
 func openValidator(ctx context.Context, dir, name string, out io.Writer) (*exampleValidator, error) {
 	cluster, err := ReadClusterFile(dir)
 	if err != nil {
@@ -178,7 +178,7 @@ func (v *exampleValidator) run(ctx context.Context) {
 			return
 		}
 		for _, key := range v.Keys {
-			// A key's slot within the epoch depends only on the key, so it is the same in every pod.
+			// The slot in which a key attests within an epoch depends only on the key, so every pod computes the same slot.
 			if (slot+int64(crc32.ChecksumIEEE([]byte(key))))%v.chain.SlotsPerEpoch == 0 {
 				v.attest(ctx, slot, key)
 			}

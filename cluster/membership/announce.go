@@ -45,7 +45,8 @@ func (a announcement) proto() *fsmpb.Member {
 	return m
 }
 
-// keepAnnounced repeats the announcement until the replicated state matches it.
+// keepAnnounced runs until the context ends. It sends this node's announcement to the leader whenever the node's record in
+// the replicated state differs from the announcement.
 func keepAnnounced(ctx context.Context, cfg Config, p *peers) error {
 	self := announcement{ID: cfg.Node.ID(), Name: cfg.Node.Name(), Raft: cfg.Link.Advertised(), API: cfg.API, Terms: cfg.Terms}
 	if err := self.check(); err != nil {
@@ -147,8 +148,8 @@ func (a announcement) checkKeys() error {
 	return nil
 }
 
-// authenticate checks that a member announces only itself: its certificate must be valid for both the
-// known and the announced address.
+// authenticate checks that a member announces only itself. The sender's certificate must be valid both for the member's
+// current address and for the announced address.
 func (p *peers) authenticate(ctx context.Context, a announcement) error {
 	if err := a.check(); err != nil {
 		return err
@@ -168,8 +169,8 @@ func (p *peers) authenticate(ctx context.Context, a announcement) error {
 	return fmt.Errorf("announce %.100q: %w", a.ID, errNotMember)
 }
 
-// recordMember proposes the record for an announcement. It accepts only members of the Raft configuration, since API clients
-// send their credentials to the recorded URL.
+// recordMember proposes a command that stores an announcement in the replicated state. It accepts only members of the Raft
+// configuration, because API clients send their credentials to the stored URL.
 func (p *peers) recordMember(ctx context.Context, a announcement) error {
 	if err := a.check(); err != nil {
 		return err

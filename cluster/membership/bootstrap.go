@@ -14,14 +14,15 @@ import (
 	"github.com/keysteward/keysteward/node/pki"
 )
 
-// Peer is a founder: one of the members with which the cluster is bootstrapped.
+// Peer is the name and address of a node. It usually describes a founder: one of the nodes that bootstrap the cluster.
 type Peer struct {
 	Name string
 	// Raft is the peer's address, in the form host:port.
 	Raft string
 }
 
-// ParsePeers parses entries of the form NAME=HOST:PORT. It sorts them by ordinal, so that n2 comes before n10.
+// ParsePeers parses entries of the form NAME=HOST:PORT. It sorts them by the number at the end of the name, so that n2 comes
+// before n10.
 func ParsePeers(list []string) ([]Peer, error) {
 	peers := make([]Peer, 0, len(list))
 	for _, text := range list {
@@ -41,7 +42,8 @@ func ParsePeers(list []string) ([]Peer, error) {
 	return peers, nil
 }
 
-// describe formats a list of founders as text, which members compare to verify that their lists are equal.
+// describe formats the list of founders (the nodes that bootstrap the cluster) as text. Nodes compare these texts to verify
+// that they have the same list.
 func describe(founders []Peer) string {
 	list := make([]string, len(founders))
 	for i, f := range founders {
@@ -54,13 +56,13 @@ func (p *peers) isFounder() bool {
 	return slices.ContainsFunc(p.founders, func(f Peer) bool { return f.Name == p.node.Name() })
 }
 
-// bootstrap creates the cluster once all founders have answered that they have no state. Only the founder with the lowest
-// ordinal does that. The result says what this node is waiting for.
+// bootstrap creates the cluster once all founders (the nodes listed in --peers) have answered that they have no state. Only
+// the first founder, which is the one with the lowest ordinal, creates it. The result says what this node is waiting for.
 //
 // While a founder is unreachable, bootstrap waits. If a founder has state, a cluster already exists, and this node asks to
-// join it. So a first node that lost its disk never creates a second cluster. All founders must have the same list of
-// founders, because otherwise two nodes could each consider themselves the first. Other nodes that match the pattern are
-// asked too, because a cluster that has grown may no longer contain any of its founders.
+// join it. So the first founder never creates a second cluster after losing its disk. All founders must have the same list
+// of founders, because otherwise two nodes could each consider themselves the first. Other nodes that match the founders'
+// [Pattern] are asked too, because a cluster that has grown may no longer contain any of its founders.
 func (s *discovery) bootstrap(ctx context.Context) (waiting string, err error) {
 	v := s.survey(ctx)
 	f := v.decide()

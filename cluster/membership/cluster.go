@@ -25,14 +25,14 @@ type Config struct {
 	Terms string
 	// Keys returns the known key-encryption keys of this node. It may be nil.
 	Keys func() []*fsmpb.KeyEncryptionKey
-	// Founders are all members of a new cluster. Other nodes can join it later if they match the
+	// Founders are the nodes that bootstrap a new cluster. Other nodes can join later if their names and addresses match the
 	// founders' [Pattern].
 	Founders []Peer
 	// Scale is nil if the number of replicas is not managed.
 	Scale Scale
 	// Report receives the result of the readiness check. It may be nil.
 	Report *Report
-	// Handlers answer further requests of other members, by path.
+	// Handlers serve additional requests from other members. The keys are URL paths.
 	Handlers map[string]http.Handler
 	Logger   *slog.Logger
 }
@@ -50,8 +50,7 @@ func (c Config) keys() []*fsmpb.KeyEncryptionKey {
 	return c.Keys()
 }
 
-// Cluster manages a node's membership. All methods except Run are requests of operators and are
-// safe for concurrent use.
+// Cluster manages a node's membership. All methods except Run carry out operator requests and are safe for concurrent use.
 type Cluster struct {
 	cfg   Config
 	peers *peers
@@ -65,8 +64,8 @@ func New(cfg Config) *Cluster {
 	return &Cluster{cfg: cfg, peers: newPeers(cfg)}
 }
 
-// Run answers other members, bootstraps or joins the cluster, and manages the members while this
-// node leads, until the context ends.
+// Run answers requests from other members, and bootstraps or joins the cluster. While this node is the leader, Run also
+// manages the members. It returns when the context ends.
 func (c *Cluster) Run(ctx context.Context) error {
 	cfg := c.cfg
 	p := c.peers

@@ -20,8 +20,8 @@ import (
 
 const (
 	checkInterval = time.Second
-	// maxMarkWaits is how many checks the leader waits for the members to report their hashes at the last mark, before it
-	// creates a new mark. Members report once per second.
+	// maxMarkWaits limits how long the leader waits for the members to report their hashes for the last checkpoint. After
+	// this many checks, the leader proposes a new checkpoint anyway. Members report once per second.
 	maxMarkWaits = 5
 )
 
@@ -35,8 +35,8 @@ func checkpointInterval() time.Duration {
 
 var errNoMajority = errors.New("members differ without a majority")
 
-// checkMembers raises the cluster's feature level once all members support a higher one, and compares the
-// members' states by checkpoints, while this node leads.
+// checkMembers does two jobs while this node is the leader. It raises the cluster's feature level once all members support a
+// higher one. It also proposes checkpoints, at which the members compare hashes to verify that their states agree.
 func checkMembers(ctx context.Context, p *peers) error {
 	c := &comparison{}
 	logged := ""
@@ -95,15 +95,16 @@ func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error
 type comparison struct {
 	// last is the time of the last checkpoint.
 	last time.Time
-	// waits counts the consecutive checks at which too few members had reported their hash for the last mark.
+	// waits counts how many checks in a row have found that too few members had reported their hash for the last checkpoint.
 	waits int
-	// final is the index just after the last confirmed mark. If the log ends at this index, its last entry is the checkpoint
-	// that confirmed the mark, and nothing is left to compare.
+	// final is the log index just after the last checkpoint whose hash a majority has confirmed. If the log ends at this
+	// index, its last entry is that confirmation, and nothing new is left to compare.
 	final uint64
 }
 
-// compareHashes proposes a checkpoint with the hash that a majority of the voters had at the last mark. The checkpoint also
-// creates a new mark. A member that had another hash stops when it applies the checkpoint, even if it is this leader.
+// compareHashes proposes a checkpoint that contains the hash that a majority of the voters had at the previous checkpoint.
+// The hash covers the applied log entries and their outcomes. A member that had a different hash stops when it applies the
+// new checkpoint, even if that member is this leader. The new checkpoint is also the point of the next comparison.
 func (p *peers) compareHashes(ctx context.Context, status node.Status, c *comparison) error {
 	meta := p.node.View().Meta()
 	if meta.GetFeatureLevel() < fsm.RestoreLevel || meta.GetAppliedIndex() == c.final {
@@ -136,8 +137,8 @@ func (p *peers) compareHashes(ctx context.Context, status node.Status, c *compar
 	return nil
 }
 
-// majorityMark returns the hash that a majority of the voters had at this leader's mark, or nil if there is no majority yet.
-// If the voters differ and no hash has a majority, undecided lists their hashes.
+// majorityMark returns the hash that a majority of the voters had at mark, which is the leader's last checkpoint. It returns
+// nil if there is no majority yet. If the voters differ and no hash has a majority, undecided lists their hashes.
 func majorityMark(mark *fsmpb.Mark, members []node.Peer) (confirmed *fsmpb.Mark, undecided string) {
 	if mark == nil {
 		return nil, ""

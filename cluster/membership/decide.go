@@ -9,13 +9,13 @@ import (
 // joinContext is what a leader knows when it decides a join request.
 type joinContext struct {
 	clusterID string
-	// previousClusterID is the ID that the cluster had before a backup of another cluster was restored, if that has happened.
-	// Nodes that have been unreachable since the restore still use this ID.
+	// previousClusterID is set if a backup of another cluster was restored into this one. It is the ID that this cluster had
+	// before the restore. Nodes that have been unreachable since the restore still use this ID.
 	previousClusterID string
 	config            node.Configuration
 	// level is the cluster's feature level.
 	level uint32
-	// founders and pattern describe nodes that can join without an operator.
+	// founders are the nodes that bootstrap the cluster. They, and the nodes that match pattern, can join without an operator.
 	founders []Peer
 	pattern  Pattern
 	// replicaCount is the configured number of replicas. It is negative if unknown.
@@ -28,7 +28,8 @@ type joinContext struct {
 }
 
 type joinAction struct {
-	// remove is the member to remove first: the ID that the joining node had before it lost its disk.
+	// remove is the ID of a member that must be removed before the node is added. The joining node had this ID before it
+	// lost its disk.
 	remove string
 	add    bool
 }
@@ -64,8 +65,8 @@ func (c *joinContext) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	return c.decideAddition(q)
 }
 
-// decideAddition decides about a node that may join, by checking its feature level and comparing its name and address with
-// those of the members.
+// decideAddition decides how to add a node that is allowed to join. It checks the node's feature level, and compares the
+// node's name and address with those of the existing members.
 func (c *joinContext) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 	answer := func(v verdict, format string, args ...any) (joinAnswer, joinAction) {
 		return joinAnswer{Verdict: v, ClusterID: c.clusterID, Detail: fmt.Sprintf(format, args...)}, joinAction{}
@@ -96,8 +97,8 @@ func (c *joinContext) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 	return joinAnswer{Verdict: verdictAdded, ClusterID: c.clusterID}, joinAction{add: true}
 }
 
-// canJoin reports whether a node is allowed to join. It must be invited, be a founder, match the founders' pattern, or have
-// the name and address of a member.
+// canJoin reports whether a node is allowed to join. That is the case if an operator is adding the node, if the node is
+// listed in --peers or matches the naming pattern of that list, or if it has the name and address of a member.
 func (c *joinContext) canJoin(q joinRequest) bool {
 	p := Peer{Name: q.Name, Raft: q.Raft}
 	if c.invited || c.pattern.Matches(p) {
@@ -124,8 +125,8 @@ func (c *joinContext) withinReplicas(name string) bool {
 	return !ok || i < c.replicaCount
 }
 
-// removalProblem returns why a member cannot be removed now. The remaining voters that answer must be a
-// majority of all remaining voters, or the cluster could not commit anything afterwards.
+// removalProblem returns why a member cannot be removed now. After the removal, a majority of the remaining voters must be
+// reachable, or the cluster could not commit anything.
 func (c *joinContext) removalProblem(m node.Member) string {
 	if !m.Voter {
 		return ""

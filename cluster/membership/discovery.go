@@ -24,13 +24,13 @@ type discovery struct {
 	noLeaderSince time.Time
 	// notMember is true if another member has answered that this node is not a member.
 	notMember bool
-	// others are the last answers of other nodes that match the founders' pattern.
+	// others caches the last answers from the nodes that are not listed in --peers but match its naming pattern.
 	others   []probeResult
 	othersAt time.Time
 }
 
-// discover bootstraps or joins the cluster, and later reports why there is no leader, until the context
-// ends.
+// discover bootstraps or joins the cluster. After that, it reports the reason whenever this node has no leader. It runs
+// until the context ends.
 func discover(ctx context.Context, p *peers) error {
 	s := &discovery{peers: p}
 	for {
@@ -128,7 +128,7 @@ func (s *discovery) missingMembers(ctx context.Context, config node.Configuratio
 	return reason
 }
 
-// requestJoin sends join requests to all founders and known members.
+// requestJoin sends join requests to all nodes listed in --peers and to all known members.
 func (s *discovery) requestJoin(ctx context.Context, config node.Configuration) (waiting string, err error) {
 	s.notMember = false
 	q := joinRequest{

@@ -16,9 +16,10 @@ const (
 	PointBeforePromotion failpoint.Name = "join-before-promotion"
 )
 
-// handleJoin decides about a join request and acts on it. Each step makes one change, and passes the index of the
-// configuration on which the decision was based. So Raft rejects one of two concurrent changes. A node repeats its request
-// until it is a voter, so the next leader completes what this leader leaves unfinished.
+// handleJoin decides about a join request and acts on it. Each step makes one change to the Raft configuration, and tells
+// Raft the index of the configuration that the decision was based on. If two changes run concurrently, Raft therefore
+// rejects one of them. A node repeats its request until it is a voter, so the next leader completes what this leader leaves
+// unfinished.
 func (p *peers) handleJoin(ctx context.Context, q joinRequest) joinAnswer {
 	if a, decided := p.answerAsFollower(q); decided {
 		return a
@@ -135,8 +136,8 @@ func (p *peers) joinContext(ctx context.Context) (*joinContext, error) {
 	return c, nil
 }
 
-// verifyAddress checks that the joining node itself answers at its address. The members must not change while the node that
-// it replaces still answers there.
+// verifyAddress checks that the joining node itself answers at its address. If the node that is being replaced still answers
+// there, the membership must not change.
 func (p *peers) verifyAddress(ctx context.Context, q joinRequest) (problem string) {
 	id, err := p.identity(ctx, q.Raft)
 	switch {

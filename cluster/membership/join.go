@@ -24,7 +24,8 @@ type joinRequest struct {
 	// any.
 	ClusterID string `json:"clusterId,omitempty"`
 	HasState  bool   `json:"hasState,omitempty"`
-	// Joining is true if the node has never been a voter. If the node has state, this distinguishes it from a former member.
+	// Joining is true if the node has never been a voter. This distinguishes a new node that has already received state from
+	// a former member.
 	Joining bool `json:"joining,omitempty"`
 	// FeatureLevel is the highest feature level that the node supports.
 	FeatureLevel uint32 `json:"featureLevel,omitempty"`

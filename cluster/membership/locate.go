@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// locateMembers looks for members, this one included, at other addresses than those of the configuration, until the
-// context ends. It sends no requests while all addresses agree.
+// locateMembers detects members, including this one, whose address differs from the one in the Raft configuration. It runs
+// until the context ends. It sends no requests while all known addresses agree.
 func locateMembers(ctx context.Context, p *peers) error {
 	// listed maps a node's name to its address according to --peers.
 	listed := make(map[string]string)
@@ -70,11 +70,11 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 	}
 }
 
-// hasMoved decides whether a member has moved to the given address, where it has answered with the identity found.
+// hasMoved decides whether member m has moved to address. found is the identity that the member returned at that address.
 //
-// The member must have left its old address, because copies of the data folders must not become a second cluster beside the
-// first. If the same process answers at both addresses, it has moved only if an operator has named the new address (named)
-// and the node advertises that address.
+// The member must no longer answer at its old address. Otherwise copies of the data folders could form a second cluster
+// beside the original one. There is one exception: the same process may answer at both addresses. That counts as a move only
+// if the node advertises the new address and an operator has specified it, which the parameter named indicates.
 func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (moved bool, problem string) {
 	old, err := p.identity(ctx, m.Address)
 	switch {
@@ -101,8 +101,8 @@ func (p *peers) noteClaim(ctx context.Context, q joinRequest) {
 	}
 }
 
-// moveNotes returns notes on changed addresses, to explain why this node has no leader. They say whether this node has
-// moved, and why it does not use the new address of a member.
+// moveNotes returns notes about changed addresses, which help to explain why this node has no leader. The notes say whether
+// this node has moved, and why this node does not use another member's new address.
 func (p *peers) moveNotes(config node.Configuration) (list []string) {
 	for _, m := range config.Members {
 		v, _ := p.unmoved.Load(m.ID)

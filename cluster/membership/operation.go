@@ -26,8 +26,8 @@ func (c *Cluster) recordOperation(ctx context.Context, by node.Requester, op ope
 	return nil
 }
 
-// recordFailure records that the operation failed or has an unknown outcome. A node that is no longer the
-// leader can only log it.
+// recordFailure adds an audit record that says that the operation failed or has an unknown outcome. If this node is no
+// longer the leader, the failure appears only in the node's log.
 func (c *Cluster) recordFailure(ctx context.Context, by node.Requester, op operation, reason error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), failedTimeout)
 	defer cancel()

@@ -71,7 +71,7 @@ func (c *Cluster) identify(ctx context.Context, address string) (joinRequest, er
 	return q, nil
 }
 
-// awaitJoin waits until a node that needs no operator has joined.
+// awaitJoin waits until a node has become a member. It is used for nodes that join automatically.
 func (c *Cluster) awaitJoin(ctx context.Context, q joinRequest) (node.Member, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinWait)
 	defer cancel()
@@ -147,7 +147,7 @@ func (c *Cluster) Remove(ctx context.Context, by node.Requester, id string, forc
 	})
 }
 
-// checkRemoval checks a removal by an operator.
+// checkRemoval returns an error if an operator's request to remove m must be refused.
 func (c *joinContext) checkRemoval(m node.Member, force bool) error {
 	if !m.Voter {
 		return nil
@@ -205,7 +205,7 @@ func (c *Cluster) Promote(ctx context.Context, by node.Requester, id string) err
 	})
 }
 
-// retry repeats the decision and the change if another change came first.
+// retry calls change with the current membership. If a concurrent membership change interferes, retry calls change again.
 func (c *Cluster) retry(ctx context.Context, change func(*joinContext) error) error {
 	var err error
 	for range maxAttempts {
@@ -223,7 +223,7 @@ func (c *Cluster) retry(ctx context.Context, change func(*joinContext) error) er
 	return node.MembershipErrorf(node.MembersBusy, "%v", err)
 }
 
-// refreshAlive queries all members, because a new leader may not have done so yet.
+// refreshAlive queries all members to find out which are reachable. A new leader may not have queried them yet.
 func (c *Cluster) refreshAlive(ctx context.Context, known *joinContext) {
 	ctx, cancel := context.WithTimeout(ctx, queryInterval)
 	defer cancel()
@@ -243,8 +243,8 @@ func (c *Cluster) refreshAlive(ctx context.Context, known *joinContext) {
 	known.alive = alive
 }
 
-// createRecord creates the member's record if it is missing, so that an audit record names the operator before the Raft
-// configuration changes.
+// createRecord adds the member to the replicated state if it is missing there. This also writes an audit record with the
+// operator's name before the Raft configuration changes.
 func (c *Cluster) createRecord(ctx context.Context, by node.Requester, m node.Member) error {
 	if c.peers.node.View().Member(m.ID) != nil {
 		return nil

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Pattern matches nodes whose name and address differ from the founders' only in the ordinal: with
-// ks-0=ks-0.peers:8300 and ks-1=ks-1.peers:8300, it matches ks-2 at ks-2.peers:8300. The zero
-// Pattern matches nothing.
+// Pattern is the naming scheme of the founders, which are the nodes that bootstrap the cluster. It matches nodes whose name
+// and address differ from a founder's only in the ordinal. For example, with the founders ks-0=ks-0.peers:8300 and
+// ks-1=ks-1.peers:8300, it matches ks-2 at ks-2.peers:8300. The zero Pattern matches nothing.
 type Pattern struct {
 	// name is the part of a node's name before the ordinal.
 	name string
@@ -18,8 +18,8 @@ type Pattern struct {
 	known         bool
 }
 
-// PatternOf derives the pattern from the founders. It returns the zero Pattern if their names do not end in ordinals, or if
-// the ordinal has no unambiguous position in their hosts.
+// PatternOf derives the naming pattern from the nodes that bootstrap the cluster. It returns the zero Pattern if their names
+// do not end in ordinals, or if it is unclear which part of their host names is the ordinal.
 func PatternOf(founders []Peer) Pattern {
 	if len(founders) == 0 {
 		return Pattern{}
@@ -54,7 +54,7 @@ func PatternOf(founders []Peer) Pattern {
 	return found[0]
 }
 
-// candidates returns a Pattern for each position of the ordinal in a founder's host.
+// candidates returns one Pattern for each place where the ordinal of f occurs in the host name of f.
 func candidates(base string, f Peer) (list []Pattern) {
 	host, port, err := net.SplitHostPort(f.Raft)
 	if err != nil {
@@ -72,7 +72,7 @@ func candidates(base string, f Peer) (list []Pattern) {
 	return list
 }
 
-// Matches reports whether a node's name and address match.
+// Matches reports whether a node's name and address match the pattern.
 func (p Pattern) Matches(node Peer) bool {
 	base, ordinal, ok := ordinalOf(node.Name)
 	host, port, err := net.SplitHostPort(node.Raft)

@@ -36,13 +36,15 @@ type Identity struct {
 	Unfit bool `json:"unfit,omitempty"`
 	// FeatureLevel is the highest feature level that the node supports.
 	FeatureLevel uint32 `json:"featureLevel,omitempty"`
-	// Mark is the last checkpoint that the node has applied, with its running hash at that point.
+	// Mark is the last checkpoint that the node has applied, together with the running hash of its log entries and their
+	// outcomes at that point.
 	Mark *fsmpb.Mark `json:"mark,omitempty"`
-	// Restore is the highest restore number that the node has applied or heard of. Older versions omit it.
+	// Restore is the sequence number of the latest restore from a backup that the node has applied or heard of. Older
+	// versions omit it.
 	Restore uint64 `json:"restore,omitempty"`
 	// Raft is the address that the node advertises. Older versions omit it.
 	Raft string `json:"raft,omitempty"`
-	// Founders is the node's --peers list. Founders compare their lists before they bootstrap a cluster.
+	// Founders is the node's --peers list. The nodes in that list compare their lists before they bootstrap a cluster.
 	Founders string `json:"founders"`
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// queryMembers periodically queries the other members. Every node records their last restore, and the leader also records
-// their applied index and health. Followers ask for themselves, because the leader may run an older version that does not
-// track missed restores.
+// queryMembers periodically queries the other members. Every node records the latest restore that each member knows of. The
+// leader also records each member's applied index and health. Followers send their own queries, because the leader may run
+// an older version that does not track missed restores.
 func queryMembers(ctx context.Context, p *peers) error {
 	for {
 		status := p.node.Status()
@@ -46,9 +46,9 @@ func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {
 	}
 }
 
-// noteRestore records the last restore of the node that answered at a member's address. That node must have either the
-// member's node ID or this cluster's ID. One match is enough: a restore changes the cluster ID to that of the backup, and a
-// node that replaces a lost member has a new node ID.
+// noteRestore records the latest restore that the node at a member's address knows of. The answer counts if that node has
+// either the member's node ID or this cluster's ID. Requiring both would be too strict: a restore replaces the cluster ID
+// with the backup's, and a node that replaces a lost member has a new node ID.
 func (p *peers) noteRestore(peer node.Peer, id Identity) {
 	if id.ID != peer.ID && (id.ClusterID == "" || id.ClusterID != p.node.ClusterID()) {
 		return

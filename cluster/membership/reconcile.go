@@ -17,18 +17,18 @@ type Scale interface {
 	Ordinal(name string) (i int, ok bool)
 	// Wanted returns the last known number of replicas. An error means that the number is unknown.
 	Wanted(ctx context.Context) (int, error)
-	// Confirmed reads the present number of replicas, bypassing all caches.
+	// Confirmed reads the current number of replicas, bypassing all caches.
 	Confirmed(ctx context.Context) (int, error)
 }
 
 const (
 	reconcileInterval = 250 * time.Millisecond
-	// requiredChecks is how many checks in a row must show that a member has caught up before its
-	// promotion, or that it is unreachable before its removal.
+	// requiredChecks is how many checks in a row must agree before the leader acts. It applies to promoting a member that
+	// has caught up, and to removing a member that is unreachable.
 	requiredChecks = 2
-	// minVoters is the number of voters below which the removal of excess members never goes.
+	// minVoters is the minimum number of voters that must remain when members are removed after a scale-down.
 	minVoters = 3
-	// transferInterval is the time between two attempts to transfer leadership away from an excess member.
+	// transferInterval is the time between two attempts to transfer leadership away from a member that a scale-down will remove.
 	transferInterval = 5 * time.Second
 )
 
@@ -134,8 +134,8 @@ func (t *reconciler) promote(ctx context.Context, c *joinContext, status node.St
 	return false, nil
 }
 
-// removeExcess removes the unreachable excess member with the highest ordinal. If the leader is itself an excess member, it
-// transfers leadership instead.
+// removeExcess handles a scale-down. Among the unreachable members that are beyond the configured number of replicas, it
+// removes the one with the highest ordinal. If the leader is itself beyond that number, it transfers leadership instead.
 func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 	if i, ok := t.scale.Ordinal(t.node.Name()); ok && i >= c.replicaCount {
 		return t.transferLeadership(ctx, c)
@@ -152,7 +152,8 @@ func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 	}
 	n, err := t.scale.Confirmed(ctx)
 	at, _ = t.scale.Ordinal(excess.Name())
-	// The ordinal was read again above, because the first ordinal of the replicas can change as well as their number.
+	// Keep the member unless the fresh values confirm the scale-down. The ordinal was read again too, because the ordinal at
+	// which the replicas start can also change.
 	if err != nil || at < n || n == 0 {
 		return err
 	}
@@ -160,7 +161,8 @@ func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 	return t.remove(ctx, excess.ID, c.config.Index)
 }
 
-// excessMember returns the unreachable excess member with the highest ordinal. The ordinal is negative if there is none.
+// excessMember returns the member to remove after a scale-down: among the unreachable members that are beyond the configured
+// number of replicas, the one with the highest ordinal. The ordinal is negative if there is none.
 func (t *reconciler) excessMember(ctx context.Context, c *joinContext) (excess node.Member, ordinal int) {
 	ordinal = -1
 	for _, m := range c.config.Members {

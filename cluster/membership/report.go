@@ -17,7 +17,7 @@ type Report struct {
 	reason  string
 	// divergence lists the members' hashes if they differ and no hash has a majority.
 	divergence string
-	// compared is the index of the last mark that this node confirmed as leader.
+	// compared is the log index of the last checkpoint at which this node, as leader, found that a majority had the same hash.
 	compared atomic.Uint64
 }
 

@@ -30,8 +30,8 @@ func (n probeResult) absent() bool {
 	return ok && dns.IsNotFound || errors.Is(n.err, syscall.ECONNREFUSED)
 }
 
-// unreachableIP reports whether the node's address is an IP address that could not be dialed. A DNS name that resolves
-// suggests that a node exists, but an IP address derived from the pattern does not.
+// unreachableIP reports whether the node's address is an IP address that could not be dialed. If a DNS name resolves, the
+// node probably exists. An IP address that was only derived from the naming pattern is no such evidence.
 func (n probeResult) unreachableIP() bool {
 	host, _, err := net.SplitHostPort(n.Raft)
 	op, dialled := errors.AsType[*net.OpError](n.err)
@@ -64,12 +64,12 @@ func (p *peers) replicaCount(ctx context.Context) replicaCount {
 	return replicaCount{managed: true, known: err == nil, n: n, ordinal: p.scale.Ordinal}
 }
 
-// survey is what a founder without state knows before it bootstraps a cluster.
+// survey is what a node without state has learned about the other nodes before it bootstraps a cluster.
 type survey struct {
 	selfName, selfID string
 	founders         []probeResult
-	// others has the results for the nodes that match the founders' pattern but are not founders. hasPattern is false if the
-	// founders have no pattern.
+	// others has the answers of the nodes that are not listed in --peers but match its naming pattern. hasPattern is false
+	// if that list has no naming pattern.
 	others       []probeResult
 	hasPattern   bool
 	replicaCount replicaCount
@@ -115,7 +115,7 @@ func (v survey) decide() (f bootstrapDecision) {
 	return f
 }
 
-// founderProblem returns why the cluster must wait for a founder.
+// founderProblem returns why the bootstrap must wait for n, which is one of the nodes listed in --peers.
 func (v survey) founderProblem(n probeResult, known string) string {
 	switch {
 	case n.err != nil:
@@ -136,9 +136,9 @@ func identityProblem(n probeResult, known string) string {
 	return ""
 }
 
-// otherProblem returns why the bootstrap must wait for a node that is not a founder. Such a node could be a member of an
-// existing cluster. If it is one of the configured replicas, it must answer. For any other node, it is enough that the node
-// does not exist.
+// otherProblem returns why the bootstrap must wait for a node that is not listed in --peers. Such a node could be a member
+// of an existing cluster. If it is one of the configured replicas, it must answer. Any other node must either answer or be
+// known not to exist.
 func (v survey) otherProblem(n probeResult, known string) string {
 	w := v.replicaCount
 	switch {
@@ -210,8 +210,9 @@ func (p *peers) probe(ctx context.Context, list []Peer) []probeResult {
 
 const maxOthers = 99
 
-// others returns the nodes, other than the founders, that match the pattern and could be members. It covers maxMembers
-// ordinals, or replicaCount ordinals if that is more, but at most maxOthers.
+// others returns the nodes that match the pattern and could be members, except for the founders (the nodes listed in
+// --peers). It tries consecutive ordinals, starting at the first founder's. It tries maxMembers of them, or replicaCount if
+// that is more. replicaCount is capped at maxOthers.
 func (p Pattern) others(founders []Peer, replicaCount int) (list []Peer) {
 	if !p.known {
 		return nil

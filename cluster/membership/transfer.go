@@ -66,7 +66,8 @@ func orNone(reasons []string) string {
 	return strings.Join(reasons, "; ")
 }
 
-// awaitNewLeader waits for the leadership session of a later term.
+// awaitNewLeader waits until another node is the leader, and returns that node's ID. It returns "" if the wait times out. It
+// fails if this node is elected again in a term later than the one passed as before.
 func (c *Cluster) awaitNewLeader(ctx context.Context, before uint64) (leader string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, newLeaderTimeout)
 	defer cancel()

@@ -68,7 +68,7 @@ func (o *callerOptions) check() error {
 	return nil
 }
 
-// addTo opens the files and the Kubernetes API that the flags name.
+// addTo adds the authentication settings to c. It opens the files and the Kubernetes API that the flags specify.
 func (o *callerOptions) addTo(c *access.Config, log *slog.Logger) (err error) {
 	c.RateLimit = o.rateLimit
 	if o.tokenHashes != "" {

@@ -93,8 +93,8 @@ type components struct {
 	optionalControllers []node.Controller
 }
 
-// assemble creates all components of a node. It reads the files that flags name and opens the API and Raft ports before
-// it opens the data folder, so that a failure in these steps leaves the data untouched.
+// assemble creates all components of a node. It opens the data folder only after it has read the files given in flags and
+// opened the API and Raft ports. A failure in those earlier steps therefore leaves the data untouched.
 func (o *options) assemble(ctx context.Context, log *slog.Logger) (_ *components, err error) {
 	c := &components{log: log, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
 	c.founders, err = o.listen.founders(o.node.name)

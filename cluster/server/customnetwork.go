@@ -17,14 +17,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-// networkFile is the file in the data folder that stores the network parameters from the beacon node, by flag name. With
-// it, a node can start and sign while its beacon node is down.
+// networkFile is a file in the data folder that caches the network parameters that the beacon node returned, keyed by flag
+// name. The file lets a node start and sign while its beacon node is down.
 const networkFile = "network.json"
 
 const networkTimeout = 5 * time.Second
 
-// learnNetwork asks the beacon node for the parameters of a custom network, unless matching ones are stored. It fills in
-// the flags that were not given, and fails if a given flag differs from the answer.
+// learnNetwork asks the beacon node for the parameters of a custom network, unless the data folder already has matching
+// parameters. It fills in the flags that were not given, and fails if a given flag differs from the answer.
 func (o *options) learnNetwork(ctx context.Context) error {
 	d := &o.deposits
 	if o.beaconAPI == "" || d.network != networkCustom {
@@ -86,7 +86,8 @@ func (o *depositOptions) setNetwork(answers map[string]string) error {
 	return nil
 }
 
-// storeNetwork stores new answers of the beacon node in the open data folder.
+// storeNetwork writes the network parameters to the data folder if they were just fetched from the beacon node. The data
+// folder must be open.
 func (o *depositOptions) storeNetwork(dataDir string) error {
 	if o.learned == nil {
 		return nil

@@ -38,7 +38,7 @@ type depositOptions struct {
 	secondsPerSlot int64
 	slotsPerEpoch  int64
 	preset         string
-	// learned has the parameters of a custom network that its beacon node returned, by flag name.
+	// learned has the parameters of a custom network, as the beacon node returned them. The keys are flag names.
 	learned                map[string]string
 	contract, forkVersion  string
 	confirmations          uint64
@@ -192,8 +192,8 @@ func (o *depositOptions) seedStarts() (starts []uint64) {
 // off reports whether deposits are disabled, so that requests are served from the free keys only.
 func (o *depositOptions) off() bool { return o.onOff == "off" }
 
-// checkUnused rejects the flags that would have no effect without deposits. --network is allowed, because it also sets
-// the lower limit of --rest-after-proof.
+// checkUnused rejects the flags that would have no effect without deposits. --network is allowed, because it also determines
+// the minimum value of --rest-after-proof.
 func (o *depositOptions) checkUnused(exits bool) (err error) {
 	used := []string{
 		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", "preset", flagDeposits,

@@ -1,3 +1,3 @@
-// Package server assembles and runs one member of a cluster: the flags of
-// `keysteward server`, what they switch on, and the order in which it starts and stops.
+// Package server assembles and runs one member of a cluster. It defines the flags of `keysteward server`, creates the
+// components that the flags enable, and starts and stops those components in the right order.
 package server

@@ -17,8 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 )
 
-// customInterval is the time between two checks of the validators of a custom network, whose
-// epochs may be short.
+// customInterval is how often the validators are checked on a custom network, where epochs may be short.
 const customInterval = 12 * time.Second
 
 // urlList is the value of a repeatable flag, stored with one URL per line. Within one value, a comma separates URLs only
@@ -150,8 +149,8 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	return err
 }
 
-// checkRestored returns the check on the beacon chain that precedes the confirmation of a restore. It returns nil without
-// a beacon node, or if the genesis time of the chain is unknown.
+// checkRestored returns a function that checks the beacon chain before a restore may be confirmed. It returns nil if there
+// is no beacon node, or if the genesis time of the chain is unknown.
 func (o *options) checkRestored(chain *validators.Chain) (func(context.Context, *fsm.View) error, error) {
 	if o.beaconAPI == "" || chain == nil {
 		return nil, nil

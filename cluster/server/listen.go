@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/link"
 )
 
-// listenOptions are the flags about this node's two ports and the founding members.
+// listenOptions are the flags for this node's API and Raft ports, and for the nodes that bootstrap the cluster.
 type listenOptions struct {
 	apiAddr, apiAdvertise   string
 	raftAddr, raftAdvertise string
@@ -81,7 +81,8 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 	return nil
 }
 
-// founders parses --peers and checks that the node called name can join them.
+// founders parses --peers, which lists the nodes that bootstrap the cluster. It fails unless this node is in that list,
+// matches the list's naming pattern, or was started with --invited.
 func (o *listenOptions) founders(name string) ([]membership.Peer, error) {
 	if len(o.peers) == 0 {
 		return nil, fmt.Errorf("--peers is required: NAME=HOST:PORT of every founding member, --peers %s=%s for a cluster of one",
@@ -133,8 +134,8 @@ func isLoopback(address string) bool {
 // connections between members, for the log, and for the connections to the chain and the signer.
 const reservedFiles = 1536
 
-// connections returns --max-connections, reduced to what the process's limit of open files
-// allows: if API connections used all files, members could not connect.
+// connections returns the maximum number of API connections. That is --max-connections, unless the process's limit on open
+// files requires a lower number. If API connections used all file descriptors, other members could not connect.
 func (o *listenOptions) connections(log *slog.Logger) int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
@@ -149,8 +150,9 @@ func (o *listenOptions) connections(log *slog.Logger) int {
 	return allowed
 }
 
-// allowedConnections returns how many API connections a limit of open files allows. The result is the limit minus
-// reservedFiles, but at least half of the limit, and at least 16.
+// allowedConnections returns how many API connections are allowed if the process may open the given number of files. It
+// leaves reservedFiles descriptors for other uses. With a low limit, API connections still get half of the descriptors, and
+// never fewer than 16.
 func allowedConnections(files uint64) int {
 	const enough = 1 << 30
 	files = min(files, enough)

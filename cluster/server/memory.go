@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/harden"
 )
 
-// logUnlockedMemory logs a warning when memory for secrets first cannot be locked. That can happen long after the start,
-// when the keys outgrow the limit of locked memory.
+// logUnlockedMemory logs a warning the first time that memory for secrets cannot be locked. That can happen long after the
+// start, when the keys outgrow the limit on locked memory.
 func (c *components) logUnlockedMemory(ctx context.Context) error {
 	// Locking one page as a test makes the warning appear even before a new node has any secrets.
 	harden.FreePages(harden.NewPages(1))

@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// options are the flags of `keysteward server`, by subject. Each subject registers and checks
-// its flags, and creates the components that they enable.
+// options are the flags of `keysteward server`, grouped by topic. Each group registers and checks its flags, and creates the
+// components that they enable.
 type options struct {
 	// version is the version of the program.
 	version string
@@ -76,7 +76,7 @@ func (o *options) bind(f *pflag.FlagSet) {
 	}
 }
 
-// FlagGroup is the flags of `keysteward server` about one subject, in order.
+// FlagGroup contains the flags of `keysteward server` that belong to one topic, in order.
 type FlagGroup struct {
 	Subject string
 	Flags   *pflag.FlagSet
@@ -145,7 +145,7 @@ func (o *options) checkNumbers() error {
 	return nil
 }
 
-// checkTimes checks times that depend on other flags.
+// checkTimes checks the duration flags whose valid range depends on other flags.
 func (o *options) checkTimes() error {
 	if err := o.quarantine.checkTimes(o.deposits.network == networkCustom); err != nil {
 		return err
@@ -153,7 +153,7 @@ func (o *options) checkTimes() error {
 	return o.node.checkElections()
 }
 
-// warn logs valid flags that are probably a mistake.
+// warn logs a warning for flag values that are valid but probably a mistake.
 func (o *options) warn(log *slog.Logger) {
 	if n, err := o.deposits.networkOf(); err == nil && n.Warning != "" {
 		log.Warn("deposits may fail on this network", "network", n.Name, "reason", n.Warning)

@@ -19,8 +19,9 @@ import (
 // defaultQuarantine is two epochs of 32 slots of 12 seconds. That covers the rest of the current epoch and all of the next.
 const defaultQuarantine = 2 * 32 * 12 * time.Second
 
-// minLease is three times the most that one tick can add to cluster time ([fsm.MaxTickMS]). A lease can end up to one
-// tick early. Its holder stops signing after half of the lease, which is still before that early end.
+// minLease is the shortest allowed lease. One tick advances cluster time by at most [fsm.MaxTickMS], so a lease can end up
+// to that much too early. The holder stops signing halfway through its lease. With a lease of at least three such ticks, the
+// holder stops before even the earliest possible end.
 const minLease = 3 * fsm.MaxTickMS * time.Millisecond
 
 // quarantineOptions are the flags about when a released key can be assigned again.
@@ -63,7 +64,7 @@ func (o *quarantineOptions) checkWitness(kubernetes string) error {
 		o.witness, validators.WitnessKubernetes, validators.WitnessOperator, validators.WitnessNone)
 }
 
-// watchPods creates the pod watcher if Kubernetes is the source of proof.
+// watchPods creates the pod watcher if Kubernetes is configured to provide the proof that a pod has stopped (--witness).
 func (o *quarantineOptions) watchPods(c *components, callers *callerOptions, registry prometheus.Registerer) error {
 	if o.witness != validators.WitnessKubernetes {
 		return nil

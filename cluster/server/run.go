@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// run serves until the context ends or the node fails, then shuts down in this order: reject
-// work, transfer leadership, drain, finish requests.
+// run serves until the context ends or the node fails. Then it shuts down in this order: it rejects new work, transfers
+// leadership, waits for load balancers to notice (--drain), and finishes the open requests.
 func (c *components) run(ctx context.Context, o *nodeOptions) error {
 	c.node.Start(c.controllers()...)
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))

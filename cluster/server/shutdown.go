@@ -17,8 +17,8 @@ const (
 
 var errStillRunning = errors.New("shutdown timed out: exiting with goroutines still running")
 
-// within runs do, and gives up waiting after the limit, because a process that hangs would never be restarted. The error
-// then wraps errStillRunning and contains the stacks of all goroutines.
+// within calls do and waits for it, but no longer than limit, because a process that hangs would never be restarted. After a
+// timeout, the error wraps errStillRunning and contains the stacks of all goroutines.
 func within(limit time.Duration, do func() error) error {
 	done := make(chan error, 1)
 	// If do hangs, this goroutine remains until the process exits.

@@ -44,7 +44,7 @@ func (o *signerOptions) check(t *tlsOptions) error {
 	return nil
 }
 
-// openSigner creates the remote signer and opens its port, if there is one.
+// openSigner creates the remote signer and opens its port. It does nothing without --signer-addr.
 func (o *options) openSigner(ctx context.Context, c *components, keys signer.Keys, chain *validators.Chain) error {
 	if o.signer.addr == "" {
 		return nil

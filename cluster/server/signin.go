@@ -64,8 +64,8 @@ func (o *signInOptions) check() error {
 	return nil
 }
 
-// securePath returns the path of a URL, and whether the URL is safe from others on the network: it must use https or a
-// loopback host.
+// securePath returns the path of a URL, and whether requests to the URL are safe from eavesdropping. They are safe if the
+// URL uses https or a loopback host.
 func securePath(text string) (path string, ok bool) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.User != nil || u.RawQuery+u.Fragment != "" {

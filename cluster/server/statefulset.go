@@ -47,7 +47,7 @@ func (o *statefulSetOptions) check(kubernetes string) error {
 	return nil
 }
 
-// open creates the watcher of the number of replicas and the controller that labels the
+// open creates two components: a watcher that tracks the StatefulSet's number of replicas, and a controller that labels the
 // leader's pod.
 func (o *statefulSetOptions) open(c *components, source string) error {
 	if source == "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// user is the ID of the process's user and group, which own nothing but the data folder.
+// user is the user ID and the group ID under which the process runs. This user owns only the data folder.
 const user = 65532
 
 // content is what an image contains.
@@ -26,7 +26,7 @@ type content struct {
 	created time.Time
 }
 
-// entry is a file or, with a name that ends with a slash, a folder.
+// entry is a file or a folder in the image. The name of a folder ends with a slash.
 type entry struct {
 	name  string
 	mode  int64

@@ -121,8 +121,8 @@ func replace(path string, data []byte) error {
 	return nil
 }
 
-// writeLayout writes an OCI image layout: one index of all architectures, with each of the tags. It replaces the
-// folder's content and returns the index's digest.
+// writeLayout writes an OCI image layout to the folder path, and replaces what the folder contained. The layout has one
+// index of all architectures, and every tag refers to that index. writeLayout returns the index's digest.
 func writeLayout(path string, images []v1.Image, tags []name.Tag) (v1.Hash, error) {
 	index, err := indexOf(images)
 	if err != nil {

@@ -20,7 +20,7 @@ var ErrKEKLost = errors.New("key-encryption key lost")
 const (
 	// kekKey is the field that contains the key-encryption key in its Secret.
 	kekKey = "kek"
-	// kekIDKey is the field that contains the ID of that key in the Secret PREFIX-init.
+	// kekIDKey is the field of the Secret PREFIX-init that contains the ID of the key-encryption key.
 	kekIDKey = "kek-id"
 )
 

@@ -16,8 +16,7 @@ var ErrPlan = errors.New("invalid plan")
 
 // Plan lists the wanted Secrets. Empty names are skipped.
 type Plan struct {
-	// Prefix begins the names of the Secrets that this package names itself: PREFIX-init, PREFIX-api-ca, PREFIX-raft-ca and
-	// PREFIX-admin.
+	// Prefix is the first part of the names of the Secrets PREFIX-init, PREFIX-api-ca, PREFIX-raft-ca and PREFIX-admin.
 	Prefix string
 	// KEK names the Secret with the key-encryption key, which is 64 hex digits in the field `kek`.
 	KEK string
@@ -28,7 +27,7 @@ type Plan struct {
 	Hosts, APINames []string
 	// Lifetime is how long the nodes' certificates are valid.
 	Lifetime time.Duration
-	// Admin is the name of the first admin, whose certificate is PREFIX-admin.
+	// Admin is the name of the first admin. That admin's certificate is stored in the Secret PREFIX-admin.
 	Admin         string
 	AdminLifetime time.Duration
 	// Given lists the Secrets among KEK, APITLS and RaftTLS that another party creates. They must exist.

@@ -20,7 +20,8 @@ type store struct {
 // ErrMissing means that a Secret that another party should create does not exist.
 var ErrMissing = errors.New("missing Secret")
 
-// requireGiven fails if one of the Secrets is missing. It runs before anything is created, because the name may be mistyped.
+// requireGiven fails if one of the Secrets that the operator provides is missing. It runs before anything is created,
+// because a missing Secret may mean that its name was mistyped.
 func (s *store) requireGiven(ctx context.Context, names []string) error {
 	var errs []error
 	for _, name := range names {

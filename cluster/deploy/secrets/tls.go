@@ -86,8 +86,8 @@ func subject(r pki.Request) string {
 	return strings.Join(r.Hosts, ", ")
 }
 
-// check reports an expiring certificate or a missing host name, and fails only if the nodes could
-// not start with the Secret.
+// check prints a warning if a certificate expires soon or lacks a host name. It returns an error only if the nodes could not
+// start with the Secret.
 func (s *store) check(secret *corev1.Secret, r pki.Request, now time.Time) error {
 	for _, key := range []string{corev1.TLSCertKey, corev1.TLSPrivateKeyKey, caField} {
 		if len(secret.Data[key]) == 0 {

@@ -45,7 +45,7 @@ func Start(ctx context.Context, config Config) (*Chain, error) {
 		return nil, err
 	}
 	first := genesis(config)
-	// Listen first, so that a port in use does not change the folder.
+	// Listen before the folder is opened, so that the folder stays unchanged if the port is in use.
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", config.RPCAddr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrListen, err)
@@ -96,8 +96,8 @@ func (c *Chain) ChainID() uint64 { return c.config.ChainID }
 // DepositContract returns the address of the deposit contract.
 func (c *Chain) DepositContract() common.Address { return depositContract() }
 
-// Done is closed when sealing ends: by Close, or after an error of the disk, which Close then
-// returns.
+// Done returns a channel that is closed when the chain stops producing blocks. That happens when Close is called, or after a
+// disk error. Close returns that error.
 func (c *Chain) Done() <-chan struct{} { return c.done }
 
 // Close stops the chain. It can be called more than once.
@@ -110,8 +110,9 @@ func (c *Chain) Close() error {
 	return c.closeErr
 }
 
-// awaitIndex waits until transactions can be read by hash. Until then, go-ethereum answers a request for an unknown
-// transaction with an error instead of null. A new chain completes this index only after its first block.
+// awaitIndex waits until go-ethereum's transaction index is complete, so that transactions can be read by hash. Until then,
+// go-ethereum answers a request for an unknown transaction with an error instead of null. A new chain completes the index
+// only after its first block.
 func (c *Chain) awaitIndex(ctx context.Context) error {
 	ticker := time.NewTicker(time.Millisecond)
 	defer ticker.Stop()
@@ -132,7 +133,7 @@ func (c *Chain) awaitIndex(ctx context.Context) error {
 	return fmt.Errorf("start the development chain: %w", ctx.Err())
 }
 
-// sealBlocks seals a block per Period until Close or an error.
+// sealBlocks produces one block per Period, until Close is called or an error occurs.
 func (c *Chain) sealBlocks(seal func() error) {
 	defer close(c.done)
 	ticker := time.NewTicker(c.config.Period)

@@ -19,8 +19,8 @@ const DefaultPeriod = 500 * time.Millisecond
 // minPeriod is the shortest allowed Config.Period. Sealing a block and syncing it to disk take a few milliseconds.
 const minPeriod = 10 * time.Millisecond
 
-// ForkVersion is the genesis fork version for deposit signatures. It differs from those of all
-// public networks, where the signatures are therefore invalid.
+// ForkVersion is the genesis fork version for deposit signatures. No public network has this fork version, so the signatures
+// are invalid on public networks.
 var ForkVersion = [4]byte{0x10, 0x00, 0x00, 0x38}
 
 // Start returns these errors without changing the folder.
@@ -49,7 +49,7 @@ type Config struct {
 	FundedETH uint64
 	// Faucet gets 1,000,000,000 ETH in the genesis block, unless it is the zero address.
 	Faucet common.Address
-	// ChainID is the chain ID (EIP-155), but not one of a public network. 0 means DefaultChainID.
+	// ChainID is the chain ID (EIP-155). It must not be the ID of a public network. 0 means DefaultChainID.
 	ChainID uint64
 	// Logger gets the log of the chain, and warnings and errors of go-ethereum. It is optional.
 	Logger *slog.Logger

@@ -14,7 +14,7 @@ import (
 // markerName is the first file that is written to a data folder. A folder with files but no marker belongs to another program.
 const markerName = "devchain.json"
 
-// marker identifies the chain in a folder. It includes the chain ID, because the genesis hash does not depend on that.
+// marker identifies the chain in a folder. It includes the chain ID, because chains with different IDs can have the same genesis hash.
 type marker struct {
 	ChainID uint64         `json:"chainId"`
 	Funded  common.Address `json:"fundedAddress"`
@@ -42,7 +42,7 @@ func claimFolder(dir string, want marker) error {
 	return have.check(dir, want)
 }
 
-// check returns an error if the chain in dir is not want.
+// check returns an error if m, the marker that was found in dir, differs from want.
 func (m marker) check(dir string, want marker) error {
 	switch {
 	case m.ChainID != want.ChainID:

@@ -20,7 +20,7 @@ func depositContract() common.Address {
 	return params.HoodiChainConfig.DepositContractAddress
 }
 
-// genesis returns the genesis block. If a later version changed this block, it could not open existing folders.
+// genesis returns the genesis block. The block must stay the same in later versions, or they cannot open existing data folders.
 func genesis(c Config) *core.Genesis {
 	alloc := types.GenesisAlloc{}
 	for address, account := range core.SystemContractAllocs() {

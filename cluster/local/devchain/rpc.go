@@ -43,8 +43,8 @@ func serveRPC(listener net.Listener, apis []rpc.API, durable *gate) (*rpcServer,
 			return nil, fmt.Errorf("register RPC module %s: %w", api.Namespace, err)
 		}
 	}
-	// The handler stack accepts only IP addresses and localhost as host names, against DNS
-	// rebinding by web pages.
+	// The handler stack accepts only IP addresses and localhost as host names. This protects against DNS rebinding attacks
+	// from web pages.
 	s.http = &http.Server{
 		Handler:           node.NewHTTPHandlerStack(durable.hold(s.rpc), nil, []string{"localhost"}, nil, false),
 		ReadHeaderTimeout: rpc.DefaultHTTPTimeouts.ReadHeaderTimeout,
@@ -87,8 +87,8 @@ type gate struct {
 	failed error
 }
 
-// seal calls do and delays all responses meanwhile. After an error of do all responses are
-// errors, because the state of the disk is unknown.
+// seal calls do, and delays all responses until do returns. If do fails, every later response is an error, because the state
+// of the disk is unknown.
 func (g *gate) seal(do func() error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -24,7 +24,7 @@ type auditListFlags struct {
 	filter client.AuditFilter
 	from   int64
 	last   int
-	// continued is set once --watch has printed the records whose sequence numbers are below the field from.
+	// continued is true after the first run of --watch. Later runs print only new records.
 	continued bool
 }
 

@@ -95,7 +95,7 @@ var ErrInterrupted = errors.New("download interrupted, and standard output canno
 func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c *client.Client) error {
 	in, check := io.Pipe()
 	checked := make(chan error, 1)
-	// This goroutine ends when the pipe is closed. The function waits for its result below.
+	// This goroutine ends when the pipe is closed. toPipe waits for its result below.
 	go func() {
 		_, _, err := backup.Verify(in, nil)
 		_ = in.CloseWithError(err)
@@ -123,7 +123,8 @@ type partial struct {
 	size int64
 }
 
-// begin creates the temporary file in the destination's folder, or truncates it.
+// begin creates the temporary file in the destination's folder. If the download is restarted, begin truncates the existing
+// temporary file instead.
 func (p *partial) begin(name string) (err error) {
 	if p.file != nil {
 		if _, err := p.file.Seek(0, io.SeekStart); err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// laggingEntries is the lag, in log entries, above which a member is shown as lagging. Even a busy cluster commits fewer
-// entries between two reports of a healthy member.
+// laggingEntries is how many log entries a member may be behind the leader before it is shown as lagging. Even a busy
+// cluster commits fewer entries than this between two status reports from a healthy member.
 const laggingEntries = 5000
 
 // diskCheck is the name of a readiness check.
@@ -54,7 +54,7 @@ The lines about single members are their answers to this command.
 type clusterState struct {
 	wire.Cluster
 
-	// Readiness contains the answers of the members that this command could reach, by member ID.
+	// Readiness maps a member's ID to the result of its readiness checks. It has only the members that this command could reach.
 	Readiness map[string]wire.Readiness `json:"readiness,omitempty"`
 }
 
@@ -69,8 +69,8 @@ func (l *listing) clusterStatus(ctx context.Context, cmd *cobra.Command, c *clie
 
 var errNoLeader = errors.New("the cluster has no leader: see \"No leader\" in the runbook")
 
-// check returns an error if the cluster has no leader or no quorum. A member that only this command cannot reach counts
-// as available, because the command may run behind a port-forward.
+// check returns an error if the cluster has no leader or no quorum. A member is not counted as down just because this
+// command cannot reach it: the command may run behind a port-forward.
 func (s clusterState) check() error {
 	if s.Leader == "" {
 		return errNoLeader

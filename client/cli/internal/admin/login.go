@@ -58,7 +58,7 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 		session, err := c.Session(ctx)
 		who := fmt.Sprintf(" as %s (%s)", session.Name, session.Role)
 		if client.IsType(err, client.TypeNotFound) {
-			// Older servers have no endpoint for sessions, so another request checks the credentials.
+			// Older servers have no session endpoint, so a different request is used to check the credentials.
 			who = ""
 			_, err = c.Cluster(ctx)
 		}
@@ -74,8 +74,8 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 	})(cmd, args)
 }
 
-// target returns the name of the context to save, and sets f.Servers. It runs first, so that errors appear before the
-// token prompt.
+// target returns the name of the context to save, and sets f.Servers. It runs before the user is asked for a token, so that
+// its errors appear early.
 func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string, error) {
 	switch {
 	case strings.HasPrefix(name, "kst_"):

@@ -21,7 +21,8 @@ import (
 // maxTokenInput limits a token on standard input, in bytes. Token files have the same limit.
 const maxTokenInput = 64 << 10
 
-// readToken reads the token that login stores. It reads none if the credentials are in files that later commands can read again.
+// readToken reads the token that login will store. It reads no token if the credentials are in files, because later commands
+// can read those files themselves.
 func (f *loginFlags) readToken(cmd *cobra.Command, a *kit.App) (err error) {
 	if info, missing := os.Stat(f.TokenFile); missing == nil && (!info.Mode().IsRegular() || f.TokenFile == os.Stdin.Name()) {
 		f.Token, err = client.ReadToken(f.TokenFile)

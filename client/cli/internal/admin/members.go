@@ -194,8 +194,8 @@ func atMostOneNode(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// findMember returns the ID of the member with this ID or name. It returns unknown names unchanged:
-// the cluster reports the error.
+// findMember returns the ID of the member with this ID or name. If no member matches, it returns name unchanged, and leaves
+// it to the cluster to report the error.
 func findMember(ctx context.Context, c *client.Client, name string) (string, error) {
 	cluster, err := c.ClusterOfLeader(ctx)
 	if err != nil {

@@ -29,7 +29,7 @@ func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *clie
 	return l.Print(cmd.OutOrStdout(), r, func(g *kit.Grid) {
 		restoreNotes(g, r)
 		if r.Open && len(r.Missing) == 0 {
-			// Only this command prints the advice: the answer that "cluster status" gets lacks the check by the beacon node.
+			// "cluster status" does not print this advice, because the answer that it gets does not include the beacon node's check.
 			g.Note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists, " +
 				"then run keysteward restore confirm --validators-stopped")
 		}

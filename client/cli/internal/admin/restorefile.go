@@ -123,7 +123,7 @@ func (f *restoreFlags) verifyFile(path string) (m backup.Manifest, size int64, e
 	return m, info.Size(), nil
 }
 
-// present is the cluster state that the restore replaces.
+// present describes the current state of the cluster, which the restore will replace.
 type present struct {
 	cluster wire.Cluster
 	keys    map[string]int64

@@ -28,7 +28,7 @@ nodes.`
 		statusCommand, verifyCommand, sealRotateCommand(a), sealAddCommand(a), sealRemoveCommand(a))
 }
 
-// newest returns the answer with the highest revision.
+// newest returns the seal status with the highest revision among the nodes that answered.
 func newest(nodes []client.NodeSeal) wire.Seal {
 	var best wire.Seal
 	for _, n := range nodes {

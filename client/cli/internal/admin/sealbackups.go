@@ -15,7 +15,7 @@ import (
 // backupListTimeout limits the listing of backups, so that an unresponsive backup destination cannot block "seal remove".
 const backupListTimeout = 30 * time.Second
 
-// removedKeyNotes says which backups cannot be restored without a removed key-encryption key.
+// removedKeyNotes prints which backups can only be restored with the key-encryption key that was removed.
 func removedKeyNotes(ctx context.Context, g *kit.Grid, c *client.Client, removed string) {
 	ctx, cancel := context.WithTimeout(ctx, backupListTimeout)
 	defer cancel()

@@ -89,7 +89,7 @@ func (v *statusView) keys() {
 	assigned := "none assigned"
 	waiting := ""
 	for _, p := range k.Pools {
-		// The pods of shared pools hold no keys, so they are not counted as holders.
+		// Keys of a shared pool are not allocated to single pods, so the pool's pods are not counted as key holders.
 		k.Pods -= len(p.Pods)
 	}
 	if k.Counts[string(wire.KeyStateShared)] > 0 {

@@ -28,7 +28,7 @@ func indexText(e wire.DepositEvents) string {
 	return text
 }
 
-// settingsNotes prints the deposit settings of all members if they differ.
+// settingsNotes prints the deposit settings of all members, but only if the members do not all have the same settings.
 func settingsNotes(g *kit.Grid, cluster wire.Cluster) {
 	first := ""
 	differ := false

@@ -22,7 +22,7 @@ const (
 	styleCommand = "36"
 )
 
-// itemsPerCode is the number of attention items that are shown for each code, so that many similar items do not hide the others.
+// itemsPerCode limits how many attention items with the same code are shown, so that many similar items do not hide the others.
 const itemsPerCode = 3
 
 // statusView draws an overview.
@@ -72,7 +72,7 @@ func (v *statusView) paint(style, text string) string {
 	return "\x1b[" + style + "m" + text + "\x1b[0m"
 }
 
-// paragraph wraps a text to the right of an ASCII label.
+// paragraph prints label, and then text, wrapped in the space to the right of the label. The label must be ASCII.
 func (v *statusView) paragraph(label, style, text string) {
 	if text == "" {
 		return
@@ -99,7 +99,8 @@ func (v *statusView) headline() {
 	case 0:
 		style = styleGood
 		verdict = "Healthy: nothing needs attention"
-		// Servers report a failure only after it has lasted some seconds. Until then the cluster must not be called healthy.
+		// Servers report a failure only after it has lasted a few seconds. During that delay, the headline must not call the
+		// cluster healthy.
 		if v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, outOfSync) {
 			style = styleBold
 			verdict = "Nothing needs attention yet"

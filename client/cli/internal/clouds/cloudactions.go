@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
 )
 
-// waitTimeout is the default of --timeout with --wait.
+// waitTimeout is the default value of --timeout when --wait is given.
 const waitTimeout = 10 * time.Minute
 
 type cloudActionFlags struct {
@@ -88,8 +88,8 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 	})(cmd, args)
 }
 
-// start sends the action. It succeeds without starting anything if the cloud is already in, or moving to, the state that
-// the action leads to.
+// start sends the action to the servers. If the cloud is already in the action's target state, or is moving to that state,
+// start succeeds and started is false.
 func (f *cloudActionFlags) start(
 	ctx context.Context, c *client.Client, project, cloud string,
 ) (_ wire.LogicalCloudStatus, started bool, _ error) {
@@ -130,9 +130,9 @@ func awaitCloud(
 	return status, nil
 }
 
-// isSettled reports whether there is nothing left to wait for. It also waits for the removal of the cloud from a cluster
-// that the cloud no longer references, unless that removal reports a problem. The cloud's state ignores such a cluster,
-// because the cluster may be lost for good.
+// isSettled reports whether there is nothing left to wait for. A cloud is not settled while it is still being removed from a
+// cluster that it no longer references, unless that removal reports a problem. s.State does not cover such a removal,
+// because the cluster may be permanently lost.
 func isSettled(s wire.LogicalCloudStatus) bool {
 	if s.State == wire.CloudStateInstantiated {
 		leaving := func(c wire.CloudClusterStatus) bool { return c.Step == wire.CloudStepRemove && c.Reason.Code == "" }
@@ -151,7 +151,7 @@ func firstReason(s wire.LogicalCloudStatus) string {
 	return ""
 }
 
-// clusterProgress prints a line for each change in a cluster.
+// clusterProgress prints a line whenever the status of the cloud in one of its Kubernetes clusters changes.
 type clusterProgress struct {
 	meter *kit.Meter
 	// printed contains the last printed line for each cluster reference.

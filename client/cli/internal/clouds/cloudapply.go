@@ -165,8 +165,9 @@ func (r *applyRun) succeeded(plan *cloudfile.Plan, err error) bool {
 	return err == nil
 }
 
-// pruneOthers deletes the clouds of the same projects that no file names. It deletes nothing after a failure, because the
-// cloud that failed may have been meant to replace one of them.
+// pruneOthers deletes the clouds that are not defined in any file, but belong to the same projects as the defined ones. It
+// deletes nothing after a failure, because the cloud that failed may have been meant to replace a cloud that would be
+// deleted.
 func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *client.Client, clouds []*cloudfile.Cloud) {
 	if !r.flags.all || r.failed != nil {
 		return

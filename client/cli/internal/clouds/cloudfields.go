@@ -124,7 +124,8 @@ func quantities(list []string) map[string]string {
 	return all
 }
 
-// replaceLabels returns the given labels together with the old Pod Security labels. Only "--pod-security none" removes those.
+// replaceLabels returns the given labels together with the old Pod Security labels. Pod Security labels are only removed by
+// "--pod-security none".
 func replaceLabels(old, given map[string]string) map[string]string {
 	labels := map[string]string{}
 	maps.Copy(labels, old)

@@ -84,7 +84,7 @@ func PermissionKind() kind[wire.UserPermission] {
 	}
 }
 
-// coreGroup is the usual name of the API group with the empty name.
+// coreGroup is the common name for the Kubernetes API group whose real name is the empty string.
 const coreGroup = "core"
 
 func shownGroup(group string) string { return cmp.Or(group, coreGroup) }

@@ -157,7 +157,8 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	return err
 }
 
-// prepare returns the metadata of the cluster if it is already registered. Otherwise it creates the provider if that is missing.
+// prepare returns the metadata of the Kubernetes cluster if the cluster is already registered. Otherwise it makes sure that
+// the cluster's provider exists.
 func (f *registerFlags) prepare(
 	ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, server string,
 ) (_ wire.ObjectMetadata, exists bool, _ error) {

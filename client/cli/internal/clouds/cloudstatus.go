@@ -125,7 +125,8 @@ func cloudUserRows(g *kit.Grid, s wire.LogicalCloudStatus) {
 	}
 }
 
-// clusterWarnings returns warnings about single clusters, such as an unfinished removal, that the cloud's state does not show.
+// clusterWarnings returns warnings about individual Kubernetes clusters, such as an unfinished removal. The overall state of
+// the cloud does not show these problems.
 func clusterWarnings(s wire.LogicalCloudStatus) (lines []string) {
 	for _, cluster := range s.Clusters {
 		prefix := fmt.Sprintf("warning: %s/%s in %s: ", s.Project, s.Cloud, cluster.Reference)
@@ -143,7 +144,7 @@ func clusterWarnings(s wire.LogicalCloudStatus) (lines []string) {
 	return lines
 }
 
-// pendingNotes returns the difference between a cloud and what was applied to its clusters.
+// pendingNotes returns lines that list the changes to a cloud that have not been applied to its clusters yet.
 func pendingNotes(s wire.LogicalCloudStatus) []string {
 	if len(s.PendingChanges) == 0 {
 		return nil

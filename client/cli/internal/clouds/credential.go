@@ -113,7 +113,8 @@ func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit
 		For: f.cacheFor, Means: meaning,
 		Warn: func(err error) { log.WarnContext(ctx, "continuing after error", "reason", err.Error()) },
 		Fetch: func(ctx context.Context, wait bool) (credential.Credential, error) {
-			// Retries are printed only if there is no cached certificate, because only then does the user of kubectl wait for them.
+			// Retries are printed only if there is no cached certificate. With a cached certificate, the user of kubectl
+			// does not have to wait for them.
 			f.Muted.Store(!wait)
 			return f.fetch(ctx, c, wait)
 		},
@@ -162,7 +163,8 @@ func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept cr
 	}
 	serial, err := c.CertificateSerial(ctx, f.options())
 	if meaning(err) == credential.Gone {
-		// This answer does not say why the certificate is unavailable. The request for a new certificate, which follows, does.
+		// This error does not say why the certificate is unavailable. A new certificate is requested next, and the answer to
+		// that request gives the reason.
 		return false, nil
 	}
 	return serial == kept.Serial, err
@@ -183,7 +185,7 @@ func meaning(err error) credential.Meaning {
 	return credential.Failed
 }
 
-// cache returns the file for this cloud, cluster and connection.
+// cache opens the credential cache for this combination of cloud, cluster and connection.
 func (f *credentialFlags) cache(a *kit.App) (*credential.Cache, error) {
 	folder, found := a.LookupEnv("XDG_CACHE_HOME")
 	if !found || !filepath.IsAbs(folder) {

@@ -178,7 +178,7 @@ func (f *kubeconfigFlags) get(
 	w := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
 	defer w.End()
 	if w.Terminal {
-		// The server must answer every second, so that the elapsed time on the terminal keeps advancing.
+		// Ask the server to answer every second, so that the elapsed time on the terminal keeps advancing.
 		o.Hold = time.Second
 	}
 	return c.AwaitKubeconfig(ctx, o, func(p wire.PendingKubeconfig) { w.Show(pendingLine(p)) })

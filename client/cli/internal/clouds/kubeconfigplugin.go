@@ -17,15 +17,15 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// A kubeconfig passes the token and the CA to "keysteward credential" in these variables, so that it also works on
-// another machine. They are not arguments, because other users of that machine could read those.
+// A kubeconfig passes the token and the CA to "keysteward credential" in these environment variables, so that the kubeconfig
+// also works on another machine. Arguments are not used, because other users of that machine could read them.
 const (
 	UserTokenVariable = "KEYSTEWARD_USER_TOKEN"
 	userCAVariable    = "KEYSTEWARD_USER_CA"
 )
 
-// withPlugin delivers a kubeconfig that runs "keysteward credential". The kubeconfig gets a new access token with the
-// role user. A caller who has that role cannot create tokens, and gets their own token instead.
+// withPlugin delivers a kubeconfig that runs "keysteward credential". The kubeconfig gets a new access token with the role
+// "user". A caller with the role "user" cannot create tokens, so in that case the kubeconfig gets the caller's own token.
 func (f *kubeconfigFlags) withPlugin(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions, deliver func(*kubefile.Plugin) error,
 ) error {
@@ -67,7 +67,7 @@ func (f *kubeconfigFlags) withPlugin(
 	return err
 }
 
-// ownUserToken returns the caller's token if it has the role user. Otherwise it returns refusal as the error.
+// ownUserToken returns the caller's token if the caller has the role "user". Otherwise it returns refusal as the error.
 func (f *kubeconfigFlags) ownUserToken(ctx context.Context, c *client.Client, refusal error) (client.Token, error) {
 	switch caller, err := c.Session(ctx); {
 	case err != nil || caller.Role != string(wire.TokenRoleUser):

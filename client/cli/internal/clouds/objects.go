@@ -29,7 +29,7 @@ type kind[T any] struct {
 	examples string
 	metadata func(*T) *wire.ObjectMetadata
 	objects  func(c *client.Client, parents []string) objects[T]
-	// planned means that changes reach the Kubernetes clusters only with "clouds update".
+	// planned is true if changes to such objects reach the Kubernetes clusters only after "clouds update" is run.
 	planned bool
 	// filter adds flags to the list command, and returns the function that applies them. It may be nil.
 	filter func(l *kit.Listing, cmd *cobra.Command) (hides func(T) bool)
@@ -37,7 +37,7 @@ type kind[T any] struct {
 	document func(ctx context.Context, c *client.Client, parents []string, object T) (any, error)
 }
 
-// objects is the part of the client that serves one kind. Some implementations are also a creator or an updater.
+// objects is the part of the API client that handles one kind of object. Some implementations also implement creator or updater.
 type objects[T any] interface {
 	List(ctx context.Context) ([]T, error)
 	Get(ctx context.Context, name string) (T, error)
@@ -61,17 +61,17 @@ type column[T any] struct {
 // fields are the flags for creating and changing an object.
 type fields[T any] interface {
 	addTo(cmd *cobra.Command)
-	// apply copies the given flags to an object, which is empty if it is new.
+	// apply copies the values of the given flags into object. A new object starts out empty.
 	apply(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, object *T) error
 }
 
-// checker is implemented by fields that can be checked before the first request.
+// checker is implemented by those fields types that can validate their flags before any request is sent.
 type checker interface {
 	check(cmd *cobra.Command, fresh bool) error
 }
 
-// commands returns the commands to list, show, create, change and delete objects. The function with must return new
-// fields at each call, because commands cannot share flags.
+// commands returns the commands to list, show, create, change and delete objects. The callback "with" must return a new
+// value on each call, because commands cannot share flags.
 func (k kind[T]) commands(a *kit.App, with func() fields[T]) []*cobra.Command {
 	return []*cobra.Command{
 		k.listCommand(a), k.getCommand(a), k.createCommand(a, with()), k.updateCommand(a, "update", with()), k.deleteCommand(a),
@@ -213,8 +213,8 @@ func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
 	return cmd
 }
 
-// plannedPart reports whether the kind is a part of a cloud that needs "clouds update". It is false for the cloud itself,
-// which is in no Kubernetes cluster when it is created or deleted.
+// plannedPart reports whether objects of this kind are parts of a cloud whose changes need "clouds update". It is false for
+// the cloud itself, because a cloud is not deployed to any Kubernetes cluster at the time it is created or deleted.
 func (k kind[T]) plannedPart() bool { return k.planned && len(k.parents) == len(cloudParents) }
 
 // create creates the object. It also succeeds if the object already exists with the same content.
@@ -314,7 +314,7 @@ func (d *metadataFlags) apply(cmd *cobra.Command, to *wire.ObjectMetadata) {
 	}
 }
 
-// noFields is for objects that have only metadata.
+// noFields implements fields for objects that have only metadata.
 type noFields[T any] struct{}
 
 func (noFields[T]) addTo(*cobra.Command) {}

@@ -72,8 +72,8 @@ func (f *rsyncFlags) apply(_ context.Context, cmd *cobra.Command, _ *client.Clie
 	return nil
 }
 
-// providerObjects reports an existing provider with an error of its own. [kind.create] would otherwise print the
-// differences between the rsync connections, which contain secrets.
+// providerObjects returns its own error if a provider already exists. Otherwise [kind.create] would print how the old and
+// the new rsync connection differ, and the connections contain secrets.
 type providerObjects struct {
 	client.Editable[wire.ClusterProvider]
 }

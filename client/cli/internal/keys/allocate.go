@@ -135,8 +135,8 @@ func (f *allocateFlags) plan(cmd *cobra.Command) (plan, error) {
 	if p.kem == 0 {
 		return p, kit.Usagef("--kem %q: choose one of mlkem768x25519, x25519", f.kem)
 	}
-	// --slashing-protection shortens the quarantine, so it must name a file that can be imported, and not a device such as
-	// /dev/null.
+	// Giving --slashing-protection shortens the quarantine of the keys. The flag must therefore point to a file that the
+	// validator client can import, and not to a device such as /dev/null.
 	if info, err := os.Stat(f.slashingProtection); err == nil && !info.Mode().IsRegular() {
 		return p, kit.Usagef("--slashing-protection %s: not a regular file: name the file that the validator client imports",
 			f.slashingProtection)
@@ -172,8 +172,8 @@ func (f *allocateFlags) checkPodAndLayout(cmd *cobra.Command) error {
 	return nil
 }
 
-// fromToken sets the pod from a projected token, unless flags name it. Errors about the token are
-// reported later.
+// fromToken takes the pod's identity from a projected service-account token, unless flags specify the pod. If the token is
+// unusable, the error is reported later.
 func (f *allocateFlags) fromToken(cmd *cobra.Command) {
 	if f.TokenFile == "" || cmd.Flags().Changed("pod") {
 		return
@@ -270,7 +270,8 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// ask claims the folder and requests keys. If the servers refuse the request, it removes the claim again.
+// ask records in the folder that it belongs to this pod, and requests keys. If the servers refuse the request, ask removes
+// that record again.
 func (f *allocateFlags) ask(
 	ctx context.Context, c *client.Client, has []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter,
 ) (*client.KeySet, error) {
@@ -307,7 +308,7 @@ func (f *allocateFlags) options(folder *Claimed, m *kit.Meter) client.AllocateOp
 		Pool: f.pool, Shrink: f.shrink,
 	}
 	if m.Terminal {
-		// The server must answer every second, so that the progress bar keeps moving.
+		// Ask the server to answer every second, so that the progress bar keeps moving.
 		o.Hold = time.Second
 	}
 	return o
@@ -379,7 +380,8 @@ func (f *allocateFlags) mustNotSign(err error) error {
 		"stop the validator that uses this folder, move the folder away, then repeat the command", err, f.out)
 }
 
-// reportKeptSettings tells the user if existing keystores have another key derivation or password than the flags ask for.
+// reportKeptSettings tells the user if the existing keystores use a different key derivation function or password than the
+// flags ask for.
 func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p plan, podUID string, m *kit.Meter) {
 	if !cmd.Flags().Changed("kdf") {
 		p.kdf = ""

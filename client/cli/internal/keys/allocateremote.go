@@ -19,8 +19,8 @@ import (
 // defaultSignerURL is where keysteward signer-proxy listens.
 const defaultSignerURL = "http://" + defaultSignerListen
 
-// runRemote allocates keys that stay with the remote signer. It checks everything that it can before the first request,
-// because after that request the pod can no longer get keystores.
+// runRemote allocates keys for use through the remote signer, so the pod receives no secret keys. It checks everything that
+// it can before the first request, because after that request the pod can no longer get keystores.
 func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 	if err := f.checkRemote(cmd); err != nil {
 		return err
@@ -74,7 +74,8 @@ func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
 	return nil
 }
 
-// askRemote claims the folder and requests keys. If the servers refuse the request, it removes the claim again.
+// askRemote records in the folder that it belongs to this pod, and requests keys. If the servers refuse the request,
+// askRemote removes that record again.
 func (f *allocateFlags) askRemote(ctx context.Context, c *client.Client, m *kit.Meter) (*wire.Allocation, error) {
 	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
 	if err != nil {

@@ -18,7 +18,8 @@ func KeyCandidates(ctx context.Context, c *client.Client, l kit.CommandLine) (ki
 	}
 	keys, more, err := keysWithPrefix(ctx, c, digits)
 	if more {
-		// With an incomplete list, the shell would insert digits that the listed keys share but other matching keys lack.
+		// A shell completes the prefix that all suggestions have in common. With an incomplete list, that prefix could
+		// exclude keys that also match.
 		return nil, errors.New("too many keys: type 0x and more digits")
 	}
 	return kit.CandidatesOf(keys, func(k wire.Key) (string, string) { return k.Pubkey, string(k.State) + " " + holder(k) }), err

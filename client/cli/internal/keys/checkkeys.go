@@ -114,8 +114,8 @@ func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) (
 	return keys, nil
 }
 
-// rows returns the rows that an import into an empty cluster would report. Unlike an import, it also decrypts the key
-// shares of distributed validators.
+// rows returns the report that an import into an empty cluster would produce, with one row per key or file. Unlike an
+// import, it also decrypts the key shares of distributed validators.
 func (f *checkFlags) rows(ctx context.Context, dir string, warnings io.Writer) ([]importRow, error) {
 	files, err := keystore.Find(ctx, dir, nil)
 	if err != nil {

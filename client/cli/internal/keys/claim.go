@@ -17,21 +17,22 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// ClaimFile is the name of the file that records which pod owns a folder. The file keystore.PodUIDFile repeats its first
-// line, the pod UID, for scripts; released versions kept the whole claim in that file. Package keystore recognizes both
-// files by the common beginning of their names.
+// ClaimFile is the name of the file that records which pod owns a folder. Its first line is the pod UID. A second file,
+// keystore.PodUIDFile, contains only that UID, for use by scripts. Released versions kept the whole claim in
+// keystore.PodUIDFile. Package keystore recognizes both files by the common prefix of their names.
 const ClaimFile = keystore.PodUIDFile + ".claim"
 
-// claim is the content of ClaimFile. The first line is the pod UID, and the second is namespace/pod. After the first
-// answer, a third line has the cluster ID and the highest fencing token. Later runs reject an answer from another cluster
-// or with a lower token, because that server may have an outdated state.
+// claim is the content of ClaimFile. The first line is the pod UID, and the second is namespace/pod. Once a server has
+// answered, a third line has the cluster ID and the highest fencing token seen. Later runs reject an answer from another
+// cluster or with a lower fencing token, because the answering server may have an outdated state.
 type claim struct {
 	podUID, pod string
 	cluster     string
 	fence       int64
 }
 
-// exportOwner replaces namespace/pod in the claim of an export's folder. The ID of the export then replaces the pod UID.
+// exportOwner is stored in place of namespace/pod if a folder belongs to a key export. The ID of the export is then stored
+// in place of the pod UID.
 const exportOwner = "a key export"
 
 func (c claim) owner() string {
@@ -49,7 +50,7 @@ func (c claim) text() string {
 	return text
 }
 
-// Claimed is a folder with a claim.
+// Claimed is a folder whose owner is recorded in ClaimFile.
 type Claimed struct {
 	// PodUID is the UID to send in requests.
 	PodUID string
@@ -67,11 +68,11 @@ type Claimed struct {
 	now *claim
 }
 
-// ClaimFolder records in dir that the folder belongs to a pod, and rejects the folder of another pod.
+// ClaimFolder records in dir that the folder belongs to a pod. It fails if the folder belongs to another pod.
 //
 // It must run before the first request, because it stores the pod UID. If the UID were lost, the next run would count as
-// another pod, and would wait forever for the keys that the first run holds. A given UID replaces the stored one, because
-// a pod that Kubernetes has replaced gets the same volume.
+// another pod, and would wait forever for the keys that the first run holds. If the argument given contains a UID, that UID
+// replaces the stored one, because Kubernetes gives a replacement pod the same volume.
 func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 	made, err := atomicfile.MakeFolder(dir)
 	if err != nil {
@@ -127,11 +128,11 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 	return c, nil
 }
 
-// answered stores the cluster and fencing token of an answer.
+// answered stores the cluster ID and the fencing token from a server's answer in the claim.
 func (c *Claimed) answered(cluster string, fence int64) error {
 	kept, err := readClaim(c.dir)
 	if err != nil || kept == nil || kept.podUID != c.PodUID || kept.cluster == cluster && kept.fence >= fence {
-		// Unless reading failed, the claim is up to date, or another run has replaced or removed it.
+		// If err is nil, there is nothing to store: the claim is up to date, or another run has replaced or removed it.
 		return err
 	}
 	kept.cluster = cluster
@@ -165,8 +166,8 @@ func (c *Claimed) Undo() {
 
 // readClaim returns the claim in dir, or nil if there is none.
 func readClaim(dir string) (*claim, error) {
-	// A concurrent run writes ClaimFile before PodUIDFile. Reading them in the opposite order ensures that a new PodUIDFile,
-	// which has only one line, is never mistaken for the whole claim of a released version.
+	// A concurrent run writes ClaimFile first and PodUIDFile second, so they are read in the opposite order. Otherwise a new
+	// PodUIDFile, which has only one line, could be mistaken for the old format, in which that file has the whole claim.
 	name := filepath.Join(dir, keystore.PodUIDFile)
 	raw, err := os.ReadFile(name)
 	if whole, other := os.ReadFile(filepath.Join(dir, ClaimFile)); !errors.Is(other, os.ErrNotExist) {

@@ -110,7 +110,7 @@ func writeDepositData(cmd *cobra.Command, name string, content []byte) (err erro
 	return nil
 }
 
-// credentialsOf returns the withdrawal credentials for the key with an index.
+// credentialsOf returns the withdrawal credentials for the key that is derived from seed at index.
 type credentialsOf func(seed *validator.Seed, index uint64) (validator.Credentials, error)
 
 func (f *depositDataFlags) plan(cmd *cobra.Command) (validator.Network, credentialsOf, error) {
@@ -138,7 +138,7 @@ func (f *depositDataFlags) plan(cmd *cobra.Command) (validator.Network, credenti
 	return network, credentials, nil
 }
 
-// networkOf returns the network of the flags --network and --fork-version.
+// networkOf returns the network that the flags --network and --fork-version select.
 func networkOf(name, forkVersion string) (validator.Network, error) {
 	network, unknown := validator.NetworkByName(strings.ToLower(name))
 	if forkVersion == "" {

@@ -35,7 +35,8 @@ func (d *depositFiles) checkFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// names returns the files for this many keys. Their numbers have equal lengths, so that a shell lists them in order.
+// names returns the names of the files needed for the given number of keys. The numbers in the names are padded to equal
+// length, so that a shell lists the files in order.
 func (d *depositFiles) names(keys int) []string {
 	if d.perFile == 0 {
 		return []string{d.out}
@@ -49,7 +50,7 @@ func (d *depositFiles) names(keys int) []string {
 	return names
 }
 
-// existing returns the first of the files for this many keys that exists, or "".
+// existing checks the files needed for the given number of keys. It returns the first one that already exists, or "".
 func (d *depositFiles) existing(keys int) string {
 	for _, name := range d.names(keys) {
 		if _, err := os.Lstat(name); err == nil {
@@ -59,7 +60,7 @@ func (d *depositFiles) existing(keys int) string {
 	return ""
 }
 
-// describe names the files for this many keys.
+// describe returns a text for messages that names the files needed for the given number of keys.
 func (d *depositFiles) describe(keys int) string {
 	names := d.names(keys)
 	if len(names) == 1 {

@@ -25,9 +25,9 @@ type exitFolder struct {
 	random    io.Reader
 }
 
-// readExitPassword reads the password that encrypts signed exits. It refuses a file with control characters or a
-// byte-order mark, because Lido's ejector uses every byte of the file, while EIP-2335 drops control characters. With a
-// different password, the ejector would skip every exit with only a warning.
+// readExitPassword reads the password that encrypts signed exits. It refuses a file with control characters or a byte-order
+// mark. Lido's ejector uses every byte of the file, while EIP-2335 drops control characters, so the two could end up with
+// different passwords. The ejector would then skip every exit with only a warning.
 func readExitPassword(file string) (keystore.Password, error) {
 	if file == "" {
 		return keystore.Password{}, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// lookUp asks the servers' beacon node about at most [client.MaxExitBatch] validators.
+// lookUp asks the servers what their beacon node knows about these validators. The caller passes at most [client.MaxExitBatch] keys.
 func (r *exitRun) lookUp(pubkeys []string) (wire.ExitPreviews, error) {
 	if !r.oneByOne {
 		ctx, cancel := r.Limit(r.cmd.Context())
@@ -114,8 +114,8 @@ func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 		unpaid := k.State == wire.KeyStateGenerated || k.State == wire.KeyStateOffered || k.State == wire.KeyStateRetired
 		return isExiting(k.ValidatorStatus) || unpaid && k.ValidatorIndex == nil || k.RetiredReason == "exported"
 	})
-	// The servers learn validator indexes with a delay. Keys without a known index are looked up first, because any of them
-	// could have the lowest one.
+	// The servers learn validator indexes with a delay. Keys without a known index are sorted to the front, because any of
+	// them could turn out to have the lowest index.
 	slices.SortStableFunc(keys, func(a, b wire.Key) int { return cmp.Compare(knownIndex(a), knownIndex(b)) })
 	indexed := make(map[string]bool)
 	pubkeys := make([]string, len(keys))

@@ -72,7 +72,7 @@ Signed and submitted exits both count toward the servers' --max-exits-per-day.
 	flags.StringVar(&f.passwordFile, "password-file", "",
 		"file with a password, without a line end, that encrypts the files of --out (EIP-2335)")
 	for _, name := range []string{"count", "out", "password-file"} {
-		// The environment variables of these flags may be set for other commands.
+		// These flags ignore their environment variables, which may have been set for other commands.
 		kit.WithoutVariable(cmd, name)
 	}
 	_ = cmd.MarkFlagDirname("out")
@@ -103,7 +103,8 @@ func (f *exitFlags) check(cmd *cobra.Command, keys []string) error {
 	return nil
 }
 
-// exitRun is one run of "keys exit". --timeout applies to each request, so that waiting for the confirmation does not count.
+// exitRun is one run of "keys exit". --timeout applies to each request separately, so the time that the user takes to
+// confirm does not count.
 type exitRun struct {
 	*exitFlags
 
@@ -113,7 +114,7 @@ type exitRun struct {
 	request wire.ExitRequest
 	folder  exitFolder
 	skipped []error
-	// oneByOne is set if the servers have an older version, which knows no batches of exits.
+	// oneByOne is set if the servers run an older version that does not support batches of exits.
 	oneByOne bool
 }
 
@@ -155,8 +156,8 @@ func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err erro
 	return err
 }
 
-// skips reports whether the run continues after err, and records the error if so. It continues if exits are only signed
-// and the error concerns a single key.
+// skips reports whether the run can continue after err, and records the error if so. The run continues if the error affects
+// only one key and the exits are being signed without being submitted.
 func (r *exitRun) skips(err error) bool {
 	skip := r.signsOnly() && (client.IsType(err, client.TypeWrongState) || client.IsType(err, client.TypeNotFound))
 	if skip {
@@ -286,7 +287,8 @@ type SignedExit struct {
 	Signature string `json:"signature"`
 }
 
-// signsBatches reports whether one request signs many exits. Exits are submitted one by one, because each submission can fail.
+// signsBatches reports whether many exits are signed in one request. Exits that are to be submitted are always sent one by
+// one, because each submission can fail separately.
 func (r *exitRun) signsBatches() bool {
 	return r.signsOnly() && r.request.ValidatorIndex == nil && !r.oneByOne
 }
@@ -298,7 +300,7 @@ func (r *exitRun) batchSize() int {
 	return 1
 }
 
-// sign has the servers sign the exits of a batch, and submit them if the request says so.
+// sign asks the servers to sign the exits of a batch. The servers also submit the exits if r.request asks for that.
 func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 	ctx, cancel := r.Limit(r.cmd.Context())
 	defer cancel()

@@ -120,8 +120,8 @@ func (f *exportFlags) exportOffered(ctx context.Context, cmd *cobra.Command, c *
 	return nil
 }
 
-// checkCredentials fails if a deposit has other withdrawal credentials than the pool, such as those of a former owner.
-// Current servers leave such deposits out, but older ones do not.
+// checkCredentials fails if the withdrawal credentials of a deposit differ from the pool's, for example because they belong
+// to a former owner. Current servers leave such deposits out, but older servers do not.
 func checkCredentials(d validator.DepositData, pool wire.Pool) error {
 	wanted, err := credentialsOfPool(pool.Spec)
 	if err != nil || d.Credentials != wanted {
@@ -215,7 +215,8 @@ func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int
 	if servers.Network != "" {
 		return networkOf(servers.Network, cmp.Or(f.forkVersion, servers.ForkVersion))
 	}
-	// The servers named no network: they have an older version, or no longer have an execution client. Try the chain ID.
+	// The servers did not report a network, because they run an older version or no longer have an execution client. Try to
+	// find the network by its chain ID.
 	for _, name := range validator.NetworkNames() {
 		// A custom network can have the chain ID of a public one, so a given --fork-version must match too.
 		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == uint64(chainID) { //nolint:gosec // chain IDs are below 2^63

@@ -79,7 +79,8 @@ this pool, or --no-earlier-files. For those of other pools, see keysteward keys 
 	return cmd
 }
 
-// batch is the content of FILE.batch, which lets a repeated command continue with the same keys.
+// batch is the content of the file FILE.batch. If the command is interrupted and repeated, this file lets it continue with
+// the same keys.
 type batch struct {
 	wire.OfferRequest
 
@@ -118,7 +119,8 @@ func (f *generateFlags) checkOut() error {
 	return fmt.Errorf("--out %s exists: nothing was generated; for more keys, name a new file", name)
 }
 
-// claim stores a new batch in the batch file. If an interrupted run has left that file, claim returns the batch in it.
+// claim stores a new batch in the batch file. If an interrupted run has left a batch file behind, claim returns the batch
+// from that file instead.
 func (f *generateFlags) claim(wanted batch) (_ batch, fresh bool, _ error) {
 	name := f.batchFile()
 	text, err := textfile.ReadDocument(name)
@@ -161,7 +163,8 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err != nil {
 		return err
 	}
-	// Nothing is registered for a pool that the cluster pays for, because the servers refuse to offer its keys anyway.
+	// Earlier deposits are registered only if the pool has an external payer. If the cluster pays for a pool, the servers
+	// refuse to hand out deposit data for an external payer anyway.
 	if (f.noEarlier || len(f.earlier) > 0) && pool.Spec.Payer == wire.PoolSpecPayerPayerExternal {
 		if err := earlier.checkOwner(pool); err != nil {
 			return err
@@ -196,7 +199,7 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	return nil
 }
 
-// offer returns the verified deposit data of the batch.
+// offer gets the deposit data for the batch from the servers, verifies it, and returns it.
 func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.Pool, wanted batch, m *kit.Meter) ([]byte, error) {
 	b, fresh, err := f.claim(wanted)
 	if err != nil {

@@ -70,7 +70,7 @@ A pod that lost its keys never signs again: delete it.
 	return cmd
 }
 
-// identify sets the pod from a projected token, unless flags name it.
+// identify takes the pod's identity from a projected service-account token, unless flags specify the pod.
 func (f *holdFlags) identify(cmd *cobra.Command) error {
 	if f.TokenFile != "" && (f.pod == "" || f.podUID == "") {
 		token, err := client.ReadToken(f.TokenFile)
@@ -123,7 +123,7 @@ func (f *holdFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// renewFor limits one attempt to renew the lease.
+// renewFor is the timeout of one attempt to renew the lease.
 const renewFor = 10 * time.Second
 
 func (f *holdFlags) keeper(a *kit.App, c *client.Client, log *slog.Logger) (*lease.Keeper, error) {
@@ -148,7 +148,8 @@ func (f *holdFlags) keeper(a *kit.App, c *client.Client, log *slog.Logger) (*lea
 	})
 }
 
-// leaseError wraps the answers that the pod has lost its keys or that leases are disabled. Other errors do not end the lease.
+// leaseError adds lease.ErrLost to err if the pod has lost its keys, and lease.ErrOff if leases are disabled. Other errors
+// are returned unchanged, and do not end the lease.
 func leaseError(err error) error {
 	switch {
 	case client.IsType(err, client.TypeNotTheHolder):

@@ -71,7 +71,8 @@ Rejected are:
 // resultEmpty is the result for a key that has no signature in the file. The value is part of the JSON output.
 const resultEmpty wire.HistoryResult = "empty"
 
-// markEmpty changes the result to resultEmpty if the entry forbids no signature, so that it does not count as protection.
+// markEmpty changes the result to resultEmpty if the entry records no signature. Such an entry forbids nothing, so it must
+// not count as slashing protection.
 func markEmpty(result *wire.ImportedHistory, entry signinghistory.Key) {
 	if result.Result == wire.HistoryResultImported && entry.IsEmpty() {
 		result.Result = resultEmpty

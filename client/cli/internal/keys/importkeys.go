@@ -42,7 +42,7 @@ only then run keysteward keys confirm-stopped.
 
 `
 
-// manyFiles is the number of files from which reading them shows progress.
+// manyFiles is the threshold for showing progress. No progress is shown for fewer files than this.
 const manyFiles = 1000
 
 func importCommand(a *kit.App) *cobra.Command {

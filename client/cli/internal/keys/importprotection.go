@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// histories is the slashing protection of an import.
+// histories contains the slashing protection data that is imported together with the keys.
 type histories struct {
 	files []ImportedProtection
 	// roots contains the genesis validators root of each element of files.
@@ -38,7 +38,7 @@ func (h *histories) add(name string, file *signinghistory.File) {
 	h.roots = append(h.roots, file.GenesisValidatorsRoot)
 }
 
-// protects reports whether the import stores a signature of the key.
+// protects reports whether the import will store slashing protection for the key, with at least one past signature.
 func (h *histories) protects(key validator.PublicKey) bool {
 	return !h.unsupported && slices.ContainsFunc(h.byKey[key], func(entry historyEntry) bool { return !entry.IsEmpty() })
 }
@@ -146,8 +146,9 @@ func (r *importRun) postHistories(
 	}
 }
 
-// checkHistories marks new keys as refused if the cluster would reject their slashing protection. For a retired key that
-// is imported again, the check also stores the protection, so a dry run skips those keys.
+// checkHistories marks new keys as refused if the cluster would reject their slashing protection. If a retired key is
+// imported again, this check has a side effect: the cluster stores the key's protection. A dry run therefore skips such
+// keys.
 func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 	keys = slices.DeleteFunc(r.withResult(keys, resultWould), func(key batchKey) bool {
 		r.rows[key.row].NoHistory = !r.histories.protects(key.public)
@@ -165,7 +166,8 @@ func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 // an earlier run may have ended between importing a key and importing its protection.
 func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error {
 	for _, key := range keys {
-		// An earlier run may have asked the user to repeat the command with a file. Warn again if that file does not protect the key.
+		// An earlier run may have asked the user to repeat the command with a slashing protection file. Warn again if the
+		// supplied file does not protect the key.
 		if known := r.known[key.public]; known.imported && known.state == wire.KeyStateResting && len(r.histories.files) > 0 {
 			r.rows[key.row].NoHistory = !r.histories.protects(key.public)
 		}
@@ -187,8 +189,9 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 			return
 		}
 		file.Error = "the cluster rejected it for some keys"
-		// The remote signer accepts no history for a key that is in use. That is not a failure if the file was only found in
-		// the folder, so that a folder can be imported again.
+		// A rejection is a failure, with one exception: the key is in use, and the file was found in the folder rather than
+		// passed with --slashing-protection. The remote signer accepts no slashing protection for a key that is in use, so
+		// without this exception a folder could not be imported a second time.
 		if r.flags.protection != "" || r.known[key.public].state != wire.KeyStateHeld {
 			r.rows[key.row].HistoryFailed = true
 		}

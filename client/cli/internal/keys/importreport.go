@@ -8,12 +8,12 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// These results of an import exist in addition to those of the API. The values are part of the JSON output.
+// The command reports these import results in addition to the results that the API defines. The values are part of the JSON output.
 const (
 	resultWould = "would be imported"
 	// resultOwn means that the cluster already has the key, derived from its seed.
 	resultOwn = "own key"
-	// resultRetired means that the cluster has retired the key and does not take it back.
+	// resultRetired means that the cluster has retired the key and does not allow it to be imported again.
 	resultRetired   = "retired"
 	resultDuplicate = "duplicate"
 	ResultRefused   = "refused"
@@ -32,9 +32,9 @@ type importRow struct {
 	Reason    string `json:"reason,omitempty"`
 	NoDeposit bool   `json:"noDeposit,omitempty"`
 	Disabled  bool   `json:"disabled,omitempty"`
-	// NoHistory marks a key for which the import stores no signature.
+	// NoHistory is true if the import stores no past signature for the key, so the key gets no slashing protection from it.
 	NoHistory bool `json:"noHistory,omitempty"`
-	// HistoryFailed marks a key that is in the cluster without the slashing protection of its file.
+	// HistoryFailed is true if the key is in the cluster, but importing its slashing protection failed.
 	HistoryFailed bool `json:"historyFailed,omitempty"`
 }
 
@@ -124,7 +124,7 @@ func (r ImportReport) warnings(g *kit.Grid) {
 // ImportedProtection is the result for a slashing protection file.
 type ImportedProtection struct {
 	File string `json:"file"`
-	// Keys has the results for those keys of the file that have a keystore in the same import.
+	// Keys has one result for each key that appears in File and whose keystore is part of the same import.
 	Keys  []wire.ImportedHistory `json:"keys"`
 	Error string                 `json:"error,omitempty"`
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// KeystoresPerBatch bounds the secrets in memory, and the work that an interruption loses.
+// KeystoresPerBatch is how many keystores are processed at a time. It limits how many secret keys are in memory, and how
+// much work is lost if the import is interrupted.
 const KeystoresPerBatch = 200
 
 const ReasonShare = "share of a distributed validator's key: it cannot validate alone; import the combined key"
@@ -31,9 +32,10 @@ type importRows struct {
 	known map[validator.PublicKey]knownKey
 	// first maps a key to the row of its first usable keystore.
 	first map[validator.PublicKey]int
-	// claims counts the keystores that name each key.
+	// claims counts, for each public key, the keystores that claim to contain it.
 	claims map[validator.PublicKey]int
-	// copies maps refused rows to the keys that they name. Such a refusal is dropped if another file or the cluster has the key.
+	// copies maps the index of a refused row to the public key that its file claims to contain. The refusal is dropped if
+	// another file or the cluster has that key.
 	copies map[int]validator.PublicKey
 }
 
@@ -56,7 +58,8 @@ func newImportRows(files keystore.Inventory, known map[validator.PublicKey]known
 	return r
 }
 
-// open adds the rows for a batch of keystores, and decrypts those whose keys are not known. The caller must zero the secrets.
+// open adds a row to the report for each keystore of a batch. It decrypts the keystores whose keys the cluster does not have
+// yet. The caller must zero the secrets.
 func (r *importRows) open(
 	ctx context.Context, batch []keystore.Found, password keystore.Password, progress func(done int),
 ) ([]batchKey, error) {
@@ -94,9 +97,9 @@ func openFailure(err error) string {
 	return err.Error()
 }
 
-// isKnown reports whether the cluster already has the key of a keystore, so that it need not be decrypted. If several
-// keystores name the same key, one of them may really contain a different key. These are decrypted, unless their path
-// contains the public key, as it does when a validator client has stored them.
+// isKnown reports whether the cluster already has the key of a keystore, so that the keystore need not be decrypted. If
+// several keystores claim the same public key, one of them may really contain a different key. Such keystores do not count
+// as known, unless their path contains the public key, as it does when a validator client has stored them.
 func (r *importRows) isKnown(found keystore.Found) bool {
 	known, ok := r.known[found.PublicKey]
 	return ok && !known.reimportable && (r.claims[found.PublicKey] == 1 || strings.Contains(found.File, found.PublicKey.String()[2:]))
@@ -146,7 +149,7 @@ func (r *importRows) classify(key validator.PublicKey, file string) importRow {
 	return row
 }
 
-// refuse adds a row for a file that cannot be imported. The key is zero if the file names none.
+// refuse adds a row for a file that cannot be imported. key is the zero value if the file states no public key.
 func (r *importRows) refuse(file string, key validator.PublicKey, reason string, damaged bool) {
 	row := importRow{Result: ResultRefused, File: file, Reason: reason}
 	if key != (validator.PublicKey{}) && !damaged {
@@ -156,8 +159,8 @@ func (r *importRows) refuse(file string, key validator.PublicKey, reason string,
 	r.rows = append(r.rows, row)
 }
 
-// finish adds the rows of the files that have no usable key. It returns the keys that the cluster already has and that
-// appear only in refused files.
+// finish adds rows to the report for the files that have no usable key. It returns the keys that appear only in refused
+// files, but that the cluster already has.
 func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 	for _, one := range skipped {
 		if one.Damaged || one.Unavailable {

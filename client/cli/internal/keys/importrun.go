@@ -25,7 +25,7 @@ type importRun struct {
 	password  keystore.Password
 	histories *histories
 
-	// sent and stored count the keys that were sent to the cluster, and the keys for which it returned a result.
+	// sent counts the keys that were sent to the cluster. stored counts the keys for which the cluster returned a result.
 	sent, stored int
 }
 
@@ -37,7 +37,7 @@ func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]know
 	if _, err := r.client.Seed(ctx); err != nil {
 		return nil, err
 	}
-	// A wrong pool is also reported before anything is decrypted.
+	// Check the pool now, so that a wrong name is reported before anything is decrypted.
 	if pool := r.flags.pool; pool != "" {
 		if _, err := r.client.Pool(pool).Get(ctx); err != nil {
 			return nil, err
@@ -68,7 +68,7 @@ func (r *importRun) clusterPays(ctx context.Context) bool {
 	return err == nil && page.Funds.Account != "" && !page.Pace.Off
 }
 
-// all imports the files in batches. Afterwards every file has a row, even if all returns an error.
+// all imports all files in batches. Afterwards the report has a row for every file, even if an error is returned.
 func (r *importRun) all(ctx context.Context, files keystore.Inventory) (err error) {
 	found := slices.DeleteFunc(files.Found, func(one keystore.Found) bool {
 		if one.Share {
@@ -123,7 +123,8 @@ func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// The cluster accepts slashing protection only after it has the key. An interruption must not come between the two requests.
+	// The cluster accepts slashing protection only for keys that it already has, so two requests are needed. Cancellation is
+	// ignored from here on, so that it cannot separate the two.
 	ctx = context.WithoutCancel(ctx)
 	if fresh := r.withResult(keys, resultWould); r.flags.dryRun {
 		r.previewDeposits(ctx, fresh)
@@ -174,8 +175,9 @@ func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
 		row.Result = string(result.Result)
 		row.setNoDeposit(result.NoDeposit)
 		if result.Result == wire.ImportResultKnown && r.known[keys[i].public].reimportable {
-			// The key was retired, and the answer is "known". Either a repeated request has imported it, or the cluster did not
-			// take it back. Its state shows which.
+			// The key was retired before the import, and the answer is "known". Either the request was retried and its first
+			// attempt imported the key, or the cluster refused to import the key again. The key's current state tells which
+			// happened.
 			key, err := r.client.Key(ctx, keys[i].public)
 			if err != nil {
 				row.Result = resultWould
@@ -187,7 +189,7 @@ func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
 			}
 		}
 	}
-	// These keys have no result, but the cluster may have stored them, and then they lack their slashing protection.
+	// The cluster returned no result for the remaining keys. It may still have stored them, without their slashing protection.
 	for _, key := range keys[len(results):] {
 		r.rows[key.row].HistoryFailed = len(r.histories.byKey[key.public]) > 0
 	}

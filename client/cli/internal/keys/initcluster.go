@@ -22,7 +22,8 @@ type initFlags struct {
 	out string
 	yes bool
 
-	// earlier is the fingerprint of the seed that earlier versions derived from the same files. It is empty if the seed is the same.
+	// earlier is the fingerprint of the seed that earlier versions of this program derived from the same mnemonic and
+	// passphrase files. It is empty if those versions derived the same seed as this one.
 	earlier string
 }
 
@@ -57,7 +58,7 @@ mnemonic: first stop the old cluster permanently, with no deposit pending.
 	return cmd
 }
 
-// SearchNote is printed for a mnemonic that is not new.
+// SearchNote is printed if the user supplied an existing mnemonic.
 const SearchNote = `Existing deposits of this mnemonic are searched first, from index 0 and from round
 numbers up to 1,000,000; no key is generated before that. If your keys begin elsewhere,
 start the servers with --seed-start-indexes. Keys with a deposit go into quarantine,
@@ -138,8 +139,8 @@ func (f *initFlags) seed(cmd *cobra.Command, a *kit.App) (*validator.Seed, error
 	return mnemonic.Seed(passphrase.text), confirmWords(cmd, mnemonic, f.yes)
 }
 
-// maxSubmissions limits how often the seed is submitted. It must be encrypted and submitted again after each change of
-// the leader.
+// maxSubmissions limits how many times the seed is submitted. The seed is encrypted for the current leader, so it must be
+// submitted again whenever the leader changes.
 const maxSubmissions = 5
 
 // install submits the seed, encrypted for the current leader.
@@ -169,7 +170,7 @@ func (f *initFlags) install(cmd *cobra.Command, c *client.Client, status wire.Se
 	}
 }
 
-// repeatHint adds how to repeat the command with the generated mnemonic.
+// repeatHint adds a hint to err that explains how to repeat the command with the mnemonic that was just generated.
 func (f *initFlags) repeatHint(err error) error {
 	switch {
 	case f.file != "":

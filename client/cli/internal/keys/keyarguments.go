@@ -34,7 +34,7 @@ type keyUse int
 const (
 	severalKeys keyUse = iota
 	oneKey
-	// shownKey is one key that may be abbreviated. It is for commands that change nothing.
+	// shownKey means that the command takes one key, which may be abbreviated. Only read-only commands use it.
 	shownKey
 )
 
@@ -44,8 +44,9 @@ var (
 	groupedNumber = regexp.MustCompile(`(?:^|\s|")((?:[1-9][0-9]{0,2}|[1-9]` + thousands + `)` + thousands + `),?(?:$|\s|")`)
 )
 
-// takeKeys lets a command accept public keys and validator indexes, as arguments, as lists, or in a file. The command's
-// RunE gets whole public keys without duplicates. The value of the flag --into is also replaced by a whole public key.
+// takeKeys lets a command accept public keys and validator indexes, as arguments, as lists, or in a file. They are resolved
+// to full public keys, without duplicates, before the command's RunE is called. The value of the flag --into is resolved in
+// the same way.
 func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 	cmd.Flags().String(FlagKeysFile, "", "file with public keys or validator indexes, in place of PUBLICKEY; - for standard input")
 	_ = cmd.MarkFlagFilename(FlagKeysFile)
@@ -83,8 +84,8 @@ type keyName struct{ text, where string }
 
 func (n keyName) isIndex() bool { return validatorIndex.MatchString(n.text) }
 
-// keyNames reads the keys from the arguments and from --keys-file. A list that is given but empty is an error, because
-// some commands take no keys to mean all keys.
+// keyNames reads the keys from the arguments and from --keys-file. A list that is given but empty is an error, because some
+// commands act on all keys if they get none.
 func keyNames(cmd *cobra.Command, args []string, use keyUse) (names []keyName, err error) {
 	var files []string
 	if cmd.Flags().Changed(FlagKeysFile) {
@@ -225,7 +226,7 @@ func (l *keyLookup) all(names []keyName) ([]string, error) {
 	return keys, nil
 }
 
-// flag replaces the value of a flag, if the command has it, by the whole key.
+// flag resolves the key in the named flag to a full public key. It does nothing if the command has no such flag.
 func (l *keyLookup) flag(name string) error {
 	names, err := splitKeys(kit.FlagText(l.cmd, name), "--"+name, oneKey)
 	if err != nil || len(names) == 0 {
@@ -265,9 +266,9 @@ func (l *keyLookup) one(name keyName) (_ string, err error) {
 
 var errNoIndex = errors.New("no key of the cluster has the validator index")
 
-// ofIndex returns the key with a validator index. Unless the number has the prefix "index:", it is refused if it could
-// also mean another key: one that begins with these digits ("keys show" accepts that), or one with this derivation index
-// ("keys list" prints that).
+// ofIndex returns the key that has the given validator index. A number without the prefix "index:" is refused if it is
+// ambiguous. It could also be the first digits of another public key, which "keys show" accepts, or the derivation index of
+// another key, which "keys list" prints.
 func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
 	if err := l.load(ctx); err != nil {
 		return "", fmt.Errorf("look up validator indexes: %w", err)
@@ -299,7 +300,7 @@ func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
 	return key, nil
 }
 
-// beginningWith returns the keys for which the digits are an abbreviation.
+// beginningWith returns the keys that begin with digits. It returns nil if digits is not a valid abbreviation of a key.
 func (l *keyLookup) beginningWith(digits string) []wire.Key {
 	if !shortKey.MatchString(digits) {
 		return nil

@@ -14,8 +14,8 @@ import (
 
 const (
 	publicKeyDigits = 96
-	// cursorDigits is the maximum number of typed digits that are sent to the servers. They are enough to identify a key.
-	// The rest is withheld, because the text could be a secret key that was pasted by mistake.
+	// cursorDigits is the maximum number of typed digits that are sent to the servers. That many digits are enough to
+	// identify a key. Further digits are not sent, because the text could be a secret key that was pasted by mistake.
 	cursorDigits = 12
 )
 
@@ -31,7 +31,7 @@ func keysWithPrefix(ctx context.Context, c *client.Client, digits string) (keys 
 	return keys, page.NextCursor != "" && len(keys) == len(page.Keys), err
 }
 
-// keyOfAbbreviation returns the only key that matches a shortKey.
+// keyOfAbbreviation returns the one public key that the abbreviation text stands for. text must match shortKey.
 func keyOfAbbreviation(ctx context.Context, c *client.Client, text string) (string, error) {
 	parts := shortKey.FindStringSubmatch(text)
 	keys, more, err := keysWithPrefix(ctx, c, parts[1])

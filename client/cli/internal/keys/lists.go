@@ -155,7 +155,7 @@ func stateOf(key wire.Key) string {
 	return string(key.State)
 }
 
-// index is the key's index in the seed; an imported key has none.
+// index returns the key's derivation index as text. It is empty for an imported key.
 func index(key wire.Key) string {
 	if key.Imported {
 		return ""
@@ -274,7 +274,7 @@ func number(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// pages calls page with each cursor until there is none.
+// pages calls page repeatedly, each time with the cursor that the previous call returned, until that cursor is empty.
 func pages(page func(cursor string) (next string, err error)) error {
 	seen := map[string]bool{"": true}
 	for cursor := ""; ; {

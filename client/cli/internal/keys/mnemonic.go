@@ -50,11 +50,11 @@ func (f *mnemonicFlags) mnemonic() (validator.Mnemonic, error) {
 	return mnemonic, nil
 }
 
-// passphrase has two readings of a passphrase file: its decoded text, and the exact bytes that earlier versions used. If
-// they differ, they lead to different seeds.
+// passphrase has two interpretations of a passphrase file. text is the decoded text. earlier has the exact bytes, which
+// earlier versions used. If the two differ, they produce different seeds.
 type passphrase struct{ text, earlier string }
 
-// passphrase reads --mnemonic-passphrase-file. Without that flag, both readings are empty.
+// passphrase reads --mnemonic-passphrase-file. Without that flag, it returns the zero value.
 func (f *mnemonicFlags) passphrase() (passphrase, error) {
 	if f.passphraseFile == "" {
 		return passphrase{}, nil
@@ -83,8 +83,8 @@ func (f *mnemonicFlags) passphrase() (passphrase, error) {
 	return passphrase{string(text), earlier}, nil
 }
 
-// checkPassphrase rejects characters that are probably unintended. A wrong passphrase causes no error later: it yields
-// other keys.
+// checkPassphrase rejects characters that are probably unintended. A wrong passphrase would cause no error later: it would
+// silently produce different keys.
 func checkPassphrase(text string) error {
 	switch {
 	case strings.ContainsAny(text, "\r\n"):

@@ -77,8 +77,8 @@ func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
 	return nil
 }
 
-// confirm warns about the pods and pauses that lose keys through the move. It asks for confirmation only on a terminal,
-// because existing scripts without --yes must keep working.
+// confirm warns if the move takes keys away from pods, or out of a signing pause. It asks for confirmation only on a
+// terminal, because existing scripts without --yes must keep working.
 func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, keys []string) error {
 	effects, err := f.effects(cmd, c, keys)
 	if err != nil {

@@ -27,7 +27,7 @@ type pauseFlags struct {
 	namespace, reason         string
 }
 
-// PauseCommand returns keysteward pause.
+// PauseCommand returns the command "keysteward pause".
 func PauseCommand(a *kit.App) *cobra.Command {
 	f := &pauseFlags{}
 	cmd := f.command(a, &cobra.Command{
@@ -53,7 +53,7 @@ command then names them and fails: stop these pods.
 	return cmd
 }
 
-// ResumeCommand returns keysteward resume.
+// ResumeCommand returns the command "keysteward resume".
 func ResumeCommand(a *kit.App) *cobra.Command {
 	f := &pauseFlags{}
 	cmd := f.command(a, &cobra.Command{
@@ -86,7 +86,7 @@ func (f *pauseFlags) command(a *kit.App, cmd *cobra.Command) *cobra.Command {
 	return takeKeys(a, cmd, severalKeys)
 }
 
-// targets returns what the flags and keys select, split into one element for each request.
+// targets returns the keys, pods and pools that the user has selected. Each element of the list is sent in one request.
 func (f *pauseFlags) targets(keys []string) (list []wire.PauseTargets, err error) {
 	wide := wire.PauseTargets{All: f.all, Pools: f.pools}
 	for _, pod := range f.pods {

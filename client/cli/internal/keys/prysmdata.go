@@ -16,10 +16,10 @@ const prysmDatabase = "validator-client-data"
 
 // preparePrysmData creates a --datadir into which Prysm can import slashing protection any number of times.
 //
-// Prysm has two kinds of database. The complete one mistakes a low watermark for a double vote, and disables the key. The
-// minimal one keeps only the highest values, which is what is needed. However, an import into it needs an existing
-// folder, and in v7.1.6 writes to a subfolder of the same name that the validator client never reads. A symbolic link
-// makes that subfolder the folder itself.
+// Prysm has two kinds of slashing protection database. The complete one mistakes a low watermark for a double vote, and
+// disables the key. The minimal one keeps only the highest values, which is what is needed here. However, Prysm can import
+// into the minimal database only if its folder exists. Also, v7.1.6 writes the imported data to a subfolder with the same
+// name, which the validator client never reads. That subfolder is therefore created as a symbolic link to its parent.
 func preparePrysmData(out string) error {
 	dir := filepath.Join(out, keystore.PrysmData)
 	if _, err := os.Lstat(filepath.Join(dir, "validator.db")); err == nil {

@@ -86,7 +86,7 @@ type filedDeposit struct {
 
 type filedDeposits []filedDeposit
 
-// readDepositFiles returns the first entry of each key.
+// readDepositFiles reads deposit_data.json files. If a key appears more than once, only its first entry is returned.
 func readDepositFiles(names []string) (all filedDeposits, _ error) {
 	seen := map[validator.PublicKey]bool{}
 	for _, name := range names {
@@ -145,7 +145,8 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 	return deposits, nil
 }
 
-// checkOwner fails if a deposit has another withdrawal address than the pool. The pool's owner would get the fees of that key.
+// checkOwner fails if the withdrawal address of a deposit differs from the pool's. The pool's owner would otherwise get the
+// fees that another party's validator earns.
 func (all filedDeposits) checkOwner(pool wire.Pool) error {
 	for _, d := range all {
 		address, _ := d.Credentials.Address()

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// reasonStopped is the code with which deposits wait for "deposits resume". That command does not affect other reasons
-// for waiting.
+// reasonStopped is the reason code that means that deposits are stopped until an operator runs "deposits resume". That
+// command does not help if deposits are waiting for any other reason.
 const reasonStopped = "stopped"
 
 type resumeFlags struct {

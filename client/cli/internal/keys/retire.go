@@ -94,7 +94,7 @@ func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.
 	return nil
 }
 
-// retirement returns the reason in one line; it is empty if the key is not retired.
+// retirement returns one line that says why a key was retired. The line is empty if the key is not retired.
 func retirement(reason, detail string) string {
 	if detail == "" {
 		return reason

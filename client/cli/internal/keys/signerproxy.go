@@ -73,7 +73,7 @@ unless you give --listen-any-address.`,
 		"UID of the pod that holds the keys (not needed with that pod's service-account token, or with --pool)")
 	flags.StringVar(&f.pod, "pod", "", "name of that pod, for --pool outside Kubernetes or if others have the same --pod-uid")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
-	// A sidecar that was deployed with a released version may have KEYSTEWARD_POD set for other commands.
+	// --pod ignores KEYSTEWARD_POD. Sidecars that were deployed with a released version may have that variable set for other commands.
 	kit.WithoutVariable(cmd, "pod")
 	flags.StringVar(&f.CAFile, "ca-file", "", "PEM file with the CAs of the nodes' certificates (default: the system's)")
 	flags.StringVar(&f.CertFile, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
@@ -109,7 +109,7 @@ func (f *signerProxyFlags) check(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	// A missing or empty token file is accepted, because the validator client writes it later.
+	// The token file is checked only if it exists and is not empty. The validator client may not have written it yet.
 	if info, err := os.Stat(f.share.KeymanagerTokenFile); err == nil && info.Size() > 0 {
 		if _, err := client.ReadToken(f.share.KeymanagerTokenFile); err != nil {
 			return fmt.Errorf("--keymanager-token-file: %w", err)
@@ -144,7 +144,8 @@ func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
 		if f.pod == "" {
 			return kit.Usagef("--pod is required with --pool, unless --token-file is the service-account token of a pod")
 		}
-		// The UID is derived from the names, so that a restarted proxy gets the same share.
+		// The UID is derived from the names of the pool, the namespace and the pod. A restarted proxy thus has the same UID,
+		// and gets the same share of the pool's keys.
 		f.podUID = cmp.Or(f.podUID, fmt.Sprintf("%.16x", sha256.Sum256([]byte(f.share.Pool+"/"+f.namespace+"/"+f.pod))))
 		return client.CheckPod(f.namespace, f.pod)
 	case f.TokenFile == "":

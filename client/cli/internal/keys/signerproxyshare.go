@@ -27,7 +27,7 @@ func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	flags.BoolVar(&f.leave, "leave", false, "make the proxy at --listen leave its pool, and wait until the validator client may stop")
 	flags.BoolVar(&f.operations, "operations", false,
 		"ask for no pod, so that tools can sign exits and deposits (needs --signer-operations on the servers)")
-	// These flags ignore their variables. KEYSTEWARD_POOL, for example, may name a pool that is not shared.
+	// These flags ignore their environment variables. KEYSTEWARD_POOL, for example, may be set to a pool that is not shared.
 	for _, name := range []string{"pool", "leave", "operations"} {
 		kit.WithoutVariable(cmd, name)
 	}

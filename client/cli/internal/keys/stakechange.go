@@ -29,8 +29,8 @@ do the same a second time, give a new --id.
 
 `
 
-// stakeCommand returns a command that changes the stake of the key in its argument. The function fill sets the rest of
-// the operation.
+// stakeCommand returns a command that takes a public key and changes the stake of that key. The callback fill sets the other
+// fields of the operation.
 func stakeCommand(a *kit.App, use, short, help string, fill func(*wire.StakeOperation) error) *cobra.Command {
 	f := &stakeFlags{}
 	cmd := &cobra.Command{Use: use, Short: short, Long: short + ".\n" + help + stakeHelp + kit.ExitHelp, Args: kit.OneArgument("public key")}
@@ -148,7 +148,8 @@ func (f *stakeFlags) request(cmd *cobra.Command, c *client.Client, id string, op
 
 const stakePoll = 500 * time.Millisecond
 
-// await reports each state of the change until it is signed, or with --wait until its outcome is known.
+// await prints each state that the change goes through. It returns once the change is signed. With --wait, it returns once
+// the outcome is known.
 func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Client, s wire.StakeChange) (err error) {
 	for id, shown := s.ID, ""; ; {
 		if s.State == wire.StakeChangeStateFailed || s.State == wire.StakeChangeStateUnknown {

@@ -60,8 +60,8 @@ func ConfigureBuiltins(root *cobra.Command) {
 	}
 }
 
-// checkAsUsage turns the errors about the arguments of cmd and its subcommands into usage errors. The commands that
-// package main adds need this.
+// checkAsUsage wraps the argument checks of cmd and its subcommands, so that their errors count as usage errors. This is
+// needed for the commands that package main adds.
 func checkAsUsage(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		checkAsUsage(sub)
@@ -90,8 +90,8 @@ func commandExists(cmd *cobra.Command, path []string) error {
 	return SubcommandOnly(found, rest)
 }
 
-// RejectEmptyLimits fails if one of the flags is given with an empty value. An unset shell variable would otherwise lift
-// the limit.
+// RejectEmptyLimits fails if one of the flags is given with an empty value. These flags restrict something, and an unset
+// shell variable would otherwise silently remove the restriction.
 func RejectEmptyLimits(cmd *cobra.Command, flags ...string) error {
 	for _, name := range flags {
 		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {

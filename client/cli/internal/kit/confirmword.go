@@ -14,7 +14,7 @@ import (
 )
 
 // ReadLine reads one line, and returns early when ctx ends. A read from a terminal cannot be interrupted, so the reading
-// goroutine then remains until the process exits, which it is about to do.
+// goroutine is then left behind. That is harmless, because the process is about to exit.
 func ReadLine(ctx context.Context, r *bufio.Reader) (string, error) {
 	type line struct {
 		text string

@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/client/contexts"
 )
 
-// ConnectionOf builds a Connection from the flags of cmd. It is for requests that precede the command's own, as in shell
-// completion.
+// ConnectionOf builds a Connection from the flags of cmd. Use it to send requests before the command itself runs, as shell
+// completion does.
 func ConnectionOf(cmd *cobra.Command) *Connection {
 	n := &Connection{}
 	flags := cmd.Flags()
@@ -43,7 +43,7 @@ type Connection struct {
 
 	// Token is an access token that is used instead of TokenFile.
 	Token client.Token
-	// Saved is the context from which the servers were taken, if any.
+	// Saved is the saved context (see "keysteward login") from which the servers were taken, if any.
 	Saved     contexts.Context
 	NoRetries bool
 	// onRetry, if set, receives the messages about failed attempts, which are then not printed.

@@ -10,8 +10,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// RenameToOut adds --out as the new name of a flag that names an output file. The released name and its environment
-// variable keep working. KEYSTEWARD_OUT is ignored, because scripts set it for "allocate".
+// RenameToOut adds --out as the new name of an existing flag for an output file. The parameter released is the flag's old
+// name. The old name and its environment variable keep working. KEYSTEWARD_OUT is ignored, because scripts set it for
+// "allocate".
 func RenameToOut(cmd *cobra.Command, released string) {
 	old := cmd.Flags().Lookup(released)
 	cmd.Flags().AddFlag(&pflag.Flag{Name: "out", Value: old.Value, DefValue: old.DefValue, Usage: old.Usage})

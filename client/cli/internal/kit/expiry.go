@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// ExpiryAfter returns the time at which the duration of --expires-in ends. For a duration of 0 it returns the zero time:
-// no expiry.
+// ExpiryAfter parses the value of --expires-in and returns the expiry time. For a duration of 0 it returns the zero time,
+// which means no expiry.
 func ExpiryAfter(text string) (time.Time, error) {
 	lasts, err := parseExpiry(text)
 	if lasts == 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/rivo/uniseg"
 )
 
-// optionalColumns are hidden, in this order, while a table is too wide.
+// optionalColumns lists the columns that are hidden if a table is too wide. They are hidden in this order until the table fits.
 var optionalColumns = []string{
 	"UID", "FENCE", "RAFT", "API", "FROM", "CREATED", "BY", "ISSUER", "HOSTS", "TRANSACTION", "PLANNED",
 	"AUTHORITY", "REGISTERED", "USER ENDPOINT", "USERS GET", "LABELS", "EXPIRATION", "KEY", "RENEWED AT", "DESCRIPTION",
@@ -27,7 +27,7 @@ func Abbreviated(text string) string {
 	return longHex.ReplaceAllString(text, "$1…")
 }
 
-// datePart matches the date at the start of a timestamp. The timestamp may be wrapped after it.
+// datePart matches the date at the start of a timestamp. A line break is allowed after the date.
 var datePart = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)T`)
 
 // narrowestText is the width below which wrapped sentences are hard to read.
@@ -46,8 +46,9 @@ type fitted struct {
 	below bool
 }
 
-// Fit takes these steps until a table is narrow enough: abbreviate keys, hide optional and empty columns, wrap the last
-// column or move it below its row, wrap the widest columns. It modifies the slice rows.
+// Fit makes a table narrow enough for width. It stops as soon as the table fits: first it abbreviates keys, then it hides
+// optional and empty columns, then it wraps the last column or moves it below its row, and finally it wraps the widest
+// columns. Fit modifies the slice rows.
 func Fit(titles []string, rows [][]string, width int) *fitted {
 	t := &fitted{titles: titles, rows: rows, width: width}
 	t.measure()
@@ -101,8 +102,8 @@ func (t *fitted) excess() int {
 	return sum - t.width
 }
 
-// hideOptional hides optional and empty columns until the table fits. Then it restores those that fit after all, because
-// a wider column was hidden after them.
+// hideOptional hides optional and empty columns until the table fits. Hiding a wide column can make room for a narrow one
+// that was hidden earlier, so hideOptional then restores every column that fits again.
 func (t *fitted) hideOptional() {
 	full := slices.Clone(t.widths)
 	var empty []string

@@ -17,7 +17,7 @@ const ColumnGap = 2
 // a terminal, because the texts come from servers.
 type Grid struct {
 	w *bufio.Writer
-	// Width is the width that tables must fit. With 0 nothing is abbreviated or hidden, as scripts expect.
+	// Width is the maximum width of a table. If it is 0, nothing is abbreviated or hidden, which is what scripts expect.
 	Width int
 	// rowsOnly omits titles and notes.
 	rowsOnly  bool
@@ -29,13 +29,13 @@ type Grid struct {
 
 	titles []string
 	rows   [][]string
-	// usual has pairs of a title and a value. A column is omitted if all of its cells have that value.
+	// usual has pairs of a column title and a value. The column is omitted if all of its cells have that value.
 	usual [][2]string
 }
 
 func NewGrid(w io.Writer) *Grid { return &Grid{w: bufio.NewWriter(w), NameCells: 1} }
 
-// Header sets the titles of the next rows. Rows without titles are pairs of a name and a value.
+// Header sets the column titles for the rows that follow. In a table without titles, each row is a name and a value.
 func (g *Grid) Header(titles ...any) { g.titles = cellTexts(titles) }
 
 // OmitIfAll leaves a column out of the table if all of its cells have this value.

@@ -28,8 +28,8 @@ func subcommands(cmd *cobra.Command) (names []string) {
 	return names
 }
 
-// FlagError explains why the flags of cmd cannot be parsed. If a command is mistyped, its
-// flags are parsed as those of its parent, and only the command is reported.
+// FlagError explains why the flags of cmd cannot be parsed. If the user mistypes a subcommand, cobra parses its flags as
+// flags of the parent command. In that case FlagError reports only the mistyped subcommand.
 func FlagError(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
 		if cmd.Args == nil || cmd.Args(cmd, args) != nil || nearest(args[0], subcommands(cmd)) != "" {

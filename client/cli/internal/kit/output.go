@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// PrintResult prints a sentence, or the object in another output format.
+// PrintResult prints sentence if the output format is a table. In any other format, it prints object instead.
 func (l *Listing) PrintResult(w io.Writer, object any, sentence string) error {
 	if l.Form != OutputTable {
 		return l.Print(w, object, nil)

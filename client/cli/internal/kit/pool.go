@@ -47,5 +47,5 @@ func (g *Grid) HeaderWithPool(titles ...any) {
 	g.OmitIfAll("POOL", client.DefaultPool)
 }
 
-// PoolName returns the name to show for the pool field of an answer, in which the default pool is empty.
+// PoolName returns the name to show for the pool field of a server's answer. Servers leave that field empty for the default pool.
 func PoolName(field string) string { return cmp.Or(field, client.DefaultPool) }

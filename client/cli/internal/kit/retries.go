@@ -12,12 +12,12 @@ import (
 const (
 	// reportEvery is how often a command reports that it is still trying.
 	reportEvery = 5 * time.Second
-	// outageEnds is the time without failures after which the next one is a new outage.
+	// outageEnds is how long requests must go without a failure before the next failure counts as a new outage.
 	outageEnds = time.Minute
 )
 
-// RetryReport returns a function for [client.Config].Trouble. That function calls say with the reason why no server
-// answers: at the first failure, when the reason changes, and otherwise every reportEvery.
+// RetryReport returns a callback for [client.Config].Trouble. The callback passes to say the reason why no server answers.
+// It does so at the first failure, whenever the reason changes, and otherwise once per reportEvery.
 func (n *Connection) RetryReport(say func(line string)) func(error) {
 	again := "trying again"
 	if n.Timeout > 0 {

@@ -44,8 +44,8 @@ func (a *App) Controls(w io.Writer) bool {
 
 var colorSequence = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
-// screen draws a text over the previous one, with a last line that says how old it is. It changes no
-// mode of the terminal, so a killed command leaves nothing to repair.
+// screen redraws a text in place on a terminal, with a last line that shows the age of the text. It does not change any
+// terminal mode, so the terminal needs no reset if the command is killed.
 type screen struct {
 	w io.Writer
 
@@ -67,7 +67,7 @@ func (s *screen) show(text string, now time.Time) {
 	s.draw("Updated " + now.Format(time.TimeOnly) + ". Ctrl-C ends.")
 }
 
-// warn says why the text is not updated.
+// warn shows the user why the text is not being updated.
 func (s *screen) warn(reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,8 +16,7 @@ func YesNo(yes bool) string {
 	return "no"
 }
 
-// OneLine joins lines and replaces characters that could control a terminal. Use it for texts of
-// servers.
+// OneLine joins lines and replaces characters that could control a terminal. Use it for any text that comes from a server.
 func OneLine(text string) string {
 	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
 	return strings.Map(func(r rune) rune {
@@ -30,7 +29,7 @@ func OneLine(text string) string {
 
 func InETH(wei string) string { return Decimal(wei, format.ETHDigits) }
 
-// Decimal is [format.Decimal] for a number in an answer. It returns an invalid number unchanged.
+// Decimal is like [format.Decimal], but takes the number as text, as servers send it. It returns invalid text unchanged.
 func Decimal(wei string, places int) string {
 	n, ok := new(big.Int).SetString(wei, 10)
 	if !ok {

@@ -38,7 +38,7 @@ const (
 // selects a context of a kubeconfig, that flag is renamed to --kube-context.
 func AddContextFlag(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	// The command hold gets no contexts: it kills processes, and should only run in a pod.
+	// The command "hold" has no --context flag, because it kills processes and should only run in a pod.
 	if flags.Lookup("server") == nil || cmd.Name() == "login" || cmd.Name() == "hold" {
 		return
 	}
@@ -55,8 +55,8 @@ func AddContextFlag(cmd *cobra.Command) {
 	released.Usage = added.Usage + "; with --server: the same as --kube-context"
 }
 
-// KeepKubeContext treats --context as --kube-context if a server is given too. Released versions used --context for the
-// context of a kubeconfig, and always needed a server, so existing scripts keep working.
+// KeepKubeContext treats --context as --kube-context if a server is given too. This keeps existing scripts working: in
+// released versions, --context selected the context of a kubeconfig, and a server was always required.
 func KeepKubeContext(cmd *cobra.Command) error {
 	flags := cmd.Flags()
 	if flags.Lookup(FlagKubeContext) == nil || flags.Changed(FlagKubeContext) || !flags.Changed("server") || !flags.Changed(FlagContext) {
@@ -66,8 +66,8 @@ func KeepKubeContext(cmd *cobra.Command) error {
 	return flags.Set(FlagKubeContext, FlagText(cmd, FlagContext))
 }
 
-// Resolve completes the connection from KEYSTEWARD_TOKEN and the selected context. If the servers come from a flag or a
-// variable, no setting of a context is used.
+// Resolve fills in missing connection settings from KEYSTEWARD_TOKEN and the selected context. If the servers come from a
+// flag or an environment variable, the context is ignored entirely.
 func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 	if OnCommandLine(cmd, FlagContext) {
 		if err := n.ignoreVariables(cmd); err != nil {
@@ -79,7 +79,8 @@ func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 			Annotate(cmd, CredentialsFrom, TokenVariable)
 		}
 	}
-	// An empty --server, as from an unset shell variable, must not select another cluster.
+	// If --server is given, the context is not used, even if the value is empty. Otherwise an unset shell variable could
+	// select another cluster.
 	if len(n.Servers) > 0 || OnCommandLine(cmd, "server") || cmd.Flags().Lookup(FlagContext) == nil {
 		return nil
 	}

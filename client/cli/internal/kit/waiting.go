@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// waiting shows what a command waits for: on a terminal in one line with the elapsed time, otherwise in
-// a line for each change.
+// waiting shows what a command is waiting for. On a terminal it updates a single line, which includes the elapsed time.
+// Otherwise it prints a new line for each change.
 type waiting struct {
 	w        io.Writer
 	Terminal bool

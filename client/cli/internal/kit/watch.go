@@ -19,10 +19,11 @@ import (
 const (
 	// watchThrottle is the minimum time between two updates.
 	watchThrottle = 200 * time.Millisecond
-	// watchPoll is the time after which the output is updated without an event. Some changes, such as an unreachable member,
-	// cause no event, and older servers send none.
+	// watchPoll is how often the output is updated if no event arrives. Some changes, such as a member becoming unreachable,
+	// cause no event, and older servers send no events at all.
 	watchPoll = 2 * time.Second
-	// If a list is slow to read, the reading time multiplied by these factors replaces watchThrottle and watchPoll.
+	// Lists that are slow to read are updated less often. The time that the last read took is multiplied by these factors.
+	// Each result is used in place of watchThrottle or watchPoll if it is longer.
 	throttleFactor = 2
 	pollFactor     = 20
 )
@@ -38,7 +39,8 @@ type frame struct {
 
 func (f *frame) Size() (int, int) { return SizeOf(f.target) }
 
-// WatchFor registers values that the output to w depends on. With --watch, the output is printed again when one of them changes.
+// WatchFor registers the values on which the output written to w depends. With --watch, the output is printed again when one
+// of these values changes.
 func WatchFor(w io.Writer, values ...any) {
 	if f, ok := w.(*frame); ok {
 		f.state = fmt.Appendln(f.state, values...)
@@ -113,8 +115,9 @@ func (l *Listing) newWatcher(a *App, cmd *cobra.Command) *watcher {
 	return w
 }
 
-// follow calls run after each change, until the context ends or run fails without output. If run fails but has output, as
-// it does for a cluster without a leader, follow continues. It returns such an error only if it came from the last run.
+// follow calls run after each change, until the context ends or run fails without output. If run fails but has output, as it
+// does for a cluster without a leader, follow continues. When the context ends, follow returns the error of the last run, if
+// any.
 func (w *watcher) follow(ctx context.Context, c *client.Client, run func(*frame) error) (result error) {
 	changed, stop := w.subscribe(ctx, c)
 	defer stop()
@@ -145,7 +148,8 @@ func hasEnded(ctx context.Context) bool {
 	return ctx.Err() != nil || limited && time.Now().After(deadline)
 }
 
-// cost returns how long a run took, if the size of the list explains that time. It returns 0 for small lists and after failures.
+// cost returns how long a run took, so that large lists can be updated less often. It returns 0 if the list does not grow
+// with the number of keys, or if a request has failed, because the size of the list is then not the cause of a delay.
 func (w *watcher) cost(began time.Time) time.Duration {
 	if !w.perKey || w.stale.Load() {
 		return 0

@@ -26,7 +26,7 @@ func Wrap(text string, width int) []string {
 	return lines
 }
 
-// wrapAnywhere also splits long words, after punctuation if they have some.
+// wrapAnywhere is like Wrap, but also splits words that are too long. It prefers to split them after punctuation.
 func wrapAnywhere(text string, width int) (lines []string) {
 	for _, line := range Wrap(text, width) {
 		for line != "" {
@@ -41,7 +41,7 @@ func wrapAnywhere(text string, width int) (lines []string) {
 	return lines
 }
 
-// firstColumns returns the beginning of a text that fits width, at least one character.
+// firstColumns returns the longest prefix of text that fits into width columns. The prefix has at least one character.
 func firstColumns(text string, width int) string {
 	if len(text) <= width {
 		return text
