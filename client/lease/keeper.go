@@ -1,9 +1,10 @@
 // Package lease renews a pod's key lease, and stops the pod's processes when half of the lease has passed without a renewal.
-// The cluster treats a lease that has expired in cluster time as proof that the pod can no longer sign.
+// Once the whole lease has expired by the cluster's replicated clock (cluster time), the cluster takes that as proof that
+// the pod can no longer sign.
 //
-// Time is counted from just before a renewal is sent, on two clocks. CLOCK_BOOTTIME includes suspension, and the wall clock
-// includes the time for which a virtual machine was stopped. The clock that has advanced further decides. Cluster time can
-// be ahead by one tick, which is less than half of a lease.
+// The pod measures the lease from just before it sends a renewal, on two clocks. CLOCK_BOOTTIME includes time in suspension,
+// and the wall clock includes time during which a virtual machine was stopped. The pod uses whichever clock has advanced
+// further. Cluster time can run ahead by one tick, which is less than half of a lease.
 package lease
 
 import (
@@ -15,7 +16,7 @@ import (
 	"time"
 )
 
-// [Config.Renew] returns these errors. Its other errors do not affect the keys.
+// [Config.Renew] returns these errors. Any other error from it does not mean that the pod has lost its keys.
 var (
 	// ErrLost means that the pod lost its keys.
 	ErrLost = errors.New("the pod lost its keys: delete the pod")
@@ -35,7 +36,7 @@ type Config struct {
 	Others func() ([]Process, error)
 	// Memory keeps the deadline when this process restarts.
 	Memory Memory
-	// Every is the longest time between two renewals; a tenth of the lease if zero.
+	// Every is the longest time between two renewals. 0 means a tenth of the lease's duration.
 	Every time.Duration
 	// Grace is how long before the deadline the processes get SIGTERM. At the deadline they get SIGKILL.
 	Grace  time.Duration
@@ -138,8 +139,7 @@ func New(cfg Config) (*Keeper, error) {
 
 func (k *Keeper) now() Deadline { return Deadline{k.cfg.Clock(), k.cfg.Wall()} }
 
-// Status returns the state, how long the pod may sign without another renewal, and the
-// reason for problems.
+// Status returns the state, how long the pod may sign without another renewal, and the error of the last renewal, if any.
 func (k *Keeper) Status() (state State, left time.Duration, detail string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -195,7 +195,8 @@ func (k *Keeper) renewAlways(ctx context.Context) {
 }
 
 // renew makes one attempt to renew the lease, and returns the delay before the next attempt. It asks the cluster to start a
-// lease only after a deadline is stored and enforced, because the response to that request could be lost.
+// lease only once the keeper already stores and enforces a deadline. Otherwise, if the response were lost, the cluster would
+// rely on a lease that the pod does not enforce.
 func (k *Keeper) renew(ctx context.Context) time.Duration {
 	sent := k.now()
 	k.mu.Lock()
@@ -217,7 +218,7 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 	k.lastErr = errors.Join(err, stored, unable)
 	switch {
 	case err == nil && (begin || stored == nil):
-		// If Store failed, a restarted keeper finds an older deadline, which is safe.
+		// If Store failed, a restarted keeper loads the previous deadline. That is safe, because it stops the pod sooner.
 		k.deadline = sent.plus(d / 2)
 		k.state = Held
 		k.hasDeadline = true

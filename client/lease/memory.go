@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// File is a [Memory] in a file. It is valid for one boot of the machine and one pod.
+// File is a [Memory] that stores the deadline in a file. A stored deadline is valid only for the same pod, and only until
+// the machine reboots.
 type File struct {
 	Name   string
 	PodUID string

@@ -30,7 +30,7 @@ type Shared struct {
 // hostNamespace is the machine's own process namespace (PROC_PID_INIT_INO in Linux).
 const hostNamespace = "pid:[4026531836]"
 
-// Check returns [ErrNotShared] or [ErrHost] in a wrong process namespace.
+// Check returns [ErrNotShared] if this container has a process namespace of its own, and [ErrHost] if it uses the host's.
 func (s Shared) Check() error {
 	if s.Self == 1 {
 		return ErrNotShared

@@ -58,8 +58,8 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, attestati
 	}
 }
 
-// askAll tries each node once, starting with the current one, and returns the first answer with a status below 500. If there
-// is none, it returns the last answer with a higher status. If no node answered at all, it returns the errors of all nodes.
+// askAll tries each node once, starting with the current one, and returns the first answer with a status below 500. If all
+// answers are server errors, it returns the last one. If no node answered at all, it returns the errors of all nodes.
 func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batched bool) (*answer, error) {
 	first := p.current.Load()
 	var failed *answer

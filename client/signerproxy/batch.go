@@ -35,7 +35,8 @@ type batcher struct {
 
 type pendingBatch struct {
 	requests []wire.BatchedRequest
-	// body is the body of the last request. A following request with the same body omits it.
+	// body is the body of the request that was added last. If the next request has the same body, the batch does not repeat
+	// it.
 	body []byte
 	// done is closed once answers and err are set.
 	done    chan struct{}

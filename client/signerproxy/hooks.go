@@ -9,17 +9,17 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// LeavePath is the path to which a POST request makes the pod leave its pool. The response is sent once the validator client
-// may stop.
+// LeavePath is the endpoint that makes the pod leave its pool. It takes a POST request. The response is sent once the
+// validator client may stop.
 const LeavePath = "/keysteward/v1/leave"
 
 // hookGap is how long /covered waits for the pod to begin leaving. Kubernetes runs the preStop hooks of all containers at
 // the same time, so the request can arrive before the proxy is told to leave.
 const hookGap = 10 * time.Second
 
-// Health returns a read-only handler, which is therefore safe to serve on the pod's address. GET /readyz reports whether the
-// validator client serves its share. If the pod is leaving, GET /covered responds once the client may stop, as [LeavePath]
-// does.
+// Health returns the handler for probes and hooks. It changes nothing, so it is safe to serve on the pod's address. GET
+// /readyz reports whether the validator client is working with its assigned keys. If the pod is leaving, GET /covered
+// responds once the client may stop, as [LeavePath] does.
 func (p *Proxy) Health() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {

@@ -13,7 +13,8 @@ import (
 // maxKeysPerRound is how many keys one round adds, configures or removes. It keeps requests below the clients' size limits.
 const maxKeysPerRound = 250
 
-// loader uses the keymanager API to keep the validator client's keys equal to the share.
+// loader adds and removes keys through the keymanager API, so that the validator client has exactly the keys that the
+// cluster assigns to the pod (its share).
 type loader struct {
 	*sharer
 
@@ -49,8 +50,8 @@ func (l *loader) round(ctx context.Context) bool {
 	return changed && err == nil
 }
 
-// list reads the client's remote keys and records those that sign through this proxy as loaded. It returns these keys in
-// sorted order, and the signer URL of every remote key.
+// list reads the client's remote keys. It records the keys that use this proxy as their signer, and returns them in sorted
+// order. It also returns the signer URL of every remote key.
 func (l *loader) list(ctx context.Context) (own []string, signers map[string]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, l.slot())
 	defer cancel()
@@ -100,7 +101,8 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 	}
 	// Keys are removed only after all new keys were added, because Prysm stops its duties while it has no keys.
 	if extra := without(own, share.Keys); current && len(extra) > 0 {
-		// A failed removal is only logged, because the client still serves its share.
+		// A failed removal is only logged, because the extra keys do not stop the client from signing with its assigned
+		// keys.
 		l.removeFault.set(l.log, l.keymanager.remove(ctx, extra))
 		rest, _, err := l.list(ctx)
 		return len(rest) < len(own), err

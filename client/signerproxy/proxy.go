@@ -30,7 +30,7 @@ import (
 // MaxRequest is the maximum length of a request body in bytes. A longer request is answered with status 400.
 const MaxRequest = 32 << 20
 
-// MaxBody is a length in bytes that is always accepted.
+// MaxBody is a body length in bytes that the proxy always accepts.
 //
 // Deprecated: The limit is [MaxRequest].
 const MaxBody = 16 << 20
@@ -38,14 +38,14 @@ const MaxBody = 16 << 20
 const (
 	// maxAnswer is the maximum length of a response in bytes. It is enough for a list of 100,000 public keys.
 	maxAnswer = 16 << 20
-	// totalTime bounds a request with all of its attempts. It is below the 3 s for which Nimbus waits.
+	// totalTime bounds a request with all of its attempts. It is shorter than Nimbus's own timeout of 3 s.
 	totalTime = 2500 * time.Millisecond
 	// tryTime bounds one attempt if there is another node to try. It is longer than most elections, because trying another node
 	// does not help while all nodes wait for a new leader.
 	tryTime = time.Second
 	// dialTime bounds connecting to a node, and the TLS handshake.
 	dialTime = 500 * time.Millisecond
-	// The time between two rounds in which no node answered doubles from firstPause to maxPause.
+	// If no node answers, the proxy pauses and then tries all nodes again. The pause doubles from firstPause up to maxPause.
 	firstPause = 2 * time.Millisecond
 	maxPause   = 100 * time.Millisecond
 
@@ -210,8 +210,8 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(a.body)
 }
 
-// knownStatus returns the status to send to the validator client. For a signing request, it replaces a status that the
-// remote signing API does not define with 500, because Prysm would read the body of such a response as a signature.
+// knownStatus returns the status to send to the validator client. For a signing request, any status that the remote signing
+// API does not define becomes 500. Otherwise Prysm would read the response body as a signature.
 func knownStatus(r *http.Request, status int) int {
 	switch status {
 	case http.StatusOK, http.StatusBadRequest, http.StatusNotFound, http.StatusPreconditionFailed:

@@ -22,9 +22,10 @@ const sharePath = "/keysteward/v1/share"
 
 // ShareConfig makes the proxy manage which keys the validator client has.
 type ShareConfig struct {
-	// Pool is the shared pool to join. If it is empty, the share is the pod's allocation.
+	// Pool is the shared pool to join. If it is empty, the client gets the keys that are allocated to the pod.
 	Pool string
-	// Node is the pod's Kubernetes node. The cluster places the copies of a key on different Kubernetes nodes.
+	// Node is the pod's Kubernetes node. If several pods share a key, the cluster chooses pods on different Kubernetes
+	// nodes.
 	Node string
 	// KeymanagerURL is the URL of the client's keymanager API, and KeymanagerTokenFile contains the token for that API. If the
 	// URL is empty, the client must poll the proxy for its public keys.
@@ -62,19 +63,19 @@ type sharer struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// share is the cluster's last answer, except that the keys are those of the last answer that had a share. The cluster
-	// assigns no keys to a client that is down, but the proxy keeps offering the previous keys for two reasons. A client that
-	// has restarted gets them back at once. A client that refused them keeps counting as down until it accepts them.
+	// share is the cluster's last answer. If that answer had no share, the keys from the previous share are kept. This
+	// happens while the client is down, and has two benefits. A client that restarts gets its keys back at once. A client
+	// that refused the keys keeps counting as down until it accepts them.
 	share wire.PoolShare
-	// current is true if the last answer had a share and came from a leader that knew the loaded keys. The loader removes keys
-	// from the client only while current is true.
+	// current is true if the cluster's last answer included a share, and the leader knew which keys the client had loaded.
+	// The loader removes keys from the client only while current is true.
 	current bool
 	// loaded lists the keys that the client has, in sorted order.
 	loaded []string
 	// waiting is true for each loaded key that has had no successful attestation request since it was loaded.
 	waiting map[string]bool
-	// loadedVersion is a hash of loaded, and leaderVersion is the hash that the leader knows. Reports include the list of keys
-	// only while the two differ.
+	// loadedVersion is a hash of loaded, and leaderVersion is the hash of the list that the leader has. Reports include the
+	// list of keys only while the two differ.
 	loadedVersion, leaderVersion string
 	// attested is true if the client has requested an attestation since the last successful report.
 	attested bool
@@ -97,8 +98,8 @@ func newSharer(p *Proxy, cfg ShareConfig) (s *sharer, err error) {
 	return s, err
 }
 
-// run reports to the cluster and loads keys. When stop ends, a pod of a pool first waits for other pods to take over its
-// keys, and then reports that it has left. run returns after that.
+// run reports to the cluster and loads keys. When the context stop ends, a pod in a shared pool first waits for other pods
+// to take over its keys, and then reports that it has left. run returns after that.
 func (s *sharer) run(stop context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	var group sync.WaitGroup
@@ -256,8 +257,8 @@ func (s *sharer) post(ctx context.Context, report wire.PoolPodReport) (share wir
 	return share, nil
 }
 
-// setLoaded records the keys that the client has, which must be sorted. An empty list has the empty version, which is also
-// what a leader answers if it knows nothing about this pod. The caller holds the lock.
+// setLoaded records the keys that the client has, which must be sorted. The version of an empty list is "", which is also
+// the version that the leader returns for a pod that it does not know. The caller holds the lock.
 func (s *sharer) setLoaded(keys []string) {
 	if slices.Equal(keys, s.loaded) {
 		return
@@ -285,8 +286,8 @@ func (s *sharer) setClientFault(err error) {
 	s.clientFault.set(s.log, err)
 }
 
-// sawRequest records a request of the validator client. served is true if the cluster signed the message, or refused it
-// only because another pod of the pool had a different message signed for the same duty first.
+// sawRequest records a request of the validator client. served is true if the cluster signed the message. It is also true if
+// the cluster refused only because another pod of the pool had already signed a different message for the same duty.
 func (s *sharer) sawRequest(key string, attestation, served bool) {
 	key = "0x" + strings.TrimPrefix(strings.ToLower(key), "0x")
 	s.mu.Lock()
@@ -301,7 +302,8 @@ func (s *sharer) sawRequest(key string, attestation, served bool) {
 	}
 }
 
-// publicKeys returns the share to a client that polls for its keys. The client's first request makes the pod join the pool.
+// publicKeys sends the pod's assigned keys to a client that polls for its keys. The client's first request makes the pod
+// join the pool.
 func (s *sharer) publicKeys(w http.ResponseWriter, r *http.Request) {
 	s.sawRequest("", false, false)
 	if !s.joined.isSet() {

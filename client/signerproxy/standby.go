@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// greetEvery is the time between two greetings to a node. It is shorter than the idle timeout of a connection.
+	// greetEvery is the time between two keep-alive requests to a node. It is shorter than the idle timeout of a connection.
 	greetEvery = 45 * time.Second
 	// checkEvery is the time between two checks for closed connections.
 	checkEvery = time.Second
@@ -33,7 +33,7 @@ func (p *Proxy) keepWarm(ctx context.Context) {
 	}
 }
 
-// greeting records when a node answered a request that was sent only to keep a connection warm, and on which connection.
+// greeting records a keep-alive request to a node: when the node answered, and on which connection.
 type greeting struct {
 	at   time.Time
 	conn net.Conn
@@ -45,8 +45,8 @@ func (g greeting) isFresh() bool {
 	return time.Since(g.at) < greetEvery && g.conn.SetReadDeadline(time.Time{}) == nil
 }
 
-// greet sends an authenticated upcheck request to node n. It ignores errors, because signing requests that fail for the same
-// reason are logged.
+// greet sends an authenticated upcheck request to node n. It ignores errors, because the same problem is logged when it
+// makes a signing request fail.
 func (p *Proxy) greet(ctx context.Context, n int64) (g greeting) {
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { g.conn = got.Conn }})
 	if r, err := http.NewRequestWithContext(ctx, http.MethodGet, "/upcheck?"+wire.SignerGreeting, nil); err == nil {

@@ -52,7 +52,7 @@ type Transaction struct {
 	Value *big.Int // Value is in wei.
 }
 
-// Chain is the part of a chain that concerns a cluster.
+// Chain has the on-chain data that is compared with a cluster's records.
 type Chain struct {
 	ID      uint64
 	Genesis common.Hash
@@ -64,7 +64,8 @@ type Chain struct {
 	Transactions map[common.Hash]Transaction
 	// Nonces has the number of included transactions of each funding account.
 	Nonces map[common.Address]uint64
-	// Unproven says why DepositEvents before the start block may be missing. It is empty if their number is known.
+	// Unproven is a warning that DepositEvents before the start block may have been missed. It is empty if the number of
+	// deposits before that block is known.
 	Unproven string
 }
 

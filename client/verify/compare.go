@@ -15,24 +15,24 @@ import (
 // Kind is a kind of [Difference].
 type Kind string
 
-// These are the kinds of differences. Each concerns a key or a nonce of an account.
+// These are the kinds of differences. Each difference is about either a key or an account's nonce.
 const (
 	// NotOnChain means that the cluster has a deposit that is not on the chain.
 	NotOnChain Kind = "not-on-chain"
-	// NotPaid means that the cluster can allocate a key without a final deposit.
+	// NotPaid means that the cluster can allocate a key whose deposit is missing or not finalized.
 	NotPaid Kind = "not-paid"
 	// PaidTwice means that the cluster's accounts made several deposits for a key.
 	PaidTwice Kind = "paid-twice"
-	// ForeignPayment means that there is an unknown third-party deposit for a key.
+	// ForeignPayment means that a third party made a deposit for a key, and the cluster does not know about it.
 	ForeignPayment Kind = "foreign-payment"
-	// OtherDeposit means that the amount, the credentials or the signature differ.
+	// OtherDeposit means that a deposit's amount, credentials or signature on the chain differ from the cluster's record.
 	OtherDeposit Kind = "other-deposit"
-	// OtherPlace means that the block, the account or the nonce differ.
+	// OtherPlace means that a deposit's block, account or nonce on the chain differ from the cluster's record.
 	OtherPlace Kind = "other-place"
 	// InvalidSignature means that a deposit is invalid. The consensus layer ignores it, and its ETH is lost.
 	InvalidSignature Kind = "invalid-signature"
-	// Unexplained means that the cluster's records do not explain a nonce: it has no recorded use, has several, or is recorded
-	// as used but is unused on the chain.
+	// Unexplained means that the cluster's records do not explain a nonce. The nonce has no recorded use, has several, or is
+	// recorded as used but is unused on the chain.
 	Unexplained Kind = "unexplained-nonce"
 	// ForeignTransaction means that another party used a funding account.
 	ForeignTransaction Kind = "foreign-transaction"
@@ -64,8 +64,8 @@ type comparison struct {
 	found   []Difference
 }
 
-// compare returns all differences in a stable order. It ignores keys that are not in known, because their events were not
-// read.
+// compare returns all differences in a stable order. It ignores keys that are missing from the map known, because their
+// events were not read.
 func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, fork *[4]byte) []Difference {
 	c := &comparison{books: books, chain: chain, fork: fork, retired: books.retired()}
 	c.compareTopUps(known)
@@ -123,7 +123,7 @@ func (c *comparison) deposit(key validator.PublicKey, d wire.Deposit) {
 	}
 }
 
-// event compares a deposit with the event of one of its attempts.
+// event compares the cluster's record of a deposit with the DepositEvent that one of the deposit's transactions emitted.
 func (c *comparison) event(key validator.PublicKey, d wire.Deposit, e Event) {
 	if uint64(d.AmountGwei) != e.AmountGwei { //nolint:gosec // not negative
 		c.differ(OtherDeposit, key, "recorded %d gwei, on chain %d", d.AmountGwei, e.AmountGwei)
@@ -152,7 +152,7 @@ func (c *comparison) event(key validator.PublicKey, d wire.Deposit, e Event) {
 	}
 }
 
-// pays reports whether this is a funding account of the cluster.
+// pays reports whether the address is one of the cluster's funding accounts.
 func (c *comparison) pays(account common.Address) bool {
 	return slices.ContainsFunc(c.books.Accounts, func(a wire.FundingAccount) bool {
 		return a.ChainID == int64(c.chain.ID) && strings.EqualFold(a.Address, account.Hex()) //nolint:gosec // chain IDs are below 2^63

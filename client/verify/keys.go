@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// key compares a key's state with its deposit record and its events. The method deposit compares the details of the
-// cluster's own deposits.
+// key compares a key's state with its deposit record and its events. The details of the cluster's own deposits are checked
+// separately, by comparison.deposit.
 func (c *comparison) key(key validator.PublicKey, k wire.Key) {
 	d, ours := c.books.Deposits[key]
 	usable := inUse(k) || k.State == wire.KeyStateResting
@@ -53,7 +53,8 @@ func inUse(k wire.Key) bool {
 	return k.State == wire.KeyStateFree || k.State == wire.KeyStateHeld || k.State == wire.KeyStateShared
 }
 
-// external compares a key that another party pays for. Its first valid deposit decides the owner; later ones are top-ups.
+// external checks a key whose deposit is paid by another party. The key's first valid deposit sets the withdrawal
+// credentials, and later deposits are top-ups.
 func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Event) {
 	c.foreign(key, events, true)
 	credentials := cmp.Or(k.WithdrawalCredentials, k.Adopted.WithdrawalCredentials)
@@ -71,11 +72,11 @@ func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Even
 	}
 }
 
-// retiredForeign is the reason of keys retired because of a third-party deposit.
+// retiredForeign is the retirement reason that the cluster records when a third party has made a deposit for a key.
 const retiredForeign = "foreign"
 
-// foreign checks the events of a key for which the cluster has no deposit on this chain. A third-party deposit is a
-// difference unless known is set.
+// foreign checks the events of a key for which the cluster has no deposit on this chain. It reports third-party deposits as
+// differences, unless known says that the cluster expects them.
 func (c *comparison) foreign(key validator.PublicKey, events []Event, known bool) {
 	for _, e := range events {
 		switch tx := c.chain.Transactions[e.TxHash]; {
@@ -88,7 +89,8 @@ func (c *comparison) foreign(key validator.PublicKey, events []Event, known bool
 	}
 }
 
-// adopted compares an adopted key with the deposit with which it was found.
+// adopted checks a key that already had a deposit on the chain when the cluster derived it. It compares the cluster's record
+// of that deposit with the key's events.
 func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event) {
 	stake := k.Adopted
 	found := false
@@ -119,9 +121,9 @@ func (c *comparison) adopted(key validator.PublicKey, k wire.Key, events []Event
 	}
 }
 
-// mayPrecedeEvents reports whether a key may have no DepositEvent among those that were read. That applies to a validator
-// that the cluster did not pay for and that the beacon chain knows. It may come from the genesis state, or from a deposit
-// before the start block. Mainnet is excluded, because its genesis validators made deposits too.
+// mayPrecedeEvents reports whether it is acceptable that no DepositEvent was found for a key. That is the case if the beacon
+// chain knows the validator and the cluster did not pay for it. Such a validator may come from the genesis state, or from a
+// deposit before the start block. The result is always false on mainnet, where even the genesis validators made deposits.
 func (c *Chain) mayPrecedeEvents(k wire.Key) bool {
 	const mainnet = 1
 	fromState := k.Adopted != (wire.Stake{}) && sameHash(k.Adopted.TxHash, [32]byte{})

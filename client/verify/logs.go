@@ -15,8 +15,8 @@ import (
 const (
 	// maxBlocks is the maximum number of blocks in one request, which limits the size of the response.
 	maxBlocks = 10_000
-	// growAfter is the number of successful requests after a failure before the range grows again. So a provider with a fixed
-	// limit causes only one failure in that many requests.
+	// growAfter is how many requests must succeed after a failure before the block range grows again. So with a provider
+	// that has a fixed limit, only about one in growAfter requests fails.
 	growAfter = 16
 )
 
@@ -38,8 +38,9 @@ func (b *blockRange) succeeded() {
 	}
 }
 
-// nextLogs returns the DepositEvents of as many blocks of the range as the client accepts, and the number of the last block
-// that it read. Providers refuse large ranges with JSON-RPC errors, HTTP errors or timeouts.
+// nextLogs reads DepositEvents from the start of a block range, covering as many blocks as the execution client accepts in
+// one request. It also returns the number of the last block that it read. Providers refuse large ranges with JSON-RPC
+// errors, HTTP errors or timeouts.
 func (r *reader) nextLogs(ctx context.Context, from, to uint64) (logs []*types.Log, last uint64, err error) {
 	for attempt := 0; ; {
 		last = min(to, from+r.step.blocks-1)
@@ -83,14 +84,14 @@ func (r *reader) logs(ctx context.Context, from, to uint64) ([]*types.Log, error
 	return logs, nil
 }
 
-// skipPruned advances the span to the first block that the client still has. The index of the next event, or the contract's
-// count, later shows whether the skipped blocks had deposits.
+// skipPruned advances the span to the first block that the client still has. If the skipped blocks had deposits, that is
+// detected later from the index of the next event or from the contract's deposit count.
 func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	first := s.from + 1
 	end := head + 1
 	for first < end {
 		middle := first + (end-first)/2
-		// The probe requests a whole range, because reth reports only those pruned blocks that had events.
+		// Request a whole range instead of one block, because reth reports pruning only if a pruned block had events.
 		switch _, _, err := r.nextLogs(ctx, middle, head); {
 		case err == nil:
 			end = middle

@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// use is the recorded use of a nonce.
+// use describes what a nonce was used for, according to the cluster's records.
 type use struct {
 	pubkey  string            // pubkey is the key of the deposit. It is empty if no deposit used the nonce.
 	deposit wire.Deposit      // deposit is set if the nonce is the deposit's current one.
@@ -51,7 +51,7 @@ func (c *comparison) used(a wire.FundingAccount, nonce int64, u use, onChain boo
 	}
 }
 
-// isIncluded reports whether one of the deposit's attempts has an event on the chain.
+// isIncluded reports whether one of the transactions that were sent for the deposit has a DepositEvent on the chain.
 func (c *comparison) isIncluded(d wire.Deposit) bool {
 	for _, attempt := range d.Attempts {
 		if _, ok := c.chain.Transactions[common.HexToHash(attempt.TxHash)]; ok {

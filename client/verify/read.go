@@ -25,8 +25,8 @@ type span struct {
 	from   uint64                          // from is the first block that was not read.
 	next   uint64                          // next is the expected index of the next DepositEvent.
 	events map[validator.PublicKey][]Event // events has only the events of the cluster's keys.
-	// skipped is the first block after a pruned range that was skipped. It returns to 0 when an event proves that the range had
-	// no deposits.
+	// skipped is set when pruned blocks were skipped, to the first block after them. It is reset to 0 when the index of a
+	// later event shows that those blocks had no deposits.
 	skipped uint64
 }
 
@@ -103,7 +103,8 @@ func (r *reader) identify(ctx context.Context) (c *Chain, final uint64, err erro
 	}, final, nil
 }
 
-// begin returns the span at the start block, with the number of deposits before that block.
+// begin returns an empty span that starts at the start block. It reads the number of earlier deposits, which is the expected
+// index of the first event.
 func (r *reader) begin(ctx context.Context) (*span, error) {
 	s := &span{from: r.start, events: make(map[validator.PublicKey][]Event)}
 	if r.start == 0 {
@@ -122,7 +123,7 @@ func (r *reader) begin(ctx context.Context) (*span, error) {
 	return s, err
 }
 
-// extend adds the events up to and including the block with the number to.
+// extend reads further events into the span. The argument to is the last block to read.
 func (r *reader) extend(ctx context.Context, s *span, to, head uint64) error {
 	for s.from <= to {
 		logs, last, err := r.nextLogs(ctx, s.from, to)

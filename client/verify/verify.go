@@ -32,10 +32,10 @@ type Config struct {
 	// ForkVersion is the genesis fork version. If it is nil, signatures are checked on public
 	// networks only.
 	ForkVersion *[4]byte
-	// Settle is how long differences are rechecked: pending deposits can differ briefly.
+	// Settle is how long Run keeps rechecking differences. A pending deposit can cause a difference that soon disappears.
 	Settle time.Duration
-	// Pause is the time between two comparisons; 0 means three seconds. It is also the first backoff delay after a failed
-	// request, where 0 means one second.
+	// Pause is the time between two comparisons, and also the first backoff delay after a failed request. If it is 0, these
+	// times are three seconds and one second.
 	Pause time.Duration
 	// Progress receives the number of blocks that were read, and the total. It may be nil.
 	Progress func(done, total uint64)
@@ -66,9 +66,9 @@ type Report struct {
 	Differences []Difference `json:"differences"`
 }
 
-// Run compares the cluster with the chain. A difference counts only if every comparison finds it, so Run repeats the
-// comparison until no such difference is left or Settle has passed. Errors wrap ErrChain, ErrOtherChain or an error of the
-// API client. Without an error the report is complete.
+// Run compares the cluster with the chain. It reports a difference only if every comparison finds it. Run repeats the
+// comparison until all differences have disappeared or Config.Settle has passed. Errors wrap ErrChain, ErrOtherChain or an
+// error of the API client. Without an error the report is complete.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	books, err := ReadBooks(ctx, cfg.Client)
 	if err != nil {
@@ -160,7 +160,7 @@ func open(ctx context.Context, cfg Config, books *Books) (r *reader, fork *[4]by
 	return r, fork, notes, nil
 }
 
-// sameChain compares the chain with the accounts that were opened on it.
+// sameChain checks that the chain is the one that the cluster's funding accounts use, by its ID and its genesis block.
 func sameChain(c *Chain, books *Books) error {
 	known := len(books.Accounts) == 0
 	for _, a := range books.Accounts {

@@ -1,7 +1,7 @@
 // Package backup defines the file format of backups. A backup consists of a readable manifest and the snapshot stream of a
-// cluster's state. It is authenticated with a key that is derived from the keyring in its manifest. That keyring is
-// trusted if the node's key-encryption key opens it, which proves nothing about the author if that key is in a TPM: its
-// public part is enough to wrap a keyring for it.
+// cluster's state. It is authenticated with a key that is derived from the keyring in its manifest. That keyring is trusted
+// if the node's key-encryption key can decrypt it. If the key-encryption key is in a TPM, this does not prove who made the
+// backup: anyone who has the public part of that key can encrypt a keyring for it.
 //
 // Secrets in the stream are already encrypted, so the file is not encrypted again. It is authenticated, because a modified
 // state could assign a validator key to two pods, which would then both sign.

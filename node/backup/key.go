@@ -47,7 +47,8 @@ type chain struct {
 
 func newChain(key Key) *chain { return &chain{mac: hmac.New(sha256.New, key.inner[:])} }
 
-// next returns the tag of the next part. before is the first line of the file for the first part, and empty for all others.
+// next returns the tag of the next part. For the first part, the argument before is the first line of the file. For all
+// other parts it is empty.
 func (c *chain) next(before string, head uint32, part []byte) []byte {
 	c.mac.Reset()
 	_, _ = c.mac.Write(c.last[:])

@@ -86,7 +86,7 @@ func (m *Manifest) Name() string {
 }
 
 // KeyIDs returns the IDs of the key-encryption keys that can open the backup. A restore needs one of them. The result is nil
-// if the keyring, whose format package seal defines, cannot be parsed.
+// if the keyring cannot be parsed. Package seal defines the keyring's format.
 func (m *Manifest) KeyIDs() []string {
 	var keyring struct {
 		Wraps map[string]json.RawMessage `json:"wraps"`
@@ -97,8 +97,8 @@ func (m *Manifest) KeyIDs() []string {
 	return slices.Sorted(maps.Keys(keyring.Wraps))
 }
 
-// HistoryOf returns the name of the history that began with a restore. The name has 8 hex digits, which are derived from the
-// restore's random ID. It is empty if there was no restore.
+// HistoryOf returns the history ID that a cluster has after the given restore. It consists of 8 hex digits, which are
+// derived from the restore's random ID. It is empty if there was no restore.
 func HistoryOf(restoreID string) string {
 	if restoreID == "" {
 		return ""
@@ -107,8 +107,8 @@ func HistoryOf(restoreID string) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// Lineage returns the part of the file name that all backups of one history of a cluster share. Each restore begins a new
-// lineage.
+// Lineage combines a cluster ID and a history ID for use in file names. All backups of a cluster have the same lineage until
+// the cluster is restored, which begins a new lineage.
 func Lineage(clusterID, history string) string {
 	if history == "" {
 		return clusterID

@@ -18,8 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-// ErrInvalidState says that the file is authentic, but no cluster can continue from its
-// state.
+// ErrInvalidState says that the file is authentic, but contains a state that no cluster could run with.
 var ErrInvalidState = errors.New("state in the backup is invalid")
 
 // ErrNoMemory says that a restore would exceed this process's memory limit.
@@ -29,8 +28,8 @@ var ErrNoMemory = errors.New("not enough memory for a restore")
 // are both in memory and in the log, and the decoded state takes two to three times the size of the stream.
 const memoryFactor = 5
 
-// Examine must be called before [File.Restore]. It rejects a state from which no cluster could continue ([fsm.CheckBackup]).
-// It also rejects a state that would exceed this process's memory limit, because all members decode the state at the same
+// Examine must be called before [File.Restore]. It rejects a state that no cluster could run with ([fsm.CheckBackup]). It
+// also rejects a state that would exceed this process's memory limit, because all members decode the state at the same
 // moment and would all run out of memory.
 func (f *File) Examine(view *fsm.View) error {
 	if err := f.checkMemory(); err != nil {

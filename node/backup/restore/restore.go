@@ -58,13 +58,14 @@ var (
 
 const (
 	prefix = "restore-"
-	// framing is the maximum number of bytes that a file has besides its stream, for the manifest, the lengths and the tags.
+	// framing is the maximum overhead of a backup file in bytes: the manifest, the length fields and the authentication
+	// tags.
 	framing = 2<<20 + fsm.MaxStaged/1000
-	// copies is how many times the file's size a restore needs on disk; see the package comment.
+	// copies is the disk space that a restore needs, as a multiple of the file's size; see the package comment.
 	copies = 4
 	// keepFree is the number of bytes that must always stay free for the log.
 	keepFree = 256 << 20
-	// checkEvery is the number of bytes between two checks of the free space.
+	// checkEvery is how many bytes are written between two checks of the free disk space.
 	checkEvery = 16 << 20
 )
 
@@ -81,7 +82,7 @@ type Restorer struct {
 	Logger *slog.Logger
 
 	busy atomic.Bool
-	// free replaces the query for free disk space in tests.
+	// free lets tests fake the amount of free disk space.
 	free func() (uint64, error)
 	// memory returns the memory limit of this process, or 0 if there is none.
 	memory func() uint64
@@ -149,7 +150,8 @@ func (f *File) receive(ctx context.Context, keySource KeySource, in io.Reader) e
 	if err := f.of.checkSpace(uint64(n) * (copies - 1)); err != nil { //nolint:gosec // not negative
 		return err
 	}
-	// Verify the file without a key first, so that accidental damage is reported as such and not as a foreign keyring.
+	// Verify the file without a key first, so that accidental damage is reported as such and not as a keyring that this node
+	// cannot decrypt.
 	if _, _, err := f.verify(nil); err != nil {
 		return err
 	}
@@ -183,7 +185,7 @@ func (f *File) rewind() (*backup.Header, error) {
 type Options struct {
 	// Replace confirms that a backup of another cluster may replace this cluster. It must be this cluster's ID.
 	Replace string
-	// Force discards changes made after the backup.
+	// Force allows the restore to discard changes made after the backup.
 	Force bool
 }
 

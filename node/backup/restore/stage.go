@@ -34,12 +34,13 @@ type Proposer interface {
 }
 
 const (
-	// partTries is how often a part is proposed if the outcome is unknown.
+	// partTries is the maximum number of times that one part of the backup is proposed. A part is proposed again only if the
+	// outcome is unknown.
 	partTries = 5
-	// finishTimeout bounds the last command, for which every member decodes the whole
-	// state.
+	// finishTimeout is the timeout of the command that completes a restore. It is long because every member decodes the
+	// whole state.
 	finishTimeout = 10 * time.Minute
-	// awaitTimeout bounds the wait for the last command's outcome.
+	// awaitTimeout limits how long to wait for the outcome of the command that completes a restore.
 	awaitTimeout = time.Minute
 	// abandonTimeout bounds the removal of staged parts.
 	abandonTimeout = 10 * time.Second
@@ -84,7 +85,7 @@ func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, w O
 		return Done{}, err
 	case err != nil:
 		log.Error("restore failed: state unchanged", "error", err)
-		// After errStagingDropped there are no staged parts left to remove.
+		// Remove the staged parts, unless a leader change has already dropped them.
 		if !errors.Is(err, errStagingDropped) {
 			f.abandon(ctx, p, command, id)
 		}
@@ -94,7 +95,8 @@ func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, w O
 	return Done{Number: number}, nil
 }
 
-// stage proposes the stream in parts. It authenticates the file again, because it may have been corrupted on disk.
+// stage uploads the backup's stream to the Raft log in parts. It authenticates the file again, because the file may have
+// been corrupted on disk.
 func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Command, id string) error {
 	h, err := f.rewind()
 	if err != nil {
@@ -171,8 +173,8 @@ func (f *File) finish(ctx context.Context, p Proposer, command func() *fsmpb.Com
 // errStagingDropped says that the staged parts were dropped when their leadership session ended, so the restore will not happen.
 var errStagingDropped = errors.New("the leader changed before the restore was complete")
 
-// await polls the state to find out whether the last command was applied. before is the state's metadata from the time when
-// the command was proposed.
+// await polls the state to find out whether the command that completes the restore was applied. The argument before is the
+// state's metadata at the time that command was proposed.
 func (f *File) await(ctx context.Context, p Proposer, id string, before *fsmpb.Meta, unknown error) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()

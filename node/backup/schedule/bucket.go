@@ -139,8 +139,8 @@ func (r roleCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (c
 		"or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", errNoCredentials, role, err)
 }
 
-// fileCredentials provides the credentials in a file. It reads the file again when it changes. It also does so every few
-// minutes, because the file can name a credential_process whose results expire.
+// fileCredentials provides the credentials in a file. It rereads the file whenever the file changes. It also rereads it
+// every few minutes, because the file can specify a credential_process, whose credentials expire.
 type fileCredentials struct {
 	path, profile string
 	read          time.Time

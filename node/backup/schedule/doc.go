@@ -6,10 +6,10 @@
 // stop backups. A leader that does not know yet that it was replaced can create an additional backup, which is valid too.
 //
 // A backup counts only once it has been read back and verified. Old backups are deleted only after that, and only if their
-// names contain this cluster's ID and history. A restore begins a new history. So a restored copy, which has the same
-// cluster ID, does not delete the original cluster's files, and backups from before a restore stay until a person deletes
-// them.
+// names contain this cluster's ID and its history ID, which changes with every restore. So a restored copy, which has the
+// same cluster ID, does not delete the original cluster's files, and backups from before a restore stay until a person
+// deletes them.
 //
-// The leader's controller only signals that this node leads, and a separate worker creates the backups. A network folder can
-// hang, and the process exits if a controller delays the end of its leadership session for too long.
+// The leader's controller only signals that this node leads, and a separate worker creates the backups. The reason is that a
+// network folder can hang, and the process exits if a controller takes too long to stop when leadership ends.
 package schedule

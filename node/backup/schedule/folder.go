@@ -19,7 +19,7 @@ import (
 // temporary is the prefix of the names of incomplete files.
 const temporary = ".keysteward-backup-"
 
-// abandoned is the age at which incomplete files are deleted.
+// abandoned is how old an incomplete file must be before it is deleted.
 const abandoned = 24 * time.Hour
 
 // Folder stores backups in an existing folder, as files with mode 0600. It never creates the folder, because a missing

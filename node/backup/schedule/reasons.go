@@ -24,7 +24,7 @@ var (
 	errNoCredentials = errors.New("no credentials for the backup destination")
 )
 
-// These codes name the reasons in the metrics and in the status.
+// These codes say why a backup failed. They appear in the metrics and in the status.
 const (
 	ReasonMissing   = "missing"
 	ReasonDenied    = "denied"

@@ -39,7 +39,7 @@ const (
 	attemptMax = 12 * time.Hour
 	// removeTimeout bounds the removal of an invalid backup.
 	removeTimeout = 10 * time.Second
-	// keyringPoll is the time between two checks whether a new cluster has a keyring.
+	// keyringPoll is how often the schedule checks whether a new cluster has created its keyring yet.
 	keyringPoll = 5 * time.Second
 	// maxClockSkew is how far another node's clock may be ahead.
 	maxClockSkew = time.Minute
@@ -68,7 +68,8 @@ type Schedule struct {
 	log     *slog.Logger
 	metrics *metrics
 	begun   chan leadership
-	// unverified holds the names of files that could not be read back. Only the goroutine of Run uses it.
+	// unverified has the names of backups that failed verification after they were written. Only the goroutine of Run uses
+	// it.
 	unverified map[string]bool
 
 	mu     sync.Mutex
@@ -83,7 +84,7 @@ type leadership struct {
 
 // Status describes the state of scheduled backups.
 type Status struct {
-	// Store is the destination, which can be passed to [Files]. To is its name.
+	// Store is the destination of the backups, and can be passed to [Files]. The field To is the destination's name.
 	Store Store
 	To    string
 	Every time.Duration
@@ -274,8 +275,8 @@ func (s *Schedule) readBack(ctx context.Context, name string, b *create.Backup) 
 	return counted.n, nil
 }
 
-// prune deletes the oldest backups of this history. Failures are retried after the next
-// backup.
+// prune deletes the oldest backups of the lineage, so that only Config.Keep remain. If a deletion fails, it is retried after
+// the next backup.
 func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, made string, now time.Time) {
 	// Backups with a time in the future come from a wrong clock. They are neither counted nor deleted.
 	list := slices.DeleteFunc(ofLineage(all, lineage), func(e Entry) bool { return e.MadeAt.After(now.Add(maxClockSkew)) })

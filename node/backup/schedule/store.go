@@ -30,7 +30,8 @@ type Store interface {
 	List(ctx context.Context) ([]Entry, error)
 	// Remove deletes a file, if it exists.
 	Remove(ctx context.Context, name string) error
-	// Reason wraps an error from the reader that Open returned in the matching error of this package.
+	// Reason classifies an error that occurred while reading a file from Open. It wraps the error in the matching error of
+	// this package, such as [ErrDenied].
 	Reason(err error) error
 }
 

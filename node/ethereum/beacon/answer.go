@@ -35,8 +35,8 @@ func (n *number) UnmarshalJSON(data []byte) error {
 // farFuture is FAR_FUTURE_EPOCH of the consensus specifications. It marks an event that is not scheduled.
 const farFuture number = math.MaxUint64
 
-// validatorsAnswer is the response to postStateValidators. If the flags are missing, the response counts as optimistic and
-// as not finalized.
+// validatorsAnswer is the response to postStateValidators. A response without the field execution_optimistic counts as
+// optimistic. A response without the field finalized counts as not finalized.
 type validatorsAnswer struct {
 	Optimistic *bool             `json:"execution_optimistic"`
 	Finalized  *bool             `json:"finalized"`

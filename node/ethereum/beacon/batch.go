@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// nextBatch returns up to limit keys, beginning at the public key from. It skips keys that are only generated or offered,
-// and retired keys whose stake was withdrawn.
+// nextBatch returns up to limit keys, beginning at the public key from. It skips keys for which the cluster knows of no
+// deposit (the states generated and offered), and retired keys whose stake was withdrawn.
 func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 	var keys []*fsmpb.Key
 	for k := range view.Keys(from) {
@@ -41,8 +41,8 @@ func ids(keys []*fsmpb.Key) []string {
 	return list
 }
 
-// checkBatch reads the validators of one batch, records changes, and retires keys whose
-// validator has ended.
+// checkBatch reads the validators of one batch, records changes, and retires the keys of validators that have exited or were
+// slashed.
 func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Key) error {
 	head, err := c.ask(ctx, stateHead, keys)
 	if err != nil {
@@ -70,9 +70,9 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 	return c.retire(ctx, s, ended, head.of)
 }
 
-// retireFrontRun retires keys whose validator has other withdrawal credentials than the cluster's deposit named. Reading the
-// head state is enough, because only a finalized deposit creates a validator. A key that an operator has imported again is
-// not retired.
+// retireFrontRun retires keys whose deposit was front-run: the validator's withdrawal credentials differ from the
+// credentials in the cluster's deposit. Reading the head state is enough, because only a finalized deposit creates a
+// validator. A key that an operator has imported again is not retired.
 func (c *Controller) retireFrontRun(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) error {
 	view := s.View()
 	for _, k := range keys {
@@ -100,9 +100,10 @@ func (c *Controller) retireFrontRun(ctx context.Context, s Session, keys []*fsmp
 
 var errNotFinal = errors.New("the beacon node's finalized state is ahead of its finalized checkpoint")
 
-// retireByCheckpoint retires keys based on a finalized state whose response is not marked as finalized, as Prysm up to 7.1.8
-// sends it. A validator's exit epoch must not be after the finalized checkpoint. A slashed validator is retired regardless:
-// its exit comes later, but no reorg can undo its offense.
+// retireByCheckpoint retires keys when the beacon node returns the finalized state but does not mark the response as
+// finalized. Prysm does that up to version 7.1.8. A key is retired only if its validator's exit epoch is not after the
+// finalized checkpoint. The key of a slashed validator is always retired: the validator exits later, but no reorg can undo
+// its offense.
 func (c *Controller) retireByCheckpoint(
 	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator,
 ) error {
@@ -120,7 +121,8 @@ func (c *Controller) retireByCheckpoint(
 	return fmt.Errorf("%w: %d keys cannot be retired yet", errNotFinal, len(keys)-len(final))
 }
 
-// candidates returns the keys to retire if the response is final.
+// candidates returns the keys that are not retired yet although their validator has exited or was slashed. They may be
+// retired only if that information is finalized.
 func candidates(keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) []*fsmpb.Key {
 	return slices.DeleteFunc(slices.Clone(keys), func(k *fsmpb.Key) bool {
 		v, found := of[validator.PublicKey(k.GetPubkey())]

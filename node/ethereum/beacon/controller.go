@@ -22,7 +22,7 @@ type Controller struct {
 	from []byte
 	// problem is the error that was logged last.
 	problem string
-	// left is the number of invalid keys that this sweep may still log.
+	// left is how many more invalid keys the current sweep may log.
 	left int
 }
 
@@ -100,7 +100,7 @@ func errorCode(err error) string {
 	}
 }
 
-// maxInvalidLogged is the number of invalid keys that a sweep logs.
+// maxInvalidLogged is the maximum number of invalid keys that a sweep logs.
 const maxInvalidLogged = 10
 
 // logInvalid logs an invalid key.

@@ -18,20 +18,21 @@ const (
 	// maxBlock and maxQueue limit the size of responses, in bytes. A pending deposit takes about 450 bytes.
 	maxBlock = 64 << 20
 	maxQueue = 1 << 30
-	// bridgeEpochs is for how many epochs after the Electra fork the state may still lack deposits from before the fork
-	// (EIP-6110). Without a backlog, the transition takes about 200 epochs.
+	// bridgeEpochs is the length of the transition period after the Electra fork. During that period, the beacon state may
+	// still lack deposits that were made before the fork (EIP-6110). Without a backlog, the transition takes about 200
+	// epochs.
 	bridgeEpochs = 2048
 )
 
 // Deposits reads deposits from the finalized state. Its errors are of the type *waiting.Reason. They also wrap
-// errors.ErrUnsupported if that state does not contain all deposits, or if the beacon node cannot list them. Deposits is not
-// safe for concurrent use, and each series of reads must begin with FinalBlock.
+// errors.ErrUnsupported if the finalized state does not contain all deposits, or if the beacon node cannot list deposits.
+// Deposits is not safe for concurrent use, and each series of reads must begin with FinalBlock.
 type Deposits struct {
 	nodes *nodes
 	// client is the beacon node that the last FinalBlock call has checked.
 	client *client
-	// queueRead is true after Pending has read the queue. The next FinalBlock call then uses the same beacon node, because only
-	// that node's finalized block gives an upper bound for the state that the queue came from.
+	// queueRead is true after Pending has read the queue. The next FinalBlock call must then use the same beacon node. Only
+	// then is it certain that the queue was read at the returned block or an earlier one.
 	queueRead bool
 }
 
@@ -122,8 +123,8 @@ func (d *Deposits) finalBlock(ctx context.Context) (a blockAnswer, err error) {
 	return a, d.checkBridge(ctx, a.Data.Message.Slot)
 }
 
-// checkBridge fails if the slot is within bridgeEpochs of the Electra fork. It skips public networks, where that period has
-// ended.
+// checkBridge fails if the slot is within bridgeEpochs of the Electra fork. It always succeeds on public networks, because
+// their transition period is over.
 func (d *Deposits) checkBridge(ctx context.Context, slot number) error {
 	if slices.Contains(validator.NetworkNames(), d.client.cfg.Network.Name) {
 		return nil
@@ -199,8 +200,8 @@ func (e depositEntry) data() (validator.DepositData, error) {
 	}, nil
 }
 
-// Pending streams the queue of pending deposits, and calls the function each for every deposit. The deposits have no
-// signatures. After an error, the caller must discard the deposits that it has received.
+// Pending streams the queue of pending deposits, and passes every deposit to the callback. The deposits have no signatures.
+// After an error, the caller must discard the deposits that it has received.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
 	_, err := readList(ctx, d.client, "/eth/v1/beacon/states/finalized/pending_deposits", func(entry depositEntry) error {
 		data, err := entry.data()

@@ -2,7 +2,7 @@
 // from a beacon node, records their status in the replicated state, and retires the keys of
 // validators that are slashed, exited or withdrawn.
 //
-// Retirement is permanent, so a wrong one wastes a stake. A key is retired only if:
+// Retirement is permanent, so retiring a key by mistake wastes its stake. A key is retired only if:
 //
 //   - the beacon node's chain ID and deposit contract are the configured ones, and so is its genesis, if
 //     the genesis is known;
@@ -19,7 +19,8 @@
 // The state records the effective balance instead of the actual balance, which changes for every
 // validator in every epoch.
 //
-// [Watcher] is a second controller: it reads the validators' duties, and finds keys that run elsewhere.
+// [Watcher] is a second controller: it reads the validators' duties, and detects keys that are also being used outside the
+// cluster.
 //
 // [Deposits] reads existing deposits from the finalized state, for the deposit index. [Exits] is used
 // for voluntary exits and stake changes. [Liveness] is used when a restore is confirmed.

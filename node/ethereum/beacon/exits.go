@@ -17,7 +17,7 @@ import (
 // ErrExitRejected means that the beacon node considers a voluntary exit invalid.
 var ErrExitRejected = errors.New("the beacon node rejected the exit")
 
-// NotScheduled is the epoch of an exit that is not scheduled.
+// NotScheduled is used in place of an epoch for an event that is not scheduled, such as an exit.
 const NotScheduled = uint64(farFuture)
 
 // Exits reads validators and submits their voluntary exits.
@@ -46,8 +46,8 @@ type Validator struct {
 	ActivationEpoch, ExitEpoch, WithdrawableEpoch uint64
 	// EffectiveGwei is the effective balance.
 	EffectiveGwei uint64
-	// PendingGwei is the sum of the validator's queued partial withdrawals. LastPendingEpoch is the epoch from which the last
-	// of them can be paid.
+	// PendingGwei is the sum of the validator's queued partial withdrawals. LastPendingEpoch is the epoch in which the last
+	// of these withdrawals becomes payable.
 	PendingGwei, LastPendingEpoch uint64
 	// HeadSlot is the slot of the beacon node's newest block.
 	HeadSlot uint64
@@ -59,7 +59,7 @@ func (e *Exits) Validator(ctx context.Context, pubkey validator.PublicKey) (*Val
 	return found[pubkey], err
 }
 
-// Validators returns the validators of those public keys that the chain knows.
+// Validators returns the validator of each public key. It omits keys that the chain does not know.
 func (e *Exits) Validators(ctx context.Context, pubkeys []validator.PublicKey) (map[validator.PublicKey]*Validator, error) {
 	return askSynced(ctx, e.nodes, func(c *client, head uint64) (map[validator.PublicKey]*Validator, error) {
 		found := make(map[validator.PublicKey]*Validator, len(pubkeys))
@@ -75,7 +75,7 @@ func (e *Exits) Validators(ctx context.Context, pubkeys []validator.PublicKey) (
 				compounding[v.Index] = v
 			}
 		}
-		// Exits must be possible with a beacon node that lacks the list of pending withdrawals.
+		// ErrUnsupported is ignored, because exits must work even if the beacon node cannot list pending withdrawals.
 		if err := c.addPending(ctx, compounding); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return nil, err
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // nodes holds the configured beacon nodes. One of them is used until it fails. A failover repeats a whole operation rather
-// than a single request, because a node's answers count only after that node was checked.
+// than a single request, because each node must be checked before its answers can be trusted.
 type nodes struct {
 	cfg     Config
 	clients []*client
@@ -42,8 +42,8 @@ func (n *nodes) failOver(failed *client) {
 	n.serving.Store(int64((slices.Index(n.clients, failed) + 1) % len(n.clients)))
 }
 
-// try calls do with one node after another, beginning with the node in use. It stops when a call succeeds, or fails for a
-// reason that another node would not change.
+// try calls do with one node after another, beginning with the node in use. It stops when a call succeeds, or when it fails
+// with an error that switching nodes would not fix.
 func (n *nodes) try(ctx context.Context, do func(*client) error) (err error) {
 	first := n.serving.Load()
 	count := int64(len(n.clients))
@@ -81,7 +81,8 @@ func isFaultOfNode(err error) bool {
 	return err != nil
 }
 
-// askSynced calls read with a node that is synced and on the right network, and with the slot of its head.
+// askSynced finds a beacon node that is synced and on the right network. It calls read with that node and the node's head
+// slot.
 func askSynced[T any](ctx context.Context, n *nodes, read func(c *client, head uint64) (T, error)) (result T, err error) {
 	err = n.try(ctx, func(c *client) error {
 		head, err := c.syncedHead(ctx)

@@ -23,7 +23,8 @@ type health struct {
 	mu sync.Mutex
 	// probed has the result of each node's last probe.
 	probed map[*client]error
-	// refused has the error of a node that rejected requests in its last sweep. Such a node can still pass the probes.
+	// refused has the error of each beacon node that rejected requests during its last sweep over the validators. Such a
+	// node can still pass the probes.
 	refused map[*client]error
 }
 
@@ -36,8 +37,8 @@ func (h *health) set(of *map[*client]error, c *client, err error) {
 	(*of)[c] = err
 }
 
-// Watch probes all beacon nodes until ctx ends. Sweeps cannot show the health of the nodes, because they are rare and use
-// only one node.
+// Watch probes all beacon nodes until ctx ends. The periodic sweeps over the validators cannot replace these probes, because
+// sweeps are rare and use only one beacon node.
 func (c *Controller) Watch(ctx context.Context) {
 	var probes sync.WaitGroup
 	for _, node := range c.nodes.clients {
@@ -63,7 +64,8 @@ func (c *Controller) Problems() (problems []Problem, usable int) {
 	defer c.health.mu.Unlock()
 	for _, node := range c.nodes.clients {
 		err := c.health.probed[node]
-		// A sweep's error counts only for the node in use, because the other nodes get no sweep that would clear it.
+		// An error from a sweep is reported only for the beacon node in use. The other nodes are not swept, so their errors
+		// would never be cleared.
 		if err == nil && node == c.nodes.current() {
 			err = c.health.refused[node]
 		}
@@ -74,7 +76,8 @@ func (c *Controller) Problems() (problems []Problem, usable int) {
 	return problems, len(c.nodes.clients) - len(problems)
 }
 
-// recordSweep records whether a beacon node rejected the requests of a sweep. Probes cannot detect that.
+// recordSweep records whether a beacon node rejected requests during a sweep over the validators. The health probes cannot
+// detect such rejections.
 func (h *health) recordSweep(c *client, err error) {
 	if err != nil && errorCode(err) != "refused" {
 		err = nil

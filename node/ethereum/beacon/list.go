@@ -12,8 +12,8 @@ import (
 
 var errNoData = errors.New("the response has no list named data")
 
-// readList streams the list in a response, and calls the function each for every element. It returns the fork that the
-// response names. After an error, the caller must discard the elements that it has received.
+// readList streams the list in a response, and passes every element to the callback. It returns the fork name from the
+// response's field "version". After an error, the caller must discard the elements that it has received.
 func readList[T any](ctx context.Context, c *client, path string, each func(T) error) (fork string, err error) {
 	var optimistic *bool
 	listed := false

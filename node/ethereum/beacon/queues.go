@@ -63,7 +63,8 @@ func (c *client) addPending(ctx context.Context, validators map[uint64]*Validato
 	return err
 }
 
-// QueueObstacle returns why the beacon chain currently ignores all requests of the same kind as op, or "" if it does not.
+// QueueObstacle checks whether the beacon chain currently ignores all requests of op's kind, for example because their queue
+// is full. It returns the reason, or "" if there is no obstacle.
 func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (string, error) {
 	moves := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION && !slices.Equal(op.GetPubkey(), op.GetTarget())
 	if !moves && op.GetKind() != fsmpb.StakeOperation_KIND_WITHDRAWAL {

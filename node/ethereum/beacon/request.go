@@ -13,7 +13,7 @@ import (
 type answer struct {
 	final bool
 	of    map[validator.PublicKey]beaconValidator
-	// unknown has the keys without a valid response. Such a key may have a validator although it is missing from the map of.
+	// unknown has the keys for which the beacon node gave no valid response. Such a key may still have a validator.
 	unknown map[validator.PublicKey]bool
 }
 
@@ -31,8 +31,8 @@ type batchRequest struct {
 	answer answer
 }
 
-// ask reads the validators of keys. Keys that the beacon node rejects, and validators that cannot
-// be decoded, are logged and become unknown. An error means that the whole batch failed.
+// ask reads the validators of keys. Keys that the beacon node rejects, and validators that cannot be decoded, are logged and
+// listed in answer.unknown. An error means that the whole batch failed.
 func (c *Controller) ask(ctx context.Context, state string, keys []*fsmpb.Key) (answer, error) {
 	q := &batchRequest{controller: c, state: state, left: maxRequests, answer: answer{
 		final: true, of: make(map[validator.PublicKey]beaconValidator, len(keys)), unknown: make(map[validator.PublicKey]bool),

@@ -42,8 +42,8 @@ type genesisAnswer struct {
 	} `json:"data"`
 }
 
-// checkNode returns why the beacon node cannot be used. The error wraps errSyncing or errForeign, unless a request has
-// failed.
+// checkNode returns an error if the beacon node cannot be used. The error wraps errSyncing or errForeign, or is the error of
+// a failed request.
 func (c *client) checkNode(ctx context.Context) error {
 	if _, err := c.syncedHead(ctx); err != nil {
 		return err
@@ -106,7 +106,8 @@ func sameContract(n validator.Network, a contractAnswer) error {
 	return nil
 }
 
-// sameGenesis compares the beacon node's genesis with the network's, which distinguishes networks with equal chain IDs.
+// sameGenesis checks that the beacon node has the genesis of the expected network. This tells apart networks that have the
+// same chain ID.
 func sameGenesis(n validator.Network, a genesisAnswer) error {
 	if !isHex(a.Data.ForkVersion, n.ForkVersion[:]) {
 		return fmt.Errorf("%w: genesis fork version %.20q, expected 0x%x", errForeign, a.Data.ForkVersion, n.ForkVersion)

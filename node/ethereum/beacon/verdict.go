@@ -16,8 +16,8 @@ type Request struct {
 
 	// Included is the time of the transaction's block.
 	Included time.Time
-	// Passed is the time of a block by which the system contract had passed the request on to the beacon chain. It is zero
-	// while the request may still be in the contract's queue.
+	// Passed is a block time. The system contract passed the request on to the beacon chain in that block or an earlier one.
+	// Passed is zero while the request may still be in the contract's queue.
 	Passed time.Time
 }
 
@@ -38,7 +38,8 @@ const (
 )
 
 // Judge determines what the beacon chain did with a request. The chain does not record rejected requests, so Judge looks for
-// the request's effect in the head state. A missing effect counts only after the request has reached that state.
+// the request's effect in the head state. If there is no effect, Judge draws a conclusion only once the beacon chain has
+// processed the request.
 func (e *Exits) Judge(ctx context.Context, r Request) (Verdict, error) {
 	return askSynced(ctx, e.nodes, func(c *client, head uint64) (Verdict, error) {
 		clock, err := c.clock(ctx)

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// maxBatchBytes is the estimated command size at which a batch takes no further question.
+	// maxBatchBytes limits the estimated size of a command. Once a batch reaches this size, no more questions are added to
+	// it.
 	maxBatchBytes = 64 << 10
 	// maxInFlight is the number of commands that may wait for the leader at the same time. A higher number would spread the
 	// same questions over more, smaller commands.
@@ -24,7 +25,7 @@ const (
 type question struct {
 	pod    *fsmpb.Pod
 	pubkey validator.PublicKey
-	// request names no signers. It is shared by all attempts for the message and must not be changed.
+	// The Signers field of request is empty. All retries for the message use the same request, so it must not be changed.
 	request *fsmpb.SigningRequest
 	// answer is buffered, because the caller may have stopped waiting.
 	answer chan error
@@ -78,7 +79,7 @@ func (b *batches) decide(ctx context.Context, p *fsmpb.Pod, pubkey validator.Pub
 func (b *batches) run(ctx context.Context) {
 	slots := make(chan struct{}, maxInFlight)
 	defer func() {
-		// Taking all slots waits for the commands that are still in flight.
+		// Fill the semaphore, which blocks until the commands in flight have finished.
 		for range maxInFlight {
 			slots <- struct{}{}
 		}
@@ -95,7 +96,7 @@ func (b *batches) run(ctx context.Context) {
 			return
 		case first := <-b.queue:
 			list := b.gather(first)
-			// The goroutine holds a slot until it has answered, so run can wait for it.
+			// The goroutine releases the semaphore only after it has answered all questions, so run can wait for it.
 			go func() {
 				defer func() { <-slots }()
 				b.send(ctx, list)
@@ -141,7 +142,7 @@ func (b *batches) send(ctx context.Context, list *batch) {
 // validators that vote the same way share a signing root.
 type batch struct {
 	requests []*fsmpb.SigningRequest
-	// groups[i][j] has the questions for requests[i] from its j-th pod.
+	// groups[i][j] lists the questions that the j-th pod has asked about the message requests[i].
 	groups [][][]*question
 	// messages maps a signing root to its index in requests.
 	messages map[string]int

@@ -20,9 +20,9 @@ func (c Chain) slot(now time.Time) uint64 {
 	return uint64(max(0, int64(now.Sub(c.GenesisTime)/time.Second)) / c.SecondsPerSlot) //nolint:gosec // not negative
 }
 
-// check rejects a message for another chain. It also rejects a block or an attestation beyond the next epoch, because a
-// decision for it would block the key until that epoch. That error is ErrUnavailable rather than ErrRefused, since this
-// node's clock may be the one that is wrong.
+// check rejects a message for another chain. It also rejects a block or an attestation that is later than the next epoch,
+// because the key could then sign no earlier message of that kind. In that case the error wraps ErrUnavailable rather than
+// ErrRefused, since this node's clock may be the one that is wrong.
 func (c Chain) check(m *message.Message, now time.Time) error {
 	if m.HasFork && m.GenesisValidatorsRoot != c.GenesisValidatorsRoot {
 		return fmt.Errorf("%w: genesis_validators_root 0x%x is of another chain: expected 0x%x",

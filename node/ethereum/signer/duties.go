@@ -17,8 +17,8 @@ const (
 	// refusalMemory is how long a refusal is remembered. It is longer than two epochs, so every validator attests within that
 	// time.
 	refusalMemory = 15 * time.Minute
-	// maxRefusals limits the number of Refusals, and thus memory and metric series. Further pods are counted together, without
-	// a name.
+	// maxRefusals limits the number of Refusals, and thus memory and metric series. Beyond the limit, the failures of
+	// further pods are added up in entries without a pod name.
 	maxRefusals = 100
 	// logEvery is the time between two log lines for one pod and reason.
 	logEvery = 10 * time.Second
@@ -32,7 +32,8 @@ type DutyHour struct {
 	Signed, Missed int64
 }
 
-// Failure describes a request of a validator client that was not answered with status 200. Unknown fields are empty.
+// Failure describes a request of a validator client that was not answered with status 200. A field is empty if its value is
+// not known.
 type Failure struct {
 	Pod    *fsmpb.Pod
 	Key    string
@@ -148,8 +149,8 @@ func (d *duties) recent(now time.Time) (hours []DutyHour, refusals []Refusals) {
 // refusals that last occurred within the past 15 minutes.
 func (s *Signer) Duties() ([]DutyHour, []Refusals) { return s.duties.recent(time.Now()) }
 
-// Failed counts and logs a failed request, whether [Signer.Sign] or its caller refused it. The log matters because some
-// validator clients do not show the reason to their operator.
+// Failed counts and logs a failed request. The failure may come from [Signer.Sign] or from its caller. The log matters
+// because some validator clients do not show the reason to their operator.
 func (s *Signer) Failed(f Failure) {
 	s.metrics.refused.WithLabelValues(f.Reason).Inc()
 	if sum, due := s.duties.failed(time.Now(), f); due && f.Reason != string(fsm.LostRace) {

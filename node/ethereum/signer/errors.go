@@ -15,8 +15,8 @@ var (
 	// ErrRefused means that the pod must not sign the message, so repeating the request is useless. If the state machine
 	// refused, the error also wraps a [*fsm.Refusal].
 	ErrRefused = errors.New("signature refused")
-	// ErrUnavailable means that no decision was reached in time, or that this node is sealed or
-	// waits for a restore.
+	// ErrUnavailable means that no decision was reached in time, that this node is sealed, or that a restore keeps it from
+	// signing.
 	ErrUnavailable = errors.New("signer unavailable")
 )
 

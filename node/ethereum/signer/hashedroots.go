@@ -14,7 +14,7 @@ const maxHashedRoots = 256
 type hashedRoots struct {
 	mu     sync.Mutex
 	points map[[32]byte]validator.HashedRoot
-	// roots is a ring of the keys in points. The oldest one is at the index next.
+	// roots is a ring buffer of the roots that points contains. The oldest one is roots[next].
 	roots [maxHashedRoots][32]byte
 	next  int
 }

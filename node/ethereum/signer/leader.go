@@ -32,14 +32,14 @@ const (
 const (
 	// askTimeout limits the wait for the leader, which may be paused or unreachable.
 	askTimeout = time.Second
-	// maxMessage is the maximum length of a question or an answer, in bytes. It is large because a share can list all keys of a
-	// pool.
+	// maxMessage is the maximum length of a request to the leader, or of its response, in bytes. It is large because a
+	// response can list all keys of a pool.
 	maxMessage = 32 << 20
 	// idleTimeout keeps the connection to the leader open between slots.
 	idleTimeout = time.Minute
 )
 
-// leader sends questions to the leader, and answers them if this node is the leader.
+// leader sends requests to the Raft leader. If this node is the Raft leader, it answers them itself.
 type leader struct {
 	node   *node.Node
 	chain  Chain
@@ -56,8 +56,8 @@ type refused struct {
 	Detail string   `json:"detail"`
 }
 
-// answer is the leader's answer about a list of keys. Refused has the refusals by the key's position in the question. All
-// other keys may sign.
+// answer is the leader's answer about a list of keys. Refused maps a key's position in that list to its refusal. All other
+// keys may sign.
 type answer struct {
 	Keys    int             `json:"keys"`
 	Refused map[int]refused `json:"refused,omitempty"`
@@ -86,15 +86,16 @@ func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Sig
 	return list, nil
 }
 
-// propose commits the decisions for a command. It runs on the leader. Messages beyond the next epoch, according to the
-// leader's clock, are refused without being proposed.
+// propose commits the decisions for a command. It runs on the leader. A message whose slot is later than the next epoch, by
+// the leader's clock, is refused without being proposed.
 func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
-	// The member that asks may not know about the restore.
+	// The member that sent the request may not know that a backup was restored, so the leader checks that too.
 	if err := l.node.MissedRestore(); err != nil {
 		return nil, err
 	}
 	now := failpoint.Now()
-	// The leader also throttles its bulk work for a block that another node signs, so that the commit is not delayed.
+	// The leader throttles its own low-priority signing even if another node signs the block, so that the commit for the
+	// block is not delayed.
 	if r := c.GetRequests(); len(r) > 0 && r[0].GetBlock() != nil {
 		l.pauses.note(proposal, now)
 	}
@@ -130,9 +131,9 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	return list, nil
 }
 
-// withoutEarly returns the command without the requests that are beyond the next epoch, and the number of keys in the
-// original command. For each key that it removes, it stores a refusal in early, under the key's position in the original
-// command.
+// withoutEarly returns a copy of the command without the requests whose slot is later than the next epoch. It also returns
+// the number of keys in the original command. For each key that it removes, it stores a refusal in the map early, indexed by
+// the key's position in the original command.
 func (l *leader) withoutEarly(
 	c *fsmpb.DecideSignatures, now time.Time, early map[int]*fsm.Refusal,
 ) (rest *fsmpb.DecideSignatures, keys int) {
@@ -155,7 +156,8 @@ func (l *leader) withoutEarly(
 	return rest, keys
 }
 
-// checkHolder asks the leader to confirm that the pod holds the key or has the key in its share.
+// checkHolder asks the leader to confirm that the pod may use the key. The key must be allocated to the pod, or be in the
+// pod's share of a shared pool.
 func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -173,7 +175,7 @@ func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator
 	return got.first()
 }
 
-// first returns the refusal in an answer about a single key as an error, or nil if the key may sign.
+// first returns the refusal of the answer's first key as an error, or nil if that key may sign.
 func (a *answer) first() error {
 	if refusal, is := a.Refused[0]; is {
 		return refusedError(&fsm.Refusal{Code: refusal.Code, Detail: refusal.Detail})
@@ -275,7 +277,8 @@ func (l *leader) ask(ctx context.Context, path string, question, got any) error 
 func (s *Signer) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
 		DecidePath: handler(func(ctx context.Context, c *fsmpb.DecideSignatures) (answer, error) {
-			// A follower can learn of this node's session just before the session opens here.
+			// A follower can learn that this node leads just before this node's leadership session begins, so wait for that
+			// session.
 			s.leader.node.AwaitLeader(ctx)
 			list, err := s.leader.propose(ctx, c)
 			got := answer{Keys: len(list)}
@@ -288,8 +291,8 @@ func (s *Signer) Handlers() map[string]http.Handler {
 	}
 }
 
-// handler decodes a question, calls decide and encodes the answer. If decide fails, the status is 503 and the member asks
-// again.
+// handler returns an HTTP handler that decodes the request, calls decide and encodes the result. If decide fails, the status
+// is 503 and the requesting member tries again.
 func handler[Q, A any](decide func(context.Context, *Q) (A, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxMessage))

@@ -7,7 +7,7 @@ const (
 	secretsPerBlock = 2048 // A block has 64 KiB.
 )
 
-// lockedMemory stores secrets side by side in blocks of [harden.NewPages].
+// lockedMemory stores secrets side by side in memory blocks that [harden.NewPages] allocates.
 type lockedMemory struct {
 	blocks [][]byte
 	used   uint32

@@ -66,8 +66,9 @@ func (l *leader) record(ctx context.Context, cmd *fsmpb.Command) (got answer, er
 	return got, err
 }
 
-// commandFor returns the command that allows the operation that a member asks for. Members of every version ask for an exit
-// by sending its audit record. The leader converts that record to a command with its own daily limit of exits.
+// commandFor converts a member's request for an exit or a deposit to the command that the leader proposes. Members of every
+// version request an exit by sending the exit's audit record. The leader builds the command from that record, and adds the
+// daily exit limit from its own configuration.
 func (l *leader) commandFor(asked *fsmpb.Command) (*fsmpb.Command, error) {
 	if asked.GetApproveDeposit() != nil {
 		return &fsmpb.Command{Body: asked.GetBody()}, nil

@@ -16,17 +16,19 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// These are the codes of refusals that a node decides without the state machine, because no slashing depends on them.
+// These refusal codes do not come from the state machine. A node decides them on its own, because they play no part in
+// slashing protection.
 const (
 	WrongRecipient fsm.Code = "fee-recipient"
 	NotInShare     fsm.Code = "not-in-share"
 )
 
-// slotsAhead is how many slots in advance a pod of a shared pool may ask for a block or an attestation. A decision for a
-// later slot would block the key for the other pods until then.
+// slotsAhead is how many slots in advance a pod of a shared pool may ask for a block or an attestation. If a later slot were
+// allowed, the other pods could not sign with the key until that slot.
 const slotsAhead = 2
 
-// checkShare keeps a compromised pod of a shared pool from blocking the keys of the others.
+// checkShare ensures that a pod of a shared pool signs only with the keys assigned to it (its share), and not too far in
+// advance. Otherwise a compromised pod could block the keys of the other pods.
 func (s *Signer) checkShare(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) error {
 	view := s.node.View()
 	member := view.PoolPod(p)
@@ -41,7 +43,8 @@ func (s *Signer) checkShare(ctx context.Context, p *fsmpb.Pod, pubkey validator.
 	if s.shares.MaySign(member, pubkey) {
 		return nil
 	}
-	// This node may lag, or may have missed a share that lasted only a moment.
+	// Ask the leader before refusing. This node's state may be behind, or the key may have been in the pod's share so
+	// briefly that this node missed it.
 	return s.retry(ctx, func(ctx context.Context) error { return s.leader.checkHolder(ctx, p, pubkey) })
 }
 
@@ -68,13 +71,14 @@ func checkFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.Me
 		pubkey, pool.GetName(), validator.FormatAddress([20]byte(want)), validator.FormatAddress(*m.FeeRecipient))})
 }
 
-// shareAnswer is the leader's answer to a report.
+// shareAnswer is the leader's response to a pod's status report.
 type shareAnswer struct {
 	Share   shares.Share `json:"share"`
 	Refused *refused     `json:"refused,omitempty"`
 }
 
-// Share sends a pod's report to the leader and returns the pod's share. The errors are the same as for [Signer.Sign].
+// Share sends a pod's status report to the leader, and returns the keys that the pod should use (its share). The errors are
+// the same as for [Signer.Sign].
 func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -105,7 +109,8 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 	return got, err
 }
 
-// finalRefusal returns the refusal in an error, unless another leader may decide otherwise.
+// finalRefusal returns the refusal that err wraps, if any. It returns nil for fsm.StaleSession, because the next leader may
+// accept the request.
 func finalRefusal(err error) (refusal *fsm.Refusal) {
 	if errors.As(err, &refusal) && refusal.Code != fsm.StaleSession {
 		return refusal

@@ -12,8 +12,8 @@ import (
 // prepareEvery is the shortest time between two searches for new keys.
 const prepareEvery = 200 * time.Millisecond
 
-// prepare loads the secrets of all keys that pods use through the signer, in the background until the context ends. A
-// request does not wait for prepare: it loads a missing secret itself.
+// prepare runs in the background until the context ends. It loads the secrets of all keys that pods use through the signer.
+// A request does not wait for prepare: it loads a missing secret itself.
 func (s *Signer) prepare(ctx context.Context) {
 	for {
 		view := s.node.View()

@@ -22,15 +22,16 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// Config has what [New] needs.
+// Config configures a [Signer].
 type Config struct {
 	Node *node.Node
-	// Link reaches the leader.
+	// Link provides the connections to the leader.
 	Link *link.Link
 	// Keys decrypts and derives secrets.
 	Keys  Keys
 	Chain Chain
-	// MaxExitsPerDay limits the exits of each pool while this node leads. 0 means no limit.
+	// MaxExitsPerDay limits how many validators of each pool may exit per day. It applies while this node is the leader. 0
+	// means no limit.
 	MaxExitsPerDay uint32
 	// Timeout limits the total wait for a decision, including leader changes. 0 means 2.5 seconds.
 	Timeout  time.Duration
@@ -41,7 +42,7 @@ type Config struct {
 // answerWithin is the default timeout. Validator clients expect an answer within this time.
 const answerWithin = 2500 * time.Millisecond
 
-// Signer signs on this node.
+// Signer answers the signing requests that this node receives.
 type Signer struct {
 	node    *node.Node
 	chain   Chain
@@ -59,7 +60,7 @@ type Signer struct {
 	log           *slog.Logger
 }
 
-// New returns a signer for an open node. Blocks and attestations get decisions only while [Signer.Run] runs.
+// New returns a signer for an open node. Blocks and attestations can be signed only while [Signer.Run] runs.
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
 		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), pauses: &pauses{chain: cfg.Chain},
@@ -81,7 +82,8 @@ func New(cfg Config) (*Signer, error) {
 	return s, s.metrics.register(cfg.Registry)
 }
 
-// Shares returns the shares of the shared pools, or nil if s is nil. The leader must run their controller.
+// Shares returns the component that divides the keys of shared pools among pods, or nil if s is nil. The leader must run
+// that component's controller.
 func (s *Signer) Shares() *shares.Shares {
 	if s == nil {
 		return nil
@@ -89,7 +91,7 @@ func (s *Signer) Shares() *shares.Shares {
 	return s.shares
 }
 
-// Run derives secrets ahead of requests and sends decisions to the leader, until the context
+// Run loads secret keys before they are needed, and sends requests for signing decisions to the leader, until the context
 // ends.
 func (s *Signer) Run(ctx context.Context) error {
 	defer s.secrets.clear()
@@ -129,7 +131,7 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	if err := s.permit(ctx, p, pubkey, m); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
-	// The leader knows the key, so this node's state is behind.
+	// If the leader has allowed a key that this node does not know, this node's state is behind and must catch up.
 	if s.node.View().Key(pubkey[:]) == nil {
 		if err := s.retry(ctx, s.leader.update); err != nil {
 			return validator.Signature{}, err
@@ -152,7 +154,7 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
 	defer func() { leave(s.pauses.after(u, failpoint.Now())) }()
-	// The restore is checked again, because the request may have waited for seconds.
+	// Check again whether a backup was restored, because the request may have waited for seconds.
 	if err := s.checkRestore(); err != nil {
 		return validator.Signature{}, err
 	}
@@ -171,7 +173,8 @@ func (s *Signer) Update(ctx context.Context) error {
 	return s.retry(ctx, s.leader.update)
 }
 
-// staleAfter is how long a node without a leader answers from its own state. It is longer than an election.
+// staleAfter is how long a node still trusts its own state after it has lost contact with the leader. It is longer than an
+// election.
 const staleAfter = 5 * time.Second
 
 // Stale reports whether this node has been without a leader for so long that its state cannot be trusted: keys may have
@@ -181,7 +184,8 @@ func (s *Signer) Stale() bool {
 	return silent < 0 || silent > staleAfter
 }
 
-// Ready returns an error if this node is sealed or waits for a restore, and thus cannot sign.
+// Ready returns an error if this node cannot sign because it is sealed, has missed a restore, or has a restore that is not
+// confirmed yet.
 func (s *Signer) Ready() error {
 	if reason, sealed := s.secrets.keys.Sealed(); sealed {
 		return fmt.Errorf("%w: this node is sealed: %s", ErrUnavailable, reason)
@@ -222,11 +226,11 @@ func (s *Signer) permit(ctx context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	return s.retry(ctx, func(ctx context.Context) error { return batches.decide(ctx, p, pubkey, request) })
 }
 
-// retryPause is the time before a failed question is repeated. A leader change ends the wait early.
+// retryPause is the time before a failed request to the leader is repeated. A leader change ends the wait early.
 const retryPause = 20 * time.Millisecond
 
-// retry repeats a question until it is answered or the context ends. Repeating is safe even if an earlier attempt was
-// committed, because the state machine allows the same message again.
+// retry calls ask until it succeeds, the request is refused, or the context ends. Repeating is safe even if an earlier
+// attempt was committed, because the state machine allows the same message again.
 func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) error {
 	for {
 		changed := s.node.AwaitLeader(ctx)
@@ -241,8 +245,8 @@ func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) err
 	}
 }
 
-// explain adjusts the error for a pod that does not hold the key. If the holder is in the pod's namespace, the error names
-// the holder. A key of another namespace or pool is reported as unknown, like a key that does not exist.
+// explain adjusts the error for a pod that does not hold the key. If the holder is in the pod's namespace, the error says
+// which pod the holder is. A key of another namespace or pool is reported as unknown, like a key that does not exist.
 func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) error {
 	refusal := (*fsm.Refusal)(nil)
 	if !errors.As(err, &refusal) || refusal.Code != fsm.NotHolder && refusal.Code != fsm.NotFound {

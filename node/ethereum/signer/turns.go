@@ -12,9 +12,9 @@ import (
 
 // turns decides which signing request gets a processor next. A turn is the right to compute one signature.
 //
-// Every turn needs one of the GOMAXPROCS processors. Bulk work (see [urgency.bulk]) also needs a bulk slot. There are half
-// as many bulk slots as processors, but at least one. That leaves processors for Raft and for requests that have not been
-// read yet.
+// Every turn needs one of the GOMAXPROCS processors. Messages that clients request by the thousand are bulk work (see
+// [urgency.bulk]), and also need a permit, called a bulk slot. There are half as many bulk slots as processors, but at least
+// one. That leaves processors for Raft and for requests that have not been read yet.
 //
 // A request is in one of these states:
 //
@@ -46,12 +46,12 @@ import (
 // quota, this ensures that a pod that floods the signer mainly delays itself.
 type turns struct {
 	mu sync.Mutex
-	// free is the number of processors that no turn holds.
+	// free is the number of processors that are not in use.
 	free int
 	// bulk is the number of free bulk slots.
 	bulk   int
 	queues [urgencies]queue
-	// slot is the beacon chain slot for which used counts.
+	// slot is the beacon chain slot that the counts in the field used belong to.
 	slot uint64
 	// used counts the requests of each pod that had to wait, by the pod's UID and by urgency.
 	used map[string]*[urgencies]int
@@ -60,9 +60,9 @@ type turns struct {
 	waiting [urgencies]atomic.Int64
 }
 
-// throttleBudget is divided by the length of the queue for the urgency later to limit a single throttle delay. So while that
-// queue keeps its length, a request in it waits at most about this long for throttling. signer-proxy gives a node one
-// second.
+// throttleBudget is roughly the longest total time that throttling may delay a request of the lowest urgency, as long as the
+// length of its queue stays the same. To achieve that, each single delay is capped at this budget divided by the length of
+// that queue. For comparison, signer-proxy waits one second for a node.
 const throttleBudget = 500 * time.Millisecond
 
 // queue holds the waiting requests of one urgency.
@@ -81,9 +81,9 @@ func newTurns() *turns {
 	return t
 }
 
-// enter waits for a turn for the pod with this UID. slot is the present slot. After a success, the caller must call leave
-// exactly once. That releases the processor immediately. For bulk work, it releases the bulk slot only after the given
-// throttle delay.
+// enter waits for a turn for the pod with this UID. slot is the current beacon chain slot. After a success, the caller must
+// call leave exactly once. leave releases the processor immediately. For bulk work, it releases the bulk slot only after the
+// given throttle delay.
 func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (leave func(throttle time.Duration), err error) {
 	leave = func(throttle time.Duration) {
 		if throttle == 0 {
@@ -130,8 +130,8 @@ func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (
 	return nil, fmt.Errorf("waiting for a processor: %w", ctx.Err())
 }
 
-// chargeQuota counts a waiting request against the pod's quota for the slot. It returns the urgency with which the request
-// waits: u within the quota, and later beyond it.
+// chargeQuota counts a waiting request against the pod's quota for the slot. It returns u while the pod is within its quota,
+// and the lowest urgency once the pod exceeds it.
 func (t *turns) chargeQuota(uid string, u urgency, slot uint64) urgency {
 	if slot != t.slot {
 		t.slot = slot
@@ -150,7 +150,7 @@ func (t *turns) chargeQuota(uid string, u urgency, slot uint64) urgency {
 // available reports whether the resources for a turn of this urgency are free.
 func (t *turns) available(u urgency) bool { return t.free > 0 && t.bulk >= u.bulk() }
 
-// release returns processors and bulk slots, and grants as many waiting turns as possible, the most urgent first.
+// release gives back processors and bulk slots. It then starts as many waiting requests as possible, the most urgent first.
 func (t *turns) release(free, bulk int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

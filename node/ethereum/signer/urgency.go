@@ -6,29 +6,30 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
-// urgency orders the signatures that wait for a processor, the most urgent first.
+// urgency is the priority of a signing request that waits for a processor. A lower value is more urgent.
 type urgency int
 
 const (
-	// proposal is the urgency of a block, and of the other messages that its proposer signs for it.
+	// proposal is the urgency of a block, and of the other messages that a validator signs in order to propose a block.
 	proposal urgency = iota
 	// selection is the urgency of a selection proof for the present slot. Prysm asks for all such proofs before it proposes.
 	selection
 	// vote is the urgency of an attestation, an aggregate or a committee message.
 	vote
-	// later is the urgency of messages that no duty of the present slot needs.
+	// later is the lowest urgency. It applies to messages that are not needed in the current slot.
 	later
 	urgencies
 )
 
-// turnsPerSlot is each pod's quota of waiting requests in one slot, by urgency. It is enough for a pod with 50,000 keys.
+// turnsPerSlot limits how many requests of each urgency one pod may queue during one slot. Further requests get the lowest
+// urgency. The limits are enough for a pod with 50,000 keys.
 var turnsPerSlot = [urgencies]int{proposal: 32, selection: 2048, vote: 4096}
 
-// laterWithin limits how long a request with the urgency later waits for its turn.
+// laterWithin limits how long a request of the lowest urgency waits for a processor.
 const laterWithin = time.Minute
 
-// bulk returns the number of bulk slots that a turn needs: 1 for messages that clients request by the thousand, and
-// otherwise 0.
+// bulk returns 1 for bulk work, meaning messages that clients request by the thousand, and 0 otherwise. The result is the
+// number of bulk slots that the request needs; see turns.
 func (u urgency) bulk() int {
 	if u == selection || u == later {
 		return 1

@@ -34,8 +34,8 @@ func (c container) required(r *reader, roots *[maxFields][32]byte) *Error {
 	return err
 }
 
-// fields reads the object and stores the root of each field in the container's order. It returns a
-// bit for each missing field; null counts as missing.
+// fields reads the object and stores the root of each field in the container's order. It returns a bit mask of the missing
+// fields. A field that is null counts as missing.
 func (c container) fields(r *reader, roots *[maxFields][32]byte) (missing uint32, err *Error) {
 	missing = 1<<len(c) - 1
 	seen := uint32(0)
@@ -75,7 +75,7 @@ func (c container) index(name []byte) int {
 	return -1
 }
 
-// progressive is a container of EIP-7495 with all its fields active.
+// progressive is a progressive SSZ container (EIP-7495) in which all fields are active.
 type progressive container
 
 func (p progressive) read(r *reader) ([32]byte, *Error) {
@@ -90,7 +90,8 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(1<<len(p)-1)), nil
 }
 
-// record is an object that has no root of its own. Reading it returns the kept value that root names.
+// record is a JSON object that is not hashed as a whole. Instead of a hash, read returns one of the values that the reader
+// has saved. The field root selects that value.
 type record struct {
 	container container
 	root      kept
@@ -148,7 +149,8 @@ func (k keep) read(r *reader) ([32]byte, *Error) {
 	return root, err
 }
 
-// kept names a value of the request that is needed in addition to the payload's root.
+// kept identifies a value that the reader saves while it hashes a request, such as the slot. It is an index into
+// reader.kept.
 type kept int
 
 const (

@@ -18,8 +18,8 @@ var (
 
 var checkpoint = container{{"epoch", uint64s{}}, {"root", roots}}
 
-// attestationData keeps the slot and the epochs that the slashing rules need. Never use it within a block, because its slot
-// would overwrite the block's slot.
+// attestationData saves the slot and the epochs in the reader, for the slashing rules. Never use it within a block, because
+// the attestation's slot would overwrite the block's slot.
 var attestationData = container{
 	{"slot", keep{uint64s{}, slot}},
 	{"index", uint64s{}},
@@ -71,8 +71,8 @@ var anyAggregate = choice(func(payload map[string][]byte) schema {
 	return eitherShape(payload, gloasAggregate)
 })
 
-// laterAggregate reads an aggregate as one of Gloas. It is the alternative for requests without a version, because
-// aggregates of Electra and Gloas look the same in JSON.
+// laterAggregate reads an aggregate with the schema of the Gloas fork. It is the fallback for requests without a version,
+// because Electra and Gloas aggregates look the same in JSON.
 var laterAggregate = choice(func(payload map[string][]byte) schema { return eitherShape(payload, gloasAggregate) })
 
 // eitherShape accepts an object either directly or wrapped in {"version", "data"}. Clients send both forms with the same

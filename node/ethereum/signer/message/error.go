@@ -10,11 +10,11 @@ import (
 type Kind int
 
 const (
-	// Malformed requests have invalid JSON, an unknown type, or a missing or invalid field.
+	// Malformed means that the request has invalid JSON, an unknown type, or a missing or invalid field.
 	Malformed Kind = iota + 1
-	// Incomplete requests lack the payload of their type, or fork_info.
+	// Incomplete means that the request has no fork_info, or does not have the payload that its type requires.
 	Incomplete
-	// WrongRoot means that the stated signing root differs from the computed one.
+	// WrongRoot means that the signing root in the request differs from the computed one.
 	WrongRoot
 	// NotSigned means that this signer does not sign messages of this type.
 	NotSigned
@@ -39,7 +39,7 @@ func malformed(format string, args ...any) *Error {
 	return &Error{Kind: Malformed, Detail: fmt.Sprintf(format, args...)}
 }
 
-// in adds the name of the object or array element that contains the field.
+// in prepends name to the error's field path.
 func (e *Error) in(name string) *Error {
 	if e.Field != "" && !strings.HasPrefix(e.Field, "[") {
 		name += "."
@@ -48,7 +48,7 @@ func (e *Error) in(name string) *Error {
 	return e
 }
 
-// at adds the index of an array's element.
+// at prepends an array index to the error's field path.
 func (e *Error) at(i uint64) *Error { return e.in("[" + strconv.FormatUint(i, 10) + "]") }
 
 // quoted is the maximum number of bytes that an error quotes.

@@ -5,12 +5,12 @@ type Message struct {
 	Type Type
 	// Root is the signing root, computed from the payload.
 	Root [32]byte
-	// HasFork is false for message types that belong to no fork. GenesisValidatorsRoot is zero for those types.
+	// HasFork is false for message types that are valid in every fork. GenesisValidatorsRoot is zero for those types.
 	HasFork               bool
 	GenesisValidatorsRoot [32]byte
 	// Slot is 0 for messages without a slot.
 	Slot uint64
-	// FeeRecipient is nil for message types from which no fee recipient is read.
+	// FeeRecipient is set only for validator registrations, proposer preferences and execution payload envelopes.
 	FeeRecipient *[20]byte
 	// Block is set for BLOCK and BLOCK_V2.
 	Block *Block
@@ -24,9 +24,9 @@ type Block struct{ Slot uint64 }
 // Attestation has what the slashing rules need to know of an attestation, and its slot.
 type Attestation struct{ Slot, Source, Target uint64 }
 
-// Network has the parameters of the chain on which signing roots depend.
+// Network has the chain parameters that are needed to compute signing roots.
 type Network struct {
-	// GenesisForkVersion is the fork version of messages that belong to no fork.
+	// GenesisForkVersion is used to sign the message types that are valid in every fork.
 	GenesisForkVersion [4]byte
 	// SlotsPerEpoch converts a slot to its epoch, which determines the fork. It must not be 0.
 	SlotsPerEpoch uint64
@@ -69,7 +69,7 @@ func TypeOf(body []byte) Type {
 	return name
 }
 
-// typeOf reads the members of the body up to the type.
+// typeOf scans the JSON object in body until it finds the field "type", and parses that field.
 func typeOf(body []byte) (Type, *Error) {
 	r := reader{data: body}
 	for name, err := range r.members() {

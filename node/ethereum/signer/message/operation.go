@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Operation is an exit or a deposit. No validator client needs one for its duties.
+// Operation is an exit or a deposit. Validator clients need neither for their regular duties.
 type Operation struct {
 	Type Type
 	Root [32]byte
@@ -59,7 +59,7 @@ func (h *hexBytes) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// ExitDomain has the values from which the signing domain of an exit is computed in every fork since Deneb (EIP-7044).
+// ExitDomain has the inputs for the signing domain of an exit. Since Deneb, they are the same in every fork (EIP-7044).
 type ExitDomain struct {
 	// CapellaVersion is zero if it is unknown. The fork version in the request is then used instead.
 	CapellaVersion        [4]byte

@@ -26,7 +26,7 @@ func (r *reader) peek() byte {
 	return 0
 }
 
-// accept reads c if it is next.
+// accept consumes the next byte if it is c, and reports whether it did.
 func (r *reader) accept(c byte) bool {
 	if r.peek() != c {
 		return false
@@ -82,8 +82,8 @@ func (r *reader) elements(limit uint64) iter.Seq2[uint64, *Error] {
 	}
 }
 
-// more reports whether the object or array that ends with this bracket has another element, and
-// reads the comma before it.
+// more reports whether the current object or array has another element, and consumes the comma before that element. bracket
+// is the closing bracket of the object or array.
 func (r *reader) more(bracket byte, first bool) (bool, *Error) {
 	switch {
 	case r.accept(bracket):
@@ -179,7 +179,7 @@ func (r *reader) value() ([]byte, *Error) {
 	}
 }
 
-// skip reads a value that does not matter. It must be valid JSON.
+// skip discards the next value, but fails if it is not valid JSON.
 func (r *reader) skip() *Error {
 	value, err := r.value()
 	if err == nil && !json.Valid(value) {

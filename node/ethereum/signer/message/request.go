@@ -16,9 +16,9 @@ var forkInfo = record{container{
 	{"genesis_validators_root", keep{roots, genesisValidatorsRoot}},
 }, genesisValidatorsRoot}
 
-// read computes the signing root with this schema of the payload.
+// read parses a request and computes its signing root. It reads the request's payload with the given schema.
 func (s *spec) read(body []byte, name Type, payload schema, network Network) (*Message, *Error) {
-	// The bits of missing and the roots in found follow the order of these fields.
+	// The order of these fields determines the bit positions in the mask missing and the indexes in the array found.
 	request := [...]field{{s.payload, payload}, {"fork_info", forkInfo}, {"signingRoot", roots}, {"signing_root", roots}, {"type", texts{}}}
 	r := reader{data: body, minimal: network.Minimal}
 	var found [maxFields][32]byte
@@ -51,7 +51,7 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 	return message, nil
 }
 
-// message returns the message with the values that the reader has kept. The caller sets its Root.
+// message builds a Message from the values that the reader has saved. The caller sets its Root.
 func (s *spec) message(name Type, r *reader) *Message {
 	message := &Message{Type: name, HasFork: !s.genesis, Slot: r.number(slot)}
 	if message.HasFork {
@@ -80,5 +80,5 @@ func (s *spec) forkVersion(r *reader, slotsPerEpoch uint64) [4]byte {
 	return [4]byte(r.kept[currentVersion][:])
 }
 
-// number returns a kept uint64.
+// number returns a saved value as a uint64.
 func (r *reader) number(k kept) uint64 { return binary.LittleEndian.Uint64(r.kept[k][:]) }

@@ -17,7 +17,7 @@ type schema interface {
 	read(r *reader) ([32]byte, *Error)
 }
 
-// newTree returns a tree for a number of chunks. Progressive types have the limit 0.
+// newTree returns a Merkle tree for up to limit chunks. A limit of 0 selects a progressive tree, which is unbounded.
 func newTree(limit uint64) ssz.Tree {
 	if limit == 0 {
 		return ssz.NewProgressiveTree()
@@ -25,7 +25,7 @@ func newTree(limit uint64) ssz.Tree {
 	return ssz.NewTree(limit)
 }
 
-// uint64s are decimal strings. Numbers are accepted too.
+// uint64s is the schema of a uint64. It accepts a decimal string or a JSON number.
 type uint64s struct{}
 
 func (uint64s) read(r *reader) ([32]byte, *Error) {
@@ -45,7 +45,7 @@ func (r *reader) uint64() (uint64, *Error) {
 	return n, nil
 }
 
-// digits reads decimal digits in quotes or without.
+// digits reads a decimal number, which may be in quotes.
 func (r *reader) digits() (digits []byte, err *Error) {
 	bare := r.peek() != '"'
 	if bare {
@@ -63,7 +63,7 @@ func (r *reader) digits() (digits []byte, err *Error) {
 	return digits, nil
 }
 
-// uint256s are decimal strings.
+// uint256s is the schema of a uint256, which is written as a decimal string.
 type uint256s struct{}
 
 func (uint256s) read(r *reader) ([32]byte, *Error) {
@@ -85,7 +85,7 @@ func (uint256s) read(r *reader) ([32]byte, *Error) {
 	return chunk, nil
 }
 
-// texts are strings that are not part of the signed object, so their root is zero.
+// texts is the schema of a string that is not part of the signed object. Its root is always zero.
 type texts struct{}
 
 func (texts) read(r *reader) ([32]byte, *Error) {
@@ -106,7 +106,7 @@ func (booleans) read(r *reader) ([32]byte, *Error) {
 	}
 }
 
-// hex reads a string of hexadecimal digits without the optional 0x.
+// hex reads a string of hexadecimal digits, and strips the 0x prefix if there is one.
 func (r *reader) hex() ([]byte, *Error) {
 	digits, err := r.plain()
 	if err == nil && len(digits) > 1 && digits[0] == '0' && digits[1] == 'x' {
@@ -115,7 +115,7 @@ func (r *reader) hex() ([]byte, *Error) {
 	return digits, err
 }
 
-// addBytes adds chunks of bytes, the last one padded with zeros.
+// addBytes splits data into 32-byte chunks and adds them to the tree. It pads the last chunk with zeros.
 func addBytes(tree *ssz.Tree, data []byte) {
 	for len(data) > 0 {
 		var chunk [32]byte
@@ -138,7 +138,7 @@ func addHex(tree *ssz.Tree, digits []byte) *Error {
 	return nil
 }
 
-// vector is a vector of this many bytes, or of eight times as many bits.
+// vector is the schema of a fixed-length byte or bit vector. Its value is the length in bytes.
 type vector uint64
 
 func (size vector) read(r *reader) ([32]byte, *Error) {
@@ -154,7 +154,7 @@ func (size vector) read(r *reader) ([32]byte, *Error) {
 	return tree.Root(), err
 }
 
-// byteList is a list of at most this many bytes.
+// byteList is the schema of a list of bytes. Its value is the maximum length, or 0 for no limit.
 type byteList uint64
 
 func (limit byteList) read(r *reader) ([32]byte, *Error) {
@@ -171,7 +171,8 @@ func (limit byteList) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(length)), err
 }
 
-// bitlist is a list of at most this many bits. The highest bit that is set marks its end.
+// bitlist is the schema of a list of bits. Its value is the maximum length, or 0 for no limit. In the encoding, the highest
+// set bit marks the end of the list.
 type bitlist uint64
 
 func (limit bitlist) read(r *reader) ([32]byte, *Error) {
@@ -225,7 +226,7 @@ func (l list) read(r *reader) ([32]byte, *Error) {
 	return tree.Root(), nil
 }
 
-// uint64List is a list of at most this many uint64.
+// uint64List is the schema of a list of uint64 values. Its value is the maximum length.
 type uint64List uint64
 
 func (limit uint64List) read(r *reader) ([32]byte, *Error) {

@@ -37,7 +37,8 @@ var notSigned = map[Type]string{
 type spec struct {
 	payload string // payload is the name of the payload's field in the request.
 	domain  [4]byte
-	// epoch names the value that selects the fork: epoch, targetEpoch, or slot, which is converted to its epoch.
+	// epoch says which value of the message determines its fork: the epoch, the target epoch, or the slot. A slot is
+	// converted to its epoch.
 	epoch  kept
 	schema schema
 	// alternative is tried if the signing root in the request differs from the root that schema yields.
