@@ -51,8 +51,8 @@ type connection struct {
 	offered   catalogCache
 }
 
-// connect creates the clients for the kubeconfig in canonical, without sending a request. The kubeconfig contains secrets,
-// so the caller must clear it afterwards.
+// connect creates the clients for a kubeconfig, without sending a request. The kubeconfig contains secrets, so the caller
+// must clear it when connect returns.
 func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper) (*connection, error) {
 	cluster, err := kubeconfig.Parse(canonical)
 	if err != nil {

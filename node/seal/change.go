@@ -115,12 +115,12 @@ func (s *Sealer) Rotate(ctx context.Context, p Proposer, requester Requester) er
 	})
 }
 
-// Add wraps the root key for another key-encryption key. Either that key must be configured on this node, or a member must
-// have announced its public key. In the second case, the ID is the fingerprint of the public key, so by passing the ID the
-// operator approves exactly that key. Adding a key that is already in the keyring has no effect.
+// Add lets one more key-encryption key (KEK), named by id, open the root key. This node must have the KEK, or the public
+// half that another member has announced. The id of an announced KEK is its fingerprint, so the operator approves exactly
+// that KEK. Adding a KEK twice has no effect.
 //
-// The error wraps [ErrUnknownKey] if no member has the key, [ErrCannotWrap] if only other members can use it, and
-// [ErrRemoved] if it was removed earlier and force is false.
+// The error wraps [ErrUnknownKey] if no member has the KEK, [ErrCannotWrap] if another member has it but announced no
+// public half, and [ErrRemoved] if it was removed earlier and force is false.
 func (s *Sealer) Add(ctx context.Context, p Proposer, requester Requester, id string, force bool) error {
 	if rec, err := decodeRecord(p.View().Secret(fsm.SecretKeyring).GetSealed()); err == nil && rec.Wraps[id].Root != nil {
 		return nil

@@ -79,17 +79,17 @@ func TestErrorsNameThePositionAndNoContent(t *testing.T) {
 	require.EqualError(t, JSONError(json.Unmarshal(text, &into), text), "invalid JSON: unexpected character at line 2, column 7")
 	require.EqualError(t, YAMLError(yaml.Unmarshal([]byte("a: 1\na: 2"), &into)), "invalid YAML at line 2: duplicate key")
 
-	var original, replaced string
+	var original, replaced strings.Builder
 	for _, broken := range texttest.Broken() {
 		if err := json.Unmarshal([]byte(broken), &into); err != nil {
-			original += err.Error()
-			replaced += JSONError(err, []byte(broken)).Error()
+			original.WriteString(err.Error())
+			replaced.WriteString(JSONError(err, []byte(broken)).Error())
 		}
 		if err := yaml.Unmarshal([]byte(broken), &into); err != nil {
-			original += err.Error()
-			replaced += YAMLError(err).Error()
+			original.WriteString(err.Error())
+			replaced.WriteString(YAMLError(err).Error())
 		}
 	}
-	require.True(t, texttest.Leaks(original))
-	require.False(t, texttest.Leaks(replaced), replaced)
+	require.True(t, texttest.Leaks(original.String()))
+	require.False(t, texttest.Leaks(replaced.String()), replaced.String())
 }

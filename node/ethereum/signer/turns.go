@@ -51,7 +51,7 @@ type turns struct {
 	// bulk is the number of free bulk slots.
 	bulk   int
 	queues [urgencies]queue
-	// slot is the beacon chain slot that the counts in the field used belong to.
+	// slot is the beacon chain slot in which the requests below were counted.
 	slot uint64
 	// used counts the requests of each pod that had to wait, by the pod's UID and by urgency.
 	used map[string]*[urgencies]int
