@@ -56,7 +56,7 @@ func (s *Service) noteRefusedExit(c *httpserver.Call, p *problem.Problem) (https
 }
 
 // subjectOfExit returns the key and the pool that a request is about. The key is left empty unless the caller has access to
-// the key's pool, so that nobody can raise an alarm about another owner's validator.
+// the key's pool, so that a caller cannot cause an alert about another owner's validator.
 func subjectOfExit(c *httpserver.Call) RefusedExit {
 	var subject RefusedExit
 	if c.Caller.Name == "" {

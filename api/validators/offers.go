@@ -123,7 +123,7 @@ func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error 
 	return nil
 }
 
-// maxUnpaidOffers is how many keys a pool's admin can have offered that nobody has paid for yet. All pools take their
+// maxUnpaidOffers limits the offered keys of one pool whose deposits are not paid yet. All pools take their
 // offered keys from one range of derivation indexes, and unpaid keys leave a gap in that range. After a restore, a longer
 // gap would prevent other pools from registering their deposit data again.
 const maxUnpaidOffers = 2 * fsm.MaxOffer
