@@ -166,7 +166,8 @@ func (s *sharer) epoch() time.Duration {
 // report sends the client's state to the cluster and stores the answer.
 func (s *sharer) report(ctx context.Context) {
 	r := s.nextReport()
-	answer, err := s.post(ctx, r)
+	// A report that was abandoned at shutdown could arrive after the last one, and put the pod back into its pool.
+	answer, err := s.post(context.WithoutCancel(ctx), r)
 	if ctx.Err() != nil {
 		return
 	}
