@@ -10,10 +10,28 @@ import (
 
 // leaderSignal records whether this node knows a leader that serves requests, and when that last changed.
 type leaderSignal struct {
-	mu      sync.Mutex
-	known   bool
-	since   time.Time
-	changed chan struct{}
+	mu    sync.Mutex
+	known bool
+	term  uint64
+	since time.Time
+	// unchanged is canceled by change when a leader is lost or found.
+	unchanged context.Context
+	change    context.CancelFunc
+}
+
+func (s *leaderSignal) renew() { s.unchanged, s.change = context.WithCancel(context.Background()) }
+
+// UntilLeaderChanges returns a context that also ends when this node loses or finds a leader. A request to a leader that
+// was paused or lost then need not wait for its timeout.
+func (n *Node) UntilLeaderChanges(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	n.leader.mu.Lock()
+	defer n.leader.mu.Unlock()
+	stop := context.AfterFunc(n.leader.unchanged, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // AwaitLeader waits for the end of an election that has just begun. It returns as soon as a leader serves requests. It does
@@ -39,14 +57,16 @@ func (n *Node) noteLeader() (left time.Duration, changed <-chan struct{}) {
 	defer s.mu.Unlock()
 	_, elected := n.raft.LeaderWithID()
 	status := Status{NodeID: n.ID(), IsLeader: n.Leads(), ElectedID: string(elected), Term: n.raft.CurrentTerm()}
-	if known := inSession(n.View(), status) && !n.trans.downTracker.isDown(status.Term); known != s.known {
-		close(s.changed)
+	known := inSession(n.View(), status) && !n.trans.downTracker.isDown(status.Term)
+	if known != s.known || known && status.Term != s.term {
+		s.change()
+		s.renew()
 		s.known = known
+		s.term = status.Term
 		s.since = time.Now()
-		s.changed = make(chan struct{})
 	}
 	if !s.known {
 		left = time.Until(s.since.Add(2 * n.cfg.HeartbeatTimeout))
 	}
-	return left, s.changed
+	return left, s.unchanged.Done()
 }

@@ -84,7 +84,7 @@ func (b *backgroundLog) awaitAll() error { return b.await(^uint64(0)) }
 
 func (n *Node) newBackgroundLog() *backgroundLog {
 	return &backgroundLog{
-		LogStore: n.cfg.wrapLog(n.store), needsFollowers: n.needsFollowers,
+		LogStore: n.timedLog, needsFollowers: n.needsFollowers,
 		// Raft makes a leader step down when it cannot store an entry. A barrier triggers that, because its write fails too.
 		stepDown: func() { n.raft.Barrier(0) },
 	}

@@ -29,6 +29,9 @@ func newHeldLog(store raft.LogStore) *heldLog {
 	return &heldLog{store, released, sync.OnceFunc(func() { close(released) })}
 }
 
+// TestWrite fails, so that a leader whose write is held keeps its leadership.
+func (*heldLog) TestWrite() error { return errFull }
+
 func isHeld(l *raft.Log) bool { return bytes.Contains(l.Data, []byte("held")) }
 
 func (h *heldLog) StoreLogs(logs []*raft.Log) error {
@@ -43,7 +46,7 @@ func holdLeader(t *testing.T, size int) (c *testCluster, leader *member, release
 	t.Helper()
 	logs := map[*member]*heldLog{}
 	c = newCluster(t, size, func(m *member) {
-		m.cfg.wrapLog = func(l raft.LogStore) raft.LogStore { logs[m] = newHeldLog(l); return logs[m] }
+		m.cfg.wrapLog = func(l diskLog) diskLog { logs[m] = newHeldLog(l); return logs[m] }
 	})
 	c.done("first")
 	c.agree()
@@ -85,7 +88,7 @@ func TestFormerLeaderKeepsItsTermUntilItHasWritten(t *testing.T) {
 		defer store.Close()
 		disk := newHeldLog(raft.NewInmemStore())
 		defer disk.release()
-		stable := stableStore{store, &backgroundLog{LogStore: disk, needsFollowers: func() bool { return true }}}
+		stable := stableStore{store, &backgroundLog{LogStore: disk, needsFollowers: func() bool { return true }}, &diskWaits{}}
 		stored := func() uint64 {
 			synctest.Wait()
 			v, err := stable.GetUint64(term)

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -38,7 +37,7 @@ type Config struct {
 	// default.
 	ElectionTimeout time.Duration
 	// LeaseTimeout is how long a leader may be out of contact with a quorum before it steps down. The default and the maximum
-	// are half of HeartbeatTimeout.
+	// are HeartbeatTimeout. No safety rests on the lease: reads ask a majority, and writes are committed by one.
 	LeaseTimeout time.Duration
 	// TickInterval is the time between two log entries that advance cluster time.
 	TickInterval time.Duration
@@ -67,7 +66,7 @@ type Config struct {
 	free         func(folder string) (space, error)
 	diskInterval time.Duration
 	rpcTimeout   time.Duration
-	wrapLog      func(raft.LogStore) raft.LogStore
+	wrapLog      func(diskLog) diskLog
 }
 
 // Sealer reports whether this node has a usable key-encryption key.
@@ -78,8 +77,9 @@ type Sealer interface {
 }
 
 const (
-	// DefaultHeartbeatTimeout is short enough that a failed leader is replaced in about a second.
-	DefaultHeartbeatTimeout = 400 * time.Millisecond
+	// DefaultHeartbeatTimeout outlasts a stall of 300 ms, plus the 100 ms that can pass between two heartbeats. A follower
+	// notices a silent leader after at most three timeouts, which leaves a second of the 2.5 s that a duty may take.
+	DefaultHeartbeatTimeout = 500 * time.Millisecond
 	defaultTickInterval     = 5 * time.Second
 	defaultCommitTimeout    = 20 * time.Second
 	// sealedTimeoutFactor multiplies the election timeout of a node that is sealed or unfit to lead.
@@ -99,7 +99,7 @@ func (c *Config) complete() error {
 	}
 	fallback(&c.HeartbeatTimeout, DefaultHeartbeatTimeout)
 	fallback(&c.ElectionTimeout, c.HeartbeatTimeout)
-	fallback(&c.LeaseTimeout, c.HeartbeatTimeout/2)
+	fallback(&c.LeaseTimeout, c.HeartbeatTimeout)
 	for _, d := range []*time.Duration{&c.HeartbeatTimeout, &c.ElectionTimeout, &c.LeaseTimeout} {
 		*d *= time.Duration(failpoint.ClockFactor())
 	}
@@ -114,7 +114,7 @@ func (c *Config) complete() error {
 		c.free = statfs
 	}
 	if c.wrapLog == nil {
-		c.wrapLog = func(l raft.LogStore) raft.LogStore { return l }
+		c.wrapLog = func(l diskLog) diskLog { return l }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -134,8 +134,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("snapshots to keep: %d, must be at least 1", c.SnapshotsKept)
 	case c.TickInterval < 0, c.CommitTimeout < 0:
 		return fmt.Errorf("tick interval %v, commit timeout %v: must not be negative", c.TickInterval, c.CommitTimeout)
-	case c.LeaseTimeout > c.HeartbeatTimeout/2:
-		return fmt.Errorf("lease timeout %v: must be at most half of the heartbeat timeout %v", c.LeaseTimeout, c.HeartbeatTimeout)
+	case c.LeaseTimeout > c.HeartbeatTimeout:
+		return fmt.Errorf("lease timeout %v: must be at most the heartbeat timeout %v", c.LeaseTimeout, c.HeartbeatTimeout)
 	case c.ElectionTimeout < c.HeartbeatTimeout:
 		return fmt.Errorf("election timeout %v: must be at least the heartbeat timeout %v", c.ElectionTimeout, c.HeartbeatTimeout)
 	}

@@ -154,7 +154,8 @@ func (n *Node) watchDisk(ctx context.Context) {
 		}
 		reason := n.unfitReason()
 		unfitChecks++
-		if reason == "" || n.session.Load() == nil {
+		// A leader whose disk hangs cannot transfer leadership; see giveway.go.
+		if reason == "" || n.session.Load() == nil || n.DiskHangs() != nil {
 			unfitChecks = 0
 		}
 		// A transfer is attempted at the 1st, 2nd, 4th, 8th, … check. The intervals grow because transfers do not help if the
@@ -171,6 +172,9 @@ func (n *Node) watchDisk(ctx context.Context) {
 // unfitReason returns a reason why another node should lead, or "" if there is none.
 func (n *Node) unfitReason() string {
 	if err := n.folder.held.lastCheck(); err != nil {
+		return err.Error()
+	}
+	if err := n.DiskHangs(); err != nil {
 		return err.Error()
 	}
 	if n.disk.isLow() {

@@ -27,7 +27,8 @@ import (
 // The transitions are:
 //
 //	following → leader down    An incoming Raft connection closes, and the leader's port then refuses a connection
-//	                           (checkLeader). A timeout is not a refusal.
+//	                           (checkLeader). A timeout is not a refusal. Or the leader announces that it has given way
+//	                           because its disk hangs (giveway.go), which counts as a refusal.
 //	leader down → yielding     The node grants a pre-vote (grant).
 //	yielding → leader down     T/4 passes without a further grant.
 //	leader down → finished     A majority of all voters, counting this node, grants its pre-vote (gatherMajority). The
@@ -60,20 +61,24 @@ const (
 	preVoteInterval = 2 * time.Millisecond
 )
 
-// watchLeader checks whether the leader is down each time that an incoming Raft connection closes.
+// watchLeader checks whether the leader is down each time that an incoming Raft connection closes, or that a leader gives
+// way.
 func (n *Node) watchLeader(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.link.RaftEnded():
-			n.checkLeader(ctx)
+			n.checkLeader(ctx, 0)
+		case term := <-n.trans.gaveWay:
+			n.checkLeader(ctx, term)
 		}
 	}
 }
 
-// checkLeader starts an election if the leader refuses connections and a majority of the voters confirms that.
-func (n *Node) checkLeader(ctx context.Context) {
+// checkLeader starts an election if the leader is down and a majority of the voters confirms that. The leader is down if it
+// refuses connections, or if its term is gaveWayIn.
+func (n *Node) checkLeader(ctx context.Context, gaveWayIn uint64) {
 	// The early election must begin before the heartbeat timeout makes Raft begin its own.
 	deadline := n.raft.LastContact().Add(n.cfg.HeartbeatTimeout * 3 / 4)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
@@ -82,23 +87,35 @@ func (n *Node) checkLeader(ctx context.Context) {
 	servers := n.servers()
 	_, leader := n.raft.LeaderWithID()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.ID == leader })
-	if i < 0 || string(leader) == n.ID() || !n.link.Refuses(ctx, string(servers[i].Address)) {
+	if i < 0 || string(leader) == n.ID() {
 		return
+	}
+	message := "leader gave way: starting an election"
+	if gaveWayIn != term {
+		if !n.link.Refuses(ctx, string(servers[i].Address)) {
+			return
+		}
+		message = "leader refuses connections: starting an election"
 	}
 	r := n.trans.downTracker.record(n.ID(), term, n.lastEntry(), deadline, n.cfg.HeartbeatTimeout/4)
 	n.noteLeader()
-	voters := slices.DeleteFunc(servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
-	quorum := len(voters)/2 + 1
-	voters = slices.DeleteFunc(voters, func(s raft.Server) bool { return s.ID == leader })
+	voters, quorum := n.votersWithout(leader)
 	if _, usable := n.mayLead(); usable && n.unfitReason() == "" && n.gatherMajority(ctx, r, voters, quorum) {
 		n.trans.campaign(ctx, func() bool {
 			if n.raft.State() != raft.Follower || n.raft.CurrentTerm() != term || !n.trans.downTracker.claimElection(r) {
 				return false
 			}
-			n.log.Warn("leader refuses connections: starting an election", "leader", leader, "term", term)
+			n.log.Warn(message, "leader", leader, "term", term)
 			return true
 		})
 	}
+}
+
+// votersWithout returns all voters but the leader, and the size of a majority of all voters.
+func (n *Node) votersWithout(leader raft.ServerID) (voters []raft.Server, quorum int) {
+	voters = slices.DeleteFunc(n.servers(), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+	quorum = len(voters)/2 + 1
+	return slices.DeleteFunc(voters, func(s raft.Server) bool { return s.ID == leader }), quorum
 }
 
 // gatherMajority asks for pre-votes until a quorum, including this node, has found the leader down and would elect this
@@ -127,10 +144,25 @@ func (n *Node) gatherMajority(ctx context.Context, r *leaderDown, voters []raft.
 // preVotes asks the voters for pre-votes once, and counts the grants until there are enough. It waits only briefly for a
 // voter that does not answer, because the next round asks again.
 func (n *Node) preVotes(ctx context.Context, r *leaderDown, voters []raft.Server, enough int) (granted int) {
-	q := &raft.RequestPreVoteRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: []byte(leaderDownAddress)},
-		Term:      r.term + 1, LastLogTerm: r.last.term, LastLogIndex: r.last.index,
+	q := n.markedRequest(leaderDownAddress, r.term+1)
+	q.LastLogTerm = r.last.term
+	q.LastLogIndex = r.last.index
+	ctx, cancel := context.WithTimeout(ctx, r.yieldFor/2)
+	defer cancel()
+	return n.countGrants(ctx, q, voters, enough)
+}
+
+// markedRequest returns a pre-vote request with a marker in place of the sender's address.
+func (n *Node) markedRequest(marker string, term uint64) *raft.RequestPreVoteRequest {
+	return &raft.RequestPreVoteRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: []byte(marker)},
+		Term:      term,
 	}
+}
+
+// countGrants sends a request to the voters, and counts their grants until there are enough, all have answered, or the
+// context ends.
+func (n *Node) countGrants(ctx context.Context, q *raft.RequestPreVoteRequest, voters []raft.Server, enough int) (granted int) {
 	answers := make(chan bool, len(voters))
 	for _, s := range voters {
 		// The goroutine ends at the latest with the transport's timeout, or when the link is closed.
@@ -139,8 +171,6 @@ func (n *Node) preVotes(ctx context.Context, r *leaderDown, voters []raft.Server
 			answers <- n.trans.RequestPreVote(s.ID, s.Address, q, &a) == nil && a.Granted
 		}()
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.yieldFor/2)
-	defer cancel()
 	for left := len(voters); left > 0 && granted < enough; left-- {
 		select {
 		case yes := <-answers:

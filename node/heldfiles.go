@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -16,10 +17,11 @@ var ErrFolderLost = errors.New("the data folder was deleted or replaced while th
 // heldFiles detects that a data folder was deleted or replaced. It tracks folders and files that the node never replaces
 // while it runs. It keeps them open, because a file system may reuse the inode number of a closed file.
 type heldFiles struct {
+	// mu guards files. It is held during checks, which wait for the disk.
 	mu    sync.Mutex
 	files []*os.File
-	// missing is the error that checkTwice found in its latest check, or nil.
-	missing error
+	// missing is the error that checkTwice found in its latest check, or nil. Reading it never waits for the disk.
+	missing atomic.Pointer[error]
 }
 
 func (h *heldFiles) add(paths ...string) error {
@@ -63,10 +65,8 @@ func (h *heldFiles) check() error {
 // report files as missing while it switches servers.
 func (h *heldFiles) checkTwice() error {
 	err := h.check()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	before := h.missing
-	h.missing = err
+	before := h.lastCheck()
+	h.missing.Store(&err)
 	if before == nil {
 		return nil
 	}
@@ -75,9 +75,10 @@ func (h *heldFiles) checkTwice() error {
 
 // lastCheck returns the error that checkTwice found in its latest check, or nil.
 func (h *heldFiles) lastCheck() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.missing
+	if err := h.missing.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 func (h *heldFiles) close() error {

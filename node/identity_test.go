@@ -146,7 +146,7 @@ func TestConfig(t *testing.T) {
 	slow := good
 	slow.HeartbeatTimeout = 2 * time.Second
 	require.NoError(t, slow.complete())
-	require.Equal(t, []time.Duration{2 * time.Second, time.Second}, []time.Duration{slow.ElectionTimeout, slow.LeaseTimeout}, "they follow")
+	require.Equal(t, []time.Duration{2 * time.Second, 2 * time.Second}, []time.Duration{slow.ElectionTimeout, slow.LeaseTimeout}, "they follow")
 	require.NotNil(t, c.Logger)
 	for name, spoil := range map[string]func(*Config){
 		"no name":             func(c *Config) { c.Name = "" },
@@ -156,7 +156,7 @@ func TestConfig(t *testing.T) {
 		"long name":           func(c *Config) { c.Name = strings.Repeat("n", maxNameBytes+1) },
 		"no address":          func(c *Config) { c.RaftAdvertise = "" },
 		"no sealer":           func(c *Config) { c.Sealer = nil },
-		"long lease":          func(c *Config) { c.LeaseTimeout = DefaultHeartbeatTimeout/2 + 1 },
+		"long lease":          func(c *Config) { c.LeaseTimeout = DefaultHeartbeatTimeout + 1 },
 		"hasty election":      func(c *Config) { c.ElectionTimeout = DefaultHeartbeatTimeout - 1 },
 		"time that runs back": func(c *Config) { c.TickInterval = -1 },
 		"negative time-out":   func(c *Config) { c.CommitTimeout = -1 },

@@ -51,6 +51,10 @@ func (n *Node) startLeadership(ctx context.Context) (end func()) {
 			n.fail(err)
 		}
 	})
+	n.running.Go(func() {
+		n.giveWayIfDiskHangs(ctx)
+		cancel()
+	})
 	return func() {
 		cancel()
 		select {

@@ -26,8 +26,8 @@ func (p position) orNewer(o position) position {
 	return p
 }
 
-// leaderDown records that the leader of a term has refused a connection from this node. failover.go describes its states.
-// The fields in the first group never change. The tracker's mutex guards the others.
+// leaderDown records that the leader of a term has refused a connection from this node, or has given way. failover.go
+// describes its states. The fields in the first group never change. The tracker's mutex guards the others.
 type leaderDown struct {
 	// self is this node's ID.
 	self string
@@ -69,7 +69,7 @@ func (t *downTracker) record(self string, term uint64, last position, deadline t
 	return t.current
 }
 
-// isDown reports whether the leader of this term has refused a connection and has sent no request since then.
+// isDown reports whether the leader of this term was found down and has sent no request since then.
 func (t *downTracker) isDown(term uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -86,7 +86,7 @@ func (t *downTracker) intercept(rpc raft.RPC) (answered bool) {
 	case *raft.RequestPreVoteRequest:
 		answered = string(q.Addr) == leaderDownAddress
 		if answered {
-			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: q.ProtocolVersion}, Granted: t.grant(q)}, nil)
+			respondToPreVote(rpc, t.grant(q))
 		}
 		return answered
 	case *raft.AppendEntriesRequest:

@@ -24,6 +24,7 @@ type metrics struct {
 	snapshotTook  *prometheus.HistogramVec
 	candidacies   prometheus.Counter
 	leaderChanges prometheus.Counter
+	gaveWay       prometheus.Counter
 	commits       commitTimes
 }
 
@@ -52,12 +53,14 @@ func newMetrics() *metrics {
 		}, []string{"result"}),
 		candidacies:   counter("candidacies_total", "Elections in which this node was a candidate."),
 		leaderChanges: counter("leader_changes_total", "Leader changes that this node observed."),
+		gaveWay:       counter("leadership_given_up_total", "Times that this node gave up leadership because its disk was slow or hung."),
 	}
 }
 
 func (m *metrics) all() []prometheus.Collector {
 	return []prometheus.Collector{
 		m.commands, m.commandTook, m.entryCommands, m.commitTook, m.applyTook, m.barrierTook, m.snapshotTook, m.candidacies, m.leaderChanges,
+		m.gaveWay,
 	}
 }
 

@@ -25,6 +25,7 @@ var (
 	descSnapSize  = gauge.Desc("snapshot_size_bytes", "Size of this node's newest snapshot.")
 	descSnapTime  = gauge.Desc("snapshot_timestamp_seconds", "Unix time at which this node's newest snapshot was created.")
 	descFiles     = gauge.Desc("data_size_bytes", "Size of the data folder, by content: log, snapshots, deposit-events, other.", "file")
+	descHangs     = gauge.Desc("disk_hangs", "1 while the disk of the data folder does not answer.")
 	descMembers   = gauge.Desc("members", "Members in this node's Raft configuration, by vote: yes, no.", "vote")
 	descLag       = gauge.Desc("member_lag_entries", "Log entries that a member has not applied yet, on the leader.", "member")
 	descSilent    = gauge.Desc("member_silent", "1 if a member did not answer the leader's last request, on the leader.", "member")
@@ -41,7 +42,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 		m.Describe(ch)
 	}
 	for _, d := range []*prometheus.Desc{
-		descTerm, descSession, descCommitted, descContact, descEntries, descSnapIndex, descSnapSize, descSnapTime, descFiles,
+		descTerm, descSession, descCommitted, descContact, descEntries, descSnapIndex, descSnapSize, descSnapTime, descFiles, descHangs,
 		descMembers, descLag, descSilent,
 	} {
 		ch <- d
@@ -88,6 +89,11 @@ func (c collector) collectDisk(emit gauge.Tell) {
 		}
 		emit(descEntries, entries)
 	}
+	hangs := c.n.DiskHangs() != nil
+	emit(descHangs, gauge.OneIf(hangs))
+	if hangs {
+		return // Reading the data folder could block the scrape.
+	}
 	if list, err := c.n.snapshots.List(); err == nil && len(list) > 0 { // The newest snapshot comes first.
 		emit(descSnapIndex, float64(list[0].Index))
 		emit(descSnapSize, float64(list[0].Size))
@@ -100,8 +106,11 @@ func (c collector) collectDisk(emit gauge.Tell) {
 	}
 }
 
-// LastSnapshot returns when the newest snapshot was created, or the zero time if there is none.
+// LastSnapshot returns when the newest snapshot was created, or the zero time if there is none or the disk hangs.
 func (n *Node) LastSnapshot() time.Time {
+	if n.DiskHangs() != nil {
+		return time.Time{}
+	}
 	if list, err := n.snapshots.List(); err == nil && len(list) > 0 {
 		if at, ok := snapshotTime(list[0].ID); ok {
 			return at.UTC()

@@ -32,6 +32,8 @@ type Node struct {
 	replica   *replica
 	raft      *raft.Raft
 	store     *raftlog.Store
+	waits     *diskWaits
+	timedLog  timedLog
 	entries   *backgroundLog
 	cache     *logCache
 	stable    *stablestore.Store
@@ -79,7 +81,8 @@ const (
 func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	cfg.RaftAdvertise = link.Advertised()
 	failpoint.SetNode(cfg.Name)
-	n := &Node{link: link, failed: make(chan error, 1), metrics: newMetrics(), leader: leaderSignal{changed: make(chan struct{})}}
+	n := &Node{link: link, failed: make(chan error, 1), metrics: newMetrics()}
+	n.leader.renew()
 	n.replica = &replica{machine: fsm.New(), fail: n.fail, metrics: n.metrics, dataDir: cfg.DataDir, advanced: make(chan struct{}, 1)}
 	n.replica.begun = make(chan struct{}, 1)
 	n.close = sync.OnceValue(n.shutDown)
@@ -134,6 +137,7 @@ func (n *Node) Start(controllers ...Controller) {
 	n.controllers = controllers
 	n.running.Go(func() { followLeadership(n.ctx, n.raft.LeaderCh(), n.startLeadership) })
 	n.running.Go(func() { n.watchLeader(n.ctx) })
+	n.running.Go(func() { n.answerTestWrites(n.ctx) })
 	n.running.Go(func() { n.watchSeal(n.ctx) })
 	n.running.Go(func() { n.watchDisk(n.ctx) })
 }
@@ -156,13 +160,16 @@ func (n *Node) startRaft() error {
 		n.snapshotsPath())...); err != nil {
 		return err
 	}
-	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, logger, n.log)
+	n.waits = &diskWaits{slow: n.cfg.HeartbeatTimeout / 2}
+	n.timedLog = timedLog{n.cfg.wrapLog(n.store), n.waits}
+	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, n.waits, logger, n.log)
 	n.entries = n.newBackgroundLog()
 	n.cache = newLogCache(n.entries)
 	n.trans.awaitDisk = n.entries.await
+	n.trans.absences.replicates = n.replicates
 	c := n.raftConfig()
 	c.Logger = logger
-	n.raft, err = raft.NewRaft(c, n.replica, n.cache, stableStore{n.stable, n.entries}, n.snapshots, n.trans)
+	n.raft, err = raft.NewRaft(c, n.replica, n.cache, stableStore{n.stable, n.entries, n.waits}, n.snapshots, n.trans)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}

@@ -55,7 +55,10 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	stuck := time.AfterFunc(p.trans.stuckAfter, func() { _ = p.AppendPipeline.Close() })
+	if p.trans.isSilenced(q.Term) {
+		return nil, errGaveWay
+	}
+	stuck := time.AfterFunc(2*p.trans.timeout, func() { _ = p.AppendPipeline.Close() })
 	defer stuck.Stop()
 	return p.AppendPipeline.AppendEntries(q, a)
 }

@@ -14,13 +14,13 @@ import (
 func TestTrapPipelineThatBlocks(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(from *transport){
-		"left after a while": func(from *transport) { from.stuckAfter = 100 * time.Millisecond },
+		"left after a while": func(from *transport) { from.timeout = 50 * time.Millisecond },
 		"the node stops":     func(from *transport) { time.AfterFunc(100*time.Millisecond, from.closePipelines) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			from, to, address := twoTransports(t)
-			from.stuckAfter = time.Hour
+			from.timeout = time.Hour
 			stop(from)
 			done := make(chan struct{})
 			var answering sync.WaitGroup

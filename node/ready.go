@@ -21,6 +21,7 @@ func (n *Node) Status() Status {
 	_, usable := n.cfg.Sealer.Usable(view)
 	s.Sealed = !usable
 	s.LowDisk = n.disk.isLow()
+	s.DiskHangs = n.DiskHangs() != nil
 	s.Unfit = n.unfitReason() != ""
 	_, elected := n.raft.LeaderWithID()
 	s.ElectedID = string(elected)
@@ -30,7 +31,8 @@ func (n *Node) Status() Status {
 	}
 	if s.IsLeader {
 		n.RecordReport(n.ID(), MemberReport{
-			Applied: s.AppliedIndex, Sealed: s.Sealed, LowDisk: s.LowDisk, FeatureLevel: fsm.FeatureLevel, Mark: view.Meta().GetMark(),
+			Applied: s.AppliedIndex, Sealed: s.Sealed, LowDisk: s.LowDisk, DiskHangs: s.DiskHangs,
+			FeatureLevel: fsm.FeatureLevel, Mark: view.Meta().GetMark(),
 		})
 	}
 	for _, server := range n.storedServers() {
@@ -65,6 +67,7 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 		p.Silent = heard.silent
 		if !heard.silent {
 			p.Sealed = heard.Sealed
+			p.DiskHangs = heard.DiskHangs
 			p.FeatureLevel = heard.FeatureLevel
 			p.Mark = heard.Mark
 			p.Lag = int64(max(s.AppliedIndex, heard.Applied) - heard.Applied) //nolint:gosec // log entries fit
@@ -76,9 +79,10 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 // MemberReport is the status that a member reports when the leader polls it.
 type MemberReport struct {
 	// Applied is the index of the last log entry that the member has applied.
-	Applied uint64
-	Sealed  bool
-	LowDisk bool
+	Applied   uint64
+	Sealed    bool
+	LowDisk   bool
+	DiskHangs bool
 	// Unfit is true if another node should lead, for example because clients cannot connect
 	// to this one.
 	Unfit bool
@@ -151,10 +155,13 @@ func (n *Node) Checks() []Check {
 	return checks
 }
 
-// diskCheck fails if the data folder was deleted or replaced. Otherwise it checks the free disk space.
+// diskCheck fails if the data folder was deleted or replaced, or if its disk hangs. Otherwise it checks the free disk space.
 func (n *Node) diskCheck() Check {
 	if err := n.folder.held.lastCheck(); err != nil {
 		return Check{Name: "disk", Detail: withNextStep(err).Error()}
+	}
+	if err := n.DiskHangs(); err != nil {
+		return Check{Name: "disk", Detail: err.Error()}
 	}
 	return n.disk.check()
 }

@@ -14,7 +14,13 @@ import (
 type stableStore struct {
 	*stablestore.Store
 
-	log *backgroundLog
+	log   *backgroundLog
+	waits *diskWaits
+}
+
+// Set implements raft.StableStore.
+func (s stableStore) Set(name, value []byte) error {
+	return s.waits.timed(func() error { return s.Store.Set(name, value) })
 }
 
 // SetUint64 implements raft.StableStore. It skips the write if the value is unchanged. This matters at startup, when Raft
@@ -25,7 +31,11 @@ func (s stableStore) SetUint64(name []byte, v uint64) error {
 	if had == v && (err == nil || errors.Is(err, raftlog.ErrNotFound)) {
 		return nil
 	}
-	if s.log.awaitAll() != nil || s.Store.SetUint64(name, v) != nil {
+	err = s.log.awaitAll()
+	if err == nil {
+		err = s.waits.timed(func() error { return s.Store.SetUint64(name, v) })
+	}
+	if err != nil {
 		runtime.Goexit() // The failed store has already reported the error.
 	}
 	return nil

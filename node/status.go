@@ -27,6 +27,8 @@ type Status struct {
 	Sealed bool
 	// LowDisk is true if the free disk space is below its minimum.
 	LowDisk bool
+	// DiskHangs is true if the disk does not answer; see [Node.DiskHangs].
+	DiskHangs bool
 	// Unfit is true if another node should lead, because of this node's disk or because
 	// clients cannot connect to it.
 	Unfit bool
@@ -53,6 +55,8 @@ type Peer struct {
 	Sealed bool
 	// LowDisk is true if this node leads and the peer last reported too little disk space.
 	LowDisk bool
+	// DiskHangs is true if this node leads and the peer reported that its disk does not answer.
+	DiskHangs bool
 	// Heard is the time of the last contact, or zero if that is unknown. On a leader, it is when the peer last reported its
 	// status. On a follower, it is when the leader's last message arrived, and it is set only for the leader and the follower
 	// itself.
@@ -64,24 +68,25 @@ type Peer struct {
 }
 
 // FailureTolerance returns how many more voters can fail before the cluster stops. At least one unsealed voter must remain,
-// because a sealed node cannot lead. Only the leader knows which members are unreachable or sealed. On other nodes, all
-// members count as healthy.
+// because a sealed node cannot lead. Only the leader knows which members are unreachable, sealed or without a
+// working disk. On other nodes, all members count as healthy.
 func (s Status) FailureTolerance() int {
 	voters := 0
-	silent := 0
+	failed := 0
 	leaders := 0
 	for _, p := range s.Peers {
-		if p.Voter {
-			voters++
+		if !p.Voter {
+			continue
 		}
-		if p.Voter && p.Silent {
-			silent++
-		}
-		if p.Voter && !p.Silent && !p.Sealed {
+		voters++
+		switch {
+		case p.Silent, p.DiskHangs:
+			failed++
+		case !p.Sealed:
 			leaders++
 		}
 	}
-	return max(0, min(Tolerance(voters, silent), leaders-1))
+	return max(0, min(Tolerance(voters, failed), leaders-1))
 }
 
 // MaxPromotionLag is how many log entries a member may be behind the leader and still be promoted to voter.

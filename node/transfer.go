@@ -75,6 +75,7 @@ func (n *Node) transferTo(ctx context.Context, accept func(raft.Server) bool) er
 		if !accept(candidate) {
 			continue
 		}
+		n.trans.absences.transferTerm.Store(n.raft.CurrentTerm())
 		err := n.raft.LeadershipTransferToServer(candidate.ID, candidate.Address).Error()
 		if err == nil || ctx.Err() != nil || n.raft.State() != raft.Leader {
 			return ctx.Err()
@@ -156,6 +157,7 @@ func (n *Node) transferBeforeStop(ctx context.Context) error {
 	if len(n.transferCandidates()) == 0 {
 		return errNoCandidate
 	}
+	n.trans.absences.transferTerm.Store(n.raft.CurrentTerm())
 	if n.raft.LeadershipTransfer().Error() == nil {
 		return nil
 	}

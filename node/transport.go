@@ -30,6 +30,8 @@ const (
 //     Otherwise a member that took over the address of another could get a second vote in the same term.
 //   - It records the first commit index that a leader sends.
 //   - It answers the pre-votes for an early election, and can start such an election: see failover.go.
+//   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose disk hangs: see giveway.go.
+//   - It resumes replication as soon as an absent member answers again: see [absences].
 //   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
 type transport struct {
 	*raft.NetworkTransport
@@ -39,12 +41,19 @@ type transport struct {
 	running     sync.WaitGroup
 	moves       moves
 	downTracker downTracker
+	absences    absences
 	// campaigns passes requests for an early election from [transport.campaign] to the goroutine that runs [transport.forward].
 	campaigns chan func() bool
+	// testWrites passes on the leader's requests for a test write. gaveWay passes on the term of a leader that has given way.
+	testWrites chan raft.RPC
+	gaveWay    chan uint64
+	// silenced is the last term in which this node has given way, or 0.
+	silenced atomic.Uint64
+	waits    *diskWaits
+	// timeout limits the wait for another member's response.
+	timeout time.Duration
 	// committed is the first commit index that a leader has sent to this node, or 0 if none has arrived.
 	committed atomic.Uint64
-	// stuckAfter is how long a request may block in a pipeline before the pipeline is closed.
-	stuckAfter time.Duration
 	// awaitDisk waits until the log is on disk up to an index, and returns the error of that write.
 	awaitDisk func(index uint64) error
 
@@ -59,15 +68,19 @@ var (
 )
 
 // newTransportWithin returns a transport whose requests have the given timeout.
-func newTransportWithin(k *link.Link, nodeID string, timeout time.Duration, logger hclog.Logger, log *slog.Logger) *transport {
+func newTransportWithin(
+	k *link.Link, nodeID string, timeout time.Duration, waits *diskWaits, logger hclog.Logger, log *slog.Logger,
+) *transport {
 	t := &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:  k.RaftLayer(nodeID, log),
 			MaxPool: transportPool, Timeout: timeout, Logger: logger,
 		}),
-		rpcs: make(chan raft.RPC), closed: make(chan struct{}), stuckAfter: 2 * timeout, pipelines: make(map[*pipeline]bool),
+		rpcs: make(chan raft.RPC), closed: make(chan struct{}), pipelines: make(map[*pipeline]bool),
 		awaitDisk: func(uint64) error { return nil }, campaigns: make(chan func() bool),
+		testWrites: make(chan raft.RPC), gaveWay: make(chan uint64, 1), waits: waits, timeout: timeout,
 	}
+	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.running.Go(t.forward)
 	return t
 }
@@ -86,7 +99,7 @@ func (t *transport) forward() {
 			rpc.Command = &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 			rpc.RespChan = make(chan raft.RPCResponse, 1)
 		case rpc = <-t.NetworkTransport.Consumer():
-			if t.downTracker.intercept(rpc) {
+			if t.interceptGiveWay(rpc) || t.downTracker.intercept(rpc) {
 				continue
 			}
 			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
@@ -96,13 +109,80 @@ func (t *transport) forward() {
 				r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
 			}
 		}
+		t.deliver(rpc)
+	}
+}
+
+// busyCheck is how often a request that Raft has not taken yet checks whether Raft waits for the disk.
+const busyCheck = 20 * time.Millisecond
+
+// deliver passes a request to Raft's main loop. If the request is a heartbeat and that loop waits for the disk, deliver
+// answers in its place. Otherwise slow disks on the followers would depose the leader, and no successor could do better. The
+// answer acknowledges nothing and changes no state: it only renews the leader's lease.
+//
+// Once the disk has been silent for the transport's timeout, all requests fail. Their senders have given up by then, and
+// each waiting request would keep a connection open.
+func (t *transport) deliver(rpc raft.RPC) {
+	check := time.NewTicker(busyCheck)
+	defer check.Stop()
+	for {
 		select {
 		case t.rpcs <- rpc:
+			return
 		case <-t.closed: // The Raft library answers the request.
+			return
+		case <-check.C:
+		}
+		switch waited := t.waits.longest(); {
+		case waited >= t.timeout:
+			rpc.Respond(nil, errDiskHangs)
+			return
+		case waited > 0 && isHeartbeat(rpc.Command):
+			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, nil)
 			return
 		}
 	}
 }
+
+func isHeartbeat(request any) bool {
+	q, ok := request.(*raft.AppendEntriesRequest)
+	return ok && len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
+}
+
+// interceptGiveWay takes the requests of giveway.go, which Raft must not get, and reports whether rpc is one of them. It
+// never waits.
+func (t *transport) interceptGiveWay(rpc raft.RPC) (taken bool) {
+	q, ok := rpc.Command.(*raft.RequestPreVoteRequest)
+	if !ok {
+		return false
+	}
+	switch string(q.Addr) {
+	case testWriteAddress:
+		select {
+		case t.testWrites <- rpc:
+		default: // The previous test write has not ended.
+			respondToPreVote(rpc, false)
+		}
+		return true
+	case gaveWayAddress:
+		select {
+		case t.gaveWay <- q.Term:
+		default: // The leader repeats its announcement.
+		}
+		respondToPreVote(rpc, true)
+		return true
+	}
+	return false
+}
+
+func respondToPreVote(rpc raft.RPC, granted bool) {
+	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Granted: granted}, nil)
+}
+
+// silenceTerm makes all further heartbeats, entries and snapshots fail that this node sends as the leader of the term.
+func (t *transport) silenceTerm(term uint64) { t.silenced.Store(term) }
+
+func (t *transport) isSilenced(term uint64) bool { return term > 0 && term == t.silenced.Load() }
 
 // campaign makes Raft begin an election immediately, skipping Raft's own pre-votes. It does so only if the given callback
 // returns true. No other request reaches Raft between that callback and the start of the election.
@@ -155,10 +235,21 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) error {
-	if err := t.NetworkTransport.AppendEntries(id, t.at(id, to), q, a); err != nil {
-		return err
+	if t.isSilenced(q.Term) {
+		t.absences.await(id, q.Term)
+		return errGaveWay
 	}
-	return t.awaitOwnCopy(q)
+	err := t.NetworkTransport.AppendEntries(id, t.at(id, to), q, a)
+	switch {
+	case isHeartbeat(q) && err == nil:
+		t.absences.answered(id)
+	case isHeartbeat(q):
+	case err == nil:
+		return t.awaitOwnCopy(q)
+	default:
+		t.absences.await(id, q.Term)
+	}
+	return err
 }
 
 // awaitOwnCopy waits until the entries of a request are on this node's disk; see [backgroundLog].
@@ -185,6 +276,9 @@ func (t *transport) RequestPreVote(
 func (t *transport) InstallSnapshot(
 	id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
+	if t.isSilenced(q.Term) {
+		return errGaveWay
+	}
 	return t.NetworkTransport.InstallSnapshot(id, t.at(id, to), q, a, data)
 }
 

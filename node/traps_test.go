@@ -196,6 +196,7 @@ func staleReadTrial(t *testing.T) {
 		defer g.set(false, false)
 	}
 	c.done("all are connected again")
+	c.agree()
 	for m, g := range gates {
 		g.set(true, false)
 		// Responses to log entries and, on a separate connection, to a heartbeat.
@@ -265,6 +266,7 @@ func TestTrapTransferThatHangs(t *testing.T) {
 	old.gated(heir, g)
 	defer g.set(false, false)
 	c.done("all are connected again")
+	c.agree()
 	c.agree()
 	g.set(false, true) // the next leader receives nothing
 	c.wires.set(heir.address, third.address, true)

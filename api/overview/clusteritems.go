@@ -111,7 +111,7 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 	case diskCheck:
 		return item{
 			code: "member-disk", object: m.ID, title: m.Name + " has a disk problem", text: withReason("It is not ready", detail),
-			action: "Enlarge the disk or free space. Delete nothing in the data folder.",
+			action: "Check the volume; if it is full, enlarge it or free space. Delete nothing in the data folder.",
 		}
 	}
 	return item{

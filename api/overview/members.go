@@ -38,6 +38,7 @@ func clusterFigures(view *fsm.View, status node.Status, reports map[string]recei
 			p.Lag = -1
 		} else if r.ID != "" {
 			p.Lag = httpserver.Int(newest - r.Applied)
+			p.DiskHangs = r.DiskHangs
 			p.Sealed = r.Failing[unsealedCheck] != ""
 		}
 		f.Members = append(f.Members, wire.MemberFigures{
@@ -65,7 +66,7 @@ func stateOf(p node.Peer, leader string) wire.MemberState {
 		return wire.MemberStateNoLeader
 	case p.Lag < 0:
 		return wire.MemberStateUnknown
-	case p.Lag > maxLag:
+	case p.Lag > maxLag, p.DiskHangs:
 		return wire.MemberStateLagging
 	}
 	return wire.MemberStateInSync

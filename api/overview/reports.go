@@ -33,6 +33,7 @@ type Report struct {
 	Applied            uint64    `json:"applied"`
 	DiskFree           uint64    `json:"diskFree"`
 	DiskTotal          uint64    `json:"diskTotal"`
+	DiskHangs          bool      `json:"diskHangs,omitempty"`
 	Snapshot           time.Time `json:"snapshot,omitzero"`
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
 	CertificateWarning string    `json:"certificateWarning,omitempty"`

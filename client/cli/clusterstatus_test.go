@@ -41,6 +41,13 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			ExitOK,
 			[]string{`n0 +leader +- `, `n1 +voter +disk-full,lagging `, `n2 +voter +unreachable .* 1m30s\n`},
 		},
+		"disk hangs": {
+			"n0",
+			[3]wire.Node{},
+			[3]string{ready, `"checks":[{"name":"disk","detail":"disk of /d hangs: no answer for 3s"}]`, ready},
+			ExitOK,
+			[]string{`n1 +voter +disk-hangs `},
+		},
 		"no quorum": {"n0", [3]wire.Node{1: silent, 2: silent}, [3]string{ready}, ExitFailure, []string{"NO QUORUM"}},
 		"no leader": {
 			"",

@@ -58,35 +58,67 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, attestati
 	}
 }
 
-// askAll tries each node once, starting with the current one, and returns the first answer with a status below 500. If all
-// answers are server errors, it returns the last one. If no node answered at all, it returns the errors of all nodes.
+// outcome is the result of asking one node.
+type outcome struct {
+	node   int64
+	answer *answer
+	err    error
+}
+
+// askAll asks each node at most once, and returns the first answer with a status below 500. It begins with the current node,
+// and goes on to the next when one fails. After tryTime it asks all remaining nodes at once. It keeps waiting for the earlier
+// ones too, because it cannot tell a node that hangs from one that waits for an election.
+//
+// If all answers are server errors, askAll returns the last one. If no node answered at all, it returns the errors of all
+// nodes.
 func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batched bool) (*answer, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	first := p.current.Load()
+	count := int64(len(p.nodes))
+	outcomes := make(chan outcome, count)
+	var asked int64
+	askUpTo := func(limit int64) {
+		for ; asked < min(limit, count); asked++ {
+			n := (first + asked) % count
+			go func() {
+				a, err := p.attempt(ctx, n, r, body, batched)
+				outcomes <- outcome{n, a, err}
+			}()
+		}
+	}
+	askUpTo(1)
+	slow := time.NewTimer(p.tryTime)
+	defer slow.Stop()
 	var failed *answer
 	var failures error
-	for i := range int64(len(p.nodes)) {
-		n := (first + i) % int64(len(p.nodes))
-		a, err := p.attempt(ctx, n, r, body, batched)
+	for finished := int64(0); finished < asked; {
+		var o outcome
+		select {
+		case <-slow.C:
+			askUpTo(count)
+			continue
+		case o = <-outcomes:
+			finished++
+		}
 		switch {
-		case err != nil:
-			failures = errors.Join(failures, err)
+		case o.err != nil:
+			failures = errors.Join(failures, o.err)
 			// Switch to the next node at once. That node may answer only after an election, and other requests should not try the
 			// failed node in the meantime.
 			if ctx.Err() == nil {
-				p.current.CompareAndSwap(n, (n+1)%int64(len(p.nodes)))
+				p.current.CompareAndSwap(o.node, (o.node+1)%count)
 			}
-		case a.status >= http.StatusInternalServerError:
-			failed = a
-			p.cfg.Logger.Debug("signer failed", "signer", p.nodes[n].Host, "status", a.status, "answer", string(a.body))
-		case i == 0:
-			return a, nil
+		case o.answer.status >= http.StatusInternalServerError:
+			failed = o.answer
+			p.cfg.Logger.Debug("signer failed", "signer", p.nodes[o.node].Host, "status", failed.status, "answer", string(failed.body))
 		default:
-			p.current.CompareAndSwap(first, n)
-			if p.announced.Swap(n) != n {
-				p.cfg.Logger.Info("using another signer", "signer", p.nodes[n].Host, "failures", failures)
+			if o.node != first {
+				p.switchTo(o.node, failures)
 			}
-			return a, nil
+			return o.answer, nil
 		}
+		askUpTo(asked + 1)
 	}
 	if failed != nil {
 		return failed, nil
@@ -94,20 +126,19 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batche
 	return nil, failures
 }
 
+// switchTo makes later requests begin with node n.
+func (p *Proxy) switchTo(n int64, failures error) {
+	p.current.Store(n)
+	if p.announced.Swap(n) != n {
+		p.cfg.Logger.Info("using another signer", "signer", p.nodes[n].Host, "failures", failures)
+	}
+}
+
 func (p *Proxy) attempt(ctx context.Context, n int64, r *http.Request, body []byte, batched bool) (*answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.attemptTime())
-	defer cancel()
 	if batched && p.mayBatch.Load() {
 		return p.batchers[n].ask(ctx, r, body)
 	}
 	return p.askNode(ctx, p.nodes[n], r, body)
-}
-
-func (p *Proxy) attemptTime() time.Duration {
-	if len(p.nodes) > 1 {
-		return p.tryTime
-	}
-	return p.totalTime
 }
 
 func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, body []byte) (*answer, error) {

@@ -94,7 +94,7 @@ func (b *batcher) flush(ctx context.Context) {
 	b.waiting = nil
 	b.busy++
 	go func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.proxy.attemptTime())
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.proxy.totalTime)
 		defer cancel()
 		next.answers, next.err = b.send(ctx, next.requests)
 		b.answered(ctx)

@@ -40,8 +40,8 @@ const (
 	maxAnswer = 16 << 20
 	// totalTime bounds a request with all of its attempts. It is shorter than Nimbus's own timeout of 3 s.
 	totalTime = 2500 * time.Millisecond
-	// tryTime bounds one attempt if there is another node to try. It is longer than most elections, because trying another node
-	// does not help while all nodes wait for a new leader.
+	// tryTime is how long a request waits before it goes to all nodes. It is longer than most elections, because asking another
+	// node does not help while all nodes wait for a new leader.
 	tryTime = time.Second
 	// dialTime bounds connecting to a node, and the TLS handshake.
 	dialTime = 500 * time.Millisecond

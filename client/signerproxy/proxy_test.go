@@ -193,7 +193,7 @@ func TestFailureOfAllNodes(t *testing.T) {
 	failing := start(t, status(http.StatusServiceUnavailable, "sealed"))
 	quiet := start(t, silent)
 	p := newProxy(t, "", "token", failing.URL, quiet.URL)
-	p.tryTime = 20 * time.Millisecond
+	p.totalTime = time.Second
 	w := send(p, http.MethodPost, signPath, "{}")
 	require.Equal(t, http.StatusInternalServerError, w.Code, "Prysm reads other codes as a signature")
 	require.Equal(t, "sealed", w.Body.String(), "unchanged")
@@ -241,4 +241,23 @@ func TestServe(t *testing.T) {
 	require.Equal(t, "OK", string(text))
 	cancel()
 	require.NoError(t, <-served)
+}
+
+// The first node waits for an election, the second is lost, and the third cannot serve.
+func TestSlowNodeIsStillHeardAfterOthersWereAsked(t *testing.T) {
+	t.Parallel()
+	elected := make(chan struct{})
+	waiting := start(t, func(w http.ResponseWriter, r *http.Request) {
+		<-elected
+		status(http.StatusOK, "0xsignature")(w, r)
+	})
+	failing := start(t, func(w http.ResponseWriter, r *http.Request) {
+		close(elected)
+		status(http.StatusServiceUnavailable, "disk hangs")(w, r)
+	})
+	p := newProxy(t, "", "token", waiting.URL, start(t, silent).URL, failing.URL)
+	p.tryTime = time.Millisecond
+	p.totalTime = time.Minute
+	require.Equal(t, "0xsignature", send(p, http.MethodPost, signPath, "{}").Body.String())
+	require.Equal(t, int64(1), waiting.requests.Load())
 }

@@ -48,6 +48,8 @@ func (g greeting) isFresh() bool {
 // greet sends an authenticated upcheck request to node n. It ignores errors, because the same problem is logged when it
 // makes a signing request fail.
 func (p *Proxy) greet(ctx context.Context, n int64) (g greeting) {
+	ctx, cancel := context.WithTimeout(ctx, p.tryTime)
+	defer cancel()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { g.conn = got.Conn }})
 	if r, err := http.NewRequestWithContext(ctx, http.MethodGet, "/upcheck?"+wire.SignerGreeting, nil); err == nil {
 		if _, err := p.attempt(ctx, n, r, nil, false); err == nil {

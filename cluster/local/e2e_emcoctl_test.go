@@ -25,8 +25,7 @@ import (
 // TestUsersOfEMCO has real nodes, API servers and kubectl. The test plays emcoctl and EMCO.
 func TestUsersOfEMCO(t *testing.T) {
 	t.Parallel()
-	// emcoctl repeats no request, and the disk that parallel tests share can stall for longer than the default lease.
-	d := newCloudTest(t, func(l *launcher) { l.site.more = func(int) []string { return []string{"--heartbeat-timeout=2s"} } })
+	d := newCloudTest(t)
 	d.requireFilesOfEMCOWork(d.site.apiURLs()[0])
 	d.requireImportKeepsAccess()
 }

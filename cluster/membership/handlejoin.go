@@ -118,7 +118,7 @@ func (p *peers) joinContext(ctx context.Context) (*joinContext, error) {
 		return nil, node.ErrNotLeader
 	}
 	for _, peer := range status.Peers {
-		if peer.Lag >= 0 && !peer.Silent { // The peer has answered the last query.
+		if peer.Lag >= 0 && !peer.Silent && !peer.DiskHangs { // The peer has answered the last query, and can write.
 			c.alive[peer.ID] = true
 		}
 	}

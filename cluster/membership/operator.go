@@ -232,7 +232,7 @@ func (c *Cluster) refreshAlive(ctx context.Context, known *joinContext) {
 	alive := map[string]bool{c.peers.node.ID(): true}
 	for _, m := range known.config.Members {
 		asked.Go(func() {
-			if id, err := c.peers.identity(ctx, m.Address); err == nil && id.ID == m.ID {
+			if id, err := c.peers.identity(ctx, m.Address); err == nil && id.ID == m.ID && !id.DiskHangs {
 				mu.Lock()
 				defer mu.Unlock()
 				alive[m.ID] = true

@@ -32,6 +32,8 @@ type Identity struct {
 	Sealed bool `json:"sealed,omitempty"`
 	// LowDisk is true while the node should not lead because it lacks disk space.
 	LowDisk bool `json:"lowDisk,omitempty"`
+	// DiskHangs is true while the node's disk does not answer, so that the node cannot help to commit.
+	DiskHangs bool `json:"diskHangs,omitempty"`
 	// Unfit is true while the node should not lead, for example because clients cannot connect to it.
 	Unfit bool `json:"unfit,omitempty"`
 	// FeatureLevel is the highest feature level that the node supports.
@@ -147,7 +149,7 @@ func (p *peers) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(Identity{ //nolint:errchkjson // the client disconnected
 		ID: p.node.ID(), Name: p.node.Name(), ClusterID: p.node.ClusterID(),
 		HasState: p.node.HasState(), Joining: p.node.Joining(), Applied: status.AppliedIndex, Sealed: status.Sealed, LowDisk: status.LowDisk,
-		Unfit:        status.Unfit,
+		DiskHangs: status.DiskHangs, Unfit: status.Unfit,
 		FeatureLevel: fsm.FeatureLevel, Mark: lastMark(p.node), Restore: p.node.LastRestore(),
 		Raft: p.address, Founders: describe(p.founders),
 	})

@@ -39,7 +39,8 @@ func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {
 	case !leads:
 	case err == nil && id.ID == peer.ID:
 		p.node.RecordReport(peer.ID, node.MemberReport{
-			Applied: id.Applied, Sealed: id.Sealed, LowDisk: id.LowDisk, Unfit: id.Unfit, FeatureLevel: id.FeatureLevel, Mark: id.Mark,
+			Applied: id.Applied, Sealed: id.Sealed, LowDisk: id.LowDisk, DiskHangs: id.DiskHangs, Unfit: id.Unfit,
+			FeatureLevel: id.FeatureLevel, Mark: id.Mark,
 		})
 	default:
 		p.node.RecordNoAnswer(peer.ID)

@@ -28,10 +28,11 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	// The default is hidden, so that the help text is the same on every machine.
 	f.Lookup("name").DefValue = ""
 	f.StringVar(&o.dataDir, "data-dir", "", "folder for the log, snapshots and the node ID (required)")
-	f.DurationVar(&o.heartbeat, "heartbeat-timeout", node.DefaultHeartbeatTimeout, "time without contact to the leader before an election")
+	f.DurationVar(&o.heartbeat, "heartbeat-timeout", node.DefaultHeartbeatTimeout,
+		"time without contact to the leader before an election, and that a leader waits for its disk")
 	f.DurationVar(&o.election, "election-timeout", 0, "time before a candidate retries (default: --heartbeat-timeout)")
 	f.DurationVar(&o.lease, "lease-timeout", 0,
-		"time without a quorum after which a leader steps down; at most half of --heartbeat-timeout (default: that half)")
+		"time without a quorum after which a leader steps down; at most --heartbeat-timeout (default: the same)")
 	f.DurationVar(&o.shutdown, "shutdown-timeout", 10*time.Second, "maximum time for the leadership transfer at shutdown")
 	f.DurationVar(&o.drain, "drain", 0, "time to keep serving after reporting not ready at shutdown")
 	f.Var(&o.minFreeDisk, "min-free-disk", "free space in --data-dir below which the node is not ready and transfers leadership, "+
@@ -41,8 +42,8 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 
 func (o *nodeOptions) checkElections() error {
 	switch {
-	case o.lease > o.heartbeat/2:
-		return fmt.Errorf("--lease-timeout %v: at most half of --heartbeat-timeout, %v", o.lease, o.heartbeat)
+	case o.lease > o.heartbeat:
+		return fmt.Errorf("--lease-timeout %v: at most --heartbeat-timeout, %v", o.lease, o.heartbeat)
 	case o.election != 0 && o.election < o.heartbeat:
 		return fmt.Errorf("--election-timeout %v: at least --heartbeat-timeout, %v", o.election, o.heartbeat)
 	}

@@ -320,7 +320,7 @@ func TestErrorNamesInvalidElectionFlag(t *testing.T) {
 	for flag, o := range map[string]nodeOptions{
 		"":                   {heartbeat: 2 * time.Second},
 		"--election-timeout": {heartbeat: 300 * time.Millisecond, election: 200 * time.Millisecond},
-		"--lease-timeout":    {heartbeat: 300 * time.Millisecond, lease: 200 * time.Millisecond},
+		"--lease-timeout":    {heartbeat: 300 * time.Millisecond, lease: 400 * time.Millisecond},
 	} {
 		if err := o.checkElections(); flag == "" {
 			require.NoError(t, err)

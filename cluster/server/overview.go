@@ -48,6 +48,7 @@ func (c *components) ownReport(version string) overview.Report {
 		Failing: make(map[string]string), Backups: wire.Backups{Node: c.node.ID()},
 	}
 	r.DiskFree, r.DiskTotal = c.node.Disk().Space()
+	r.DiskHangs = c.node.DiskHangs() != nil
 	for _, check := range append(c.node.Checks(), c.notes()...) {
 		if !check.OK {
 			r.Failing[check.Name] = check.Detail

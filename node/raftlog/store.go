@@ -267,6 +267,11 @@ func (s *Store) append(logs []*raft.Log) error {
 	return s.marker.raise(m)
 }
 
+// TestWrite makes a write that changes nothing, and waits until it is on disk. It takes as long as storing an entry would.
+func (s *Store) TestWrite() error {
+	return s.change(func() error { return s.db.LogData(nil, pebble.Sync) })
+}
+
 // GetLog implements raft.LogStore. A damaged entry stops the node, because Raft would otherwise retry endlessly or panic.
 func (s *Store) GetLog(index uint64, l *raft.Log) error {
 	s.reading.RLock()

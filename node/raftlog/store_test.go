@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -229,4 +231,41 @@ func FuzzReadEntry(f *testing.F) {
 			}
 		}
 	})
+}
+
+// syncCounter counts the syncs of the files that it creates.
+type syncCounter struct {
+	vfs.FS
+
+	syncs *atomic.Int64
+}
+
+func (c syncCounter) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := c.FS.Create(name, category)
+	return countedFile{f, c.syncs}, err
+}
+
+type countedFile struct {
+	vfs.File
+
+	syncs *atomic.Int64
+}
+
+func (f countedFile) SyncData() error {
+	f.syncs.Add(1)
+	return f.File.SyncData()
+}
+
+func TestTestWriteReachesDiskAndChangesNothing(t *testing.T) {
+	t.Parallel()
+	dir := used(t)
+	before := content(t, dir)
+	disk := syncCounter{vfs.Default, new(atomic.Int64)}
+	s, err := openIn(disk, dir, quiet, func(err error) { t.Error(err) })
+	require.NoError(t, err)
+	syncs := disk.syncs.Load()
+	require.NoError(t, s.TestWrite())
+	require.Greater(t, disk.syncs.Load(), syncs)
+	require.NoError(t, s.Close())
+	require.Equal(t, before, content(t, dir))
 }

@@ -11,7 +11,7 @@ import (
 const (
 	HeartbeatTimeout = time.Second
 	ElectionTimeout  = HeartbeatTimeout
-	LeaseTimeout     = HeartbeatTimeout / 2
+	LeaseTimeout     = HeartbeatTimeout
 )
 
 // Patience is how long a test waits for a condition before it fails.

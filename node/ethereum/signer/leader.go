@@ -30,8 +30,8 @@ const (
 )
 
 const (
-	// askTimeout limits the wait for the leader, which may be paused or unreachable.
-	askTimeout = time.Second
+	// askTimeout limits the wait for a leader that keeps its office. It is long enough for two writes to a slow disk.
+	askTimeout = 2 * time.Second
 	// maxMessage is the maximum length of a request to the leader, or of its response, in bytes. It is large because a
 	// response can list all keys of a pool.
 	maxMessage = 32 << 20
@@ -65,9 +65,19 @@ type answer struct {
 	Index uint64 `json:"index,omitempty"`
 }
 
+// attempt returns the context for one request to the leader. It ends after askTimeout, or when the leader changes.
+func (l *leader) attempt(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancelTimeout := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := l.node.UntilLeaderChanges(ctx)
+	return ctx, func() {
+		cancel()
+		cancelTimeout()
+	}
+}
+
 // decide asks the leader to commit the decisions for a command, and returns them.
 func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := l.attempt(ctx)
 	defer cancel()
 	if l.node.Leads() {
 		return l.propose(ctx, c)
@@ -159,7 +169,7 @@ func (l *leader) withoutEarly(
 // checkHolder asks the leader to confirm that the pod may use the key. The key must be allocated to the pod, or be in the
 // pod's share of a shared pool.
 func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := l.attempt(ctx)
 	defer cancel()
 	k := &fsmpb.KeysOfPod{Pod: p, Pubkeys: [][]byte{pubkey[:]}}
 	got := answer{}
@@ -188,7 +198,7 @@ const updatePause = 5 * time.Millisecond
 
 // update returns once this node has applied everything that was committed before the call.
 func (l *leader) update(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := l.attempt(ctx)
 	defer cancel()
 	if l.node.Leads() {
 		return l.node.Barrier(ctx)

@@ -35,6 +35,8 @@ func (s *Signer) SignOperation(
 		}}
 	}
 	if err := s.retry(ctx, func(ctx context.Context) (err error) {
+		ctx, cancel := s.leader.attempt(ctx)
+		defer cancel()
 		var got answer
 		if s.node.Leads() {
 			got, err = s.leader.record(ctx, cmd)

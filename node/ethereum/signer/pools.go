@@ -84,7 +84,7 @@ func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, err
 	defer cancel()
 	var got shareAnswer
 	err := s.retry(ctx, func(ctx context.Context) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		ctx, cancel := s.leader.attempt(ctx)
 		defer cancel()
 		if s.node.Leads() {
 			got, err = s.answerReport(ctx, r)

@@ -184,13 +184,24 @@ func (s *Signer) Stale() bool {
 	return silent < 0 || silent > staleAfter
 }
 
-// Ready returns an error if this node cannot sign because it is sealed, has missed a restore, or has a restore that is not
-// confirmed yet.
+// Ready returns an error if this node cannot sign because it is sealed, its disk hangs, it has missed a restore, or it has
+// a restore that is not confirmed yet.
 func (s *Signer) Ready() error {
 	if reason, sealed := s.secrets.keys.Sealed(); sealed {
 		return fmt.Errorf("%w: this node is sealed: %s", ErrUnavailable, reason)
 	}
+	if err := s.checkDisk(); err != nil {
+		return err
+	}
 	return s.checkRestore()
+}
+
+// checkDisk fails while the disk hangs, because the node then learns of no new state and no new leader.
+func (s *Signer) checkDisk() error {
+	if err := s.node.DiskHangs(); err != nil {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	return nil
 }
 
 func (s *Signer) checkRestore() error {
@@ -233,6 +244,9 @@ const retryPause = 20 * time.Millisecond
 // attempt was committed, because the state machine allows the same message again.
 func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) error {
 	for {
+		if err := s.checkDisk(); err != nil {
+			return err
+		}
 		changed := s.node.AwaitLeader(ctx)
 		err := ask(ctx)
 		if err == nil || errors.Is(err, ErrRefused) {

@@ -38,6 +38,7 @@ STATE is "-" for a healthy member, else one or more of:
   no-answer    it does not answer this command, and no leader reports on it
   sealed       it has no usable key-encryption key
   disk-full    its free space is below --min-free-disk
+  disk-hangs   its disk does not answer
   lagging      it lacks more than ` + strconv.Itoa(laggingEntries) + ` log entries
   not-ready    a line below has the reason
 
@@ -169,8 +170,9 @@ func (s clusterState) state(node wire.Node) string {
 	add("unreachable", node.Silent)
 	add("no-answer", !answered && !node.Silent && node.Lag < 0 && node.AgeMs == 0)
 	add(NodeSealed, node.Sealed || failed[NodeUnsealed] != "")
-	// The disk check also fails if the data folder is lost, so its detail is needed to recognize a full disk.
+	// The disk check has several causes, which only its detail tells apart.
 	add("disk-full", node.LowDisk || strings.Contains(failed[diskCheck], "nearly full"))
+	add("disk-hangs", strings.Contains(failed[diskCheck], " hangs: "))
 	add("lagging", node.Lag > laggingEntries)
 	add("not-ready", answered && !own.Ready && len(states) == 0)
 	return strings.Join(states, ",")

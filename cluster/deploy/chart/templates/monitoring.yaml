@@ -211,6 +211,13 @@ spec:
           annotations:
             summary: '{{ "{{ $labels.pod }} has too little free disk space" }}'
             description: It is not ready, and leads only if no other node can. Enlarge its volume (see --min-free-disk).
+        - alert: KeystewardDiskHangs
+          expr: max by (namespace, pod) (keysteward_disk_hangs{ {{- $own -}} }) == 1
+          for: 30s
+          labels: {severity: critical}
+          annotations:
+            summary: '{{ "The disk of {{ $labels.pod }} hangs" }}'
+            description: The node neither signs nor helps to commit. Signing stops unless a majority is healthy. Check its volume.
         - alert: KeystewardPodsNotFollowed
           expr: max by (namespace) (keysteward_pods_not_followed{ {{- $own -}} }) > 0
           for: 10m

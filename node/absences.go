@@ -1,0 +1,70 @@
+package node
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// absenceCheck is how often a waiting request checks whether this node still replicates to its member.
+const absenceCheck = 50 * time.Millisecond
+
+// absences holds back the failure of a replication request until the member answers a heartbeat again.
+//
+// The library doubles its pause after each failed request, up to 10 s, and successful heartbeats do not shorten that pause.
+// So a member that returns would get no entries for up to 10 s, and nothing could be committed if another member failed
+// during that time. With one failure per absence, the pause stays short.
+type absences struct {
+	// replicates reports whether this node leads in the term, and the ID belongs to a member.
+	replicates func(id raft.ServerID, term uint64) bool
+	// transferTerm is the last term in which this node began a leadership transfer. No request waits in that term, because the
+	// library refuses all commands while a transfer waits for the goroutine that made the request.
+	transferTerm atomic.Uint64
+
+	mu sync.Mutex
+	// back has a channel for each absent member. It is closed when the member answers a heartbeat.
+	back map[raft.ServerID]chan struct{}
+}
+
+// answered records that a member has answered a heartbeat.
+func (a *absences) answered(id raft.ServerID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if back, absent := a.back[id]; absent {
+		close(back)
+		delete(a.back, id)
+	}
+}
+
+// await returns when the member answers a heartbeat, or when this node stops replicating to it in this term.
+func (a *absences) await(id raft.ServerID, term uint64) {
+	back := a.channelOf(id)
+	for a.transferTerm.Load() != term && a.replicates(id, term) {
+		select {
+		case <-back:
+			return
+		case <-time.After(absenceCheck):
+		}
+	}
+}
+
+func (a *absences) channelOf(id raft.ServerID) <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.back == nil {
+		a.back = make(map[raft.ServerID]chan struct{})
+	}
+	if a.back[id] == nil {
+		a.back[id] = make(chan struct{})
+	}
+	return a.back[id]
+}
+
+// replicates implements [absences.replicates]. Raft starts before n.raft is set, so live is checked first.
+func (n *Node) replicates(id raft.ServerID, term uint64) bool {
+	return n.replica.live.Load() && n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term &&
+		slices.ContainsFunc(n.storedServers(), func(s raft.Server) bool { return s.ID == id })
+}

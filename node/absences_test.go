@@ -1,0 +1,55 @@
+package node
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Each failed replication request doubles the library's pause before the next.
+func TestTrapBackoffDoesNotGrowWhileMemberIsAbsent(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.done("first")
+	c.agree()
+	leader := c.leader()
+	absent := c.others(leader)[0]
+	failures := func() int { return strings.Count(leader.journal.String(), "failed to appendEntries") }
+	before := failures()
+	var dials atomic.Int64
+	c.wires.onDial(func(from, to string) error {
+		if from != leader.address || to != absent.address {
+			return nil
+		}
+		dials.Add(1)
+		return errCut
+	})
+	c.wires.set(leader.address, absent.address, true)
+	c.wires.set(leader.address, absent.address, false)
+	c.done("second")
+	eventually(t, "the leader does not try again", func() bool { return dials.Load() > 10 })
+	require.Equal(t, before, failures())
+
+	c.wires.onDial(nil)
+	c.agree()
+}
+
+func TestFailedTransfersToAbsentMemberDoNotBlockLeader(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.done("first")
+	leader := c.leader()
+	absent := c.others(leader)[0]
+	id := absent.ID()
+	absent.down()
+	c.done("second")
+	for range 2 {
+		require.Error(t, leader.TransferLeadership(t.Context(), func(to string) bool { return to == id }))
+		eventually(t, "the leader refuses commands", func() bool {
+			_, err := leader.Propose(t.Context(), write("third"))
+			return err == nil
+		})
+	}
+}

@@ -1,0 +1,96 @@
+package node
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// diskWaits times Raft's reads and writes, so that the node notices a disk that does not answer.
+type diskWaits struct {
+	// slow is the duration from which an operation counts as slow.
+	slow time.Duration
+
+	mu sync.Mutex
+	// pending has the start of each unfinished operation, oldest first.
+	pending []time.Time
+	// lastSlow is when the latest slow operation ended.
+	lastSlow time.Time
+}
+
+// timed runs an operation on the disk.
+func (w *diskWaits) timed(operation func() error) error {
+	w.mu.Lock()
+	began := time.Now()
+	w.pending = append(w.pending, began)
+	w.mu.Unlock()
+	defer w.finish(began)
+	return operation()
+}
+
+func (w *diskWaits) finish(began time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	i := slices.IndexFunc(w.pending, began.Equal)
+	w.pending = slices.Delete(w.pending, i, i+1)
+	if time.Since(began) >= w.slow {
+		w.lastSlow = time.Now()
+	}
+}
+
+// longest returns how long the oldest unfinished operation has waited, or 0 if there is none.
+func (w *diskWaits) longest() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.pending) == 0 {
+		return 0
+	}
+	return time.Since(w.pending[0])
+}
+
+// wasSlow reports whether an operation is slow now, or a slow one has ended within the given time.
+func (w *diskWaits) wasSlow(within time.Duration) bool {
+	if w.longest() >= w.slow {
+		return true
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Since(w.lastSlow) < within
+}
+
+// diskLog is the Raft log on disk.
+type diskLog interface {
+	raft.LogStore
+	// TestWrite makes a write that changes nothing, and waits until it is on disk.
+	TestWrite() error
+}
+
+// timedLog times the operations of a log that wait for the disk.
+type timedLog struct {
+	diskLog
+
+	waits *diskWaits
+}
+
+// GetLog implements raft.LogStore.
+func (t timedLog) GetLog(index uint64, l *raft.Log) error {
+	return t.waits.timed(func() error { return t.diskLog.GetLog(index, l) })
+}
+
+// StoreLog implements raft.LogStore.
+func (t timedLog) StoreLog(l *raft.Log) error { return t.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs implements raft.LogStore.
+func (t timedLog) StoreLogs(logs []*raft.Log) error {
+	return t.waits.timed(func() error { return t.diskLog.StoreLogs(logs) })
+}
+
+// DeleteRange implements raft.LogStore.
+func (t timedLog) DeleteRange(from, to uint64) error {
+	return t.waits.timed(func() error { return t.diskLog.DeleteRange(from, to) })
+}
+
+// TestWrite implements diskLog.
+func (t timedLog) TestWrite() error { return t.waits.timed(t.diskLog.TestWrite) }

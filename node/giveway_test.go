@@ -1,0 +1,169 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
+)
+
+// freezableLog is a log whose writes wait while it is frozen.
+type freezableLog struct {
+	diskLog
+
+	frozen sync.RWMutex
+}
+
+func (f *freezableLog) StoreLogs(logs []*raft.Log) error {
+	f.frozen.RLock()
+	defer f.frozen.RUnlock()
+	return f.diskLog.StoreLogs(logs)
+}
+
+func (f *freezableLog) TestWrite() error {
+	f.frozen.RLock()
+	defer f.frozen.RUnlock()
+	return f.diskLog.TestWrite()
+}
+
+// freezableCluster returns a cluster of three, and a function that freezes a member's log until thaw is called.
+func freezableCluster(t *testing.T, options ...func(*member)) (c *testCluster, freeze func(*member) (thaw func())) {
+	t.Helper()
+	logs := map[*member]*freezableLog{}
+	c = newCluster(t, 3, append(options, func(m *member) {
+		m.cfg.rpcTimeout = patience
+		m.cfg.wrapLog = func(l diskLog) diskLog {
+			logs[m] = &freezableLog{diskLog: l}
+			return logs[m]
+		}
+	})...)
+	c.done("first")
+	c.agree()
+	return c, func(m *member) func() {
+		logs[m].frozen.Lock()
+		thaw := sync.OnceFunc(logs[m].frozen.Unlock)
+		t.Cleanup(thaw)
+		return thaw
+	}
+}
+
+// proposeLater proposes a write in the background, and delivers its outcome.
+func proposeLater(ctx context.Context, m *member, id string) <-chan error {
+	outcome := make(chan error, 1)
+	go func() {
+		_, err := m.Propose(ctx, write(id))
+		outcome <- err
+	}()
+	return outcome
+}
+
+func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
+	t.Parallel()
+	for name, startWrite := range map[string]func(context.Context, *member){
+		"in the background": func(ctx context.Context, m *member) { proposeLater(ctx, m, "hangs") },
+		"in Raft's loop":    func(_ context.Context, m *member) { m.raft.Barrier(0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, freeze := freezableCluster(t)
+			old := c.leader()
+			asking, cancel := c.others(old)[0].UntilLeaderChanges(t.Context())
+			defer cancel()
+			thaw := freeze(old)
+			startWrite(t.Context(), old)
+
+			_, err := c.leader(old).Propose(t.Context(), write("second"))
+			require.NoError(t, err)
+			eventually(t, "requests to the old leader still wait", func() bool { return asking.Err() != nil })
+			require.False(t, old.Leads())
+			require.True(t, old.Status().Unfit)
+			require.False(t, old.diskCheck().OK)
+			require.Contains(t, old.diskCheck().Detail, "hangs")
+			require.InDelta(t, 1, testutil.ToFloat64(old.metrics.gaveWay), 0)
+
+			thaw()
+			c.done("third")
+			c.agree()
+			eventually(t, "the disk still counts as hanging", func() bool { return old.diskCheck().OK })
+		})
+	}
+}
+
+// The followers' own timeouts are too long here, so only the announcement can start the election.
+func TestFollowersDoNotWaitForTimeoutAfterLeaderGaveWay(t *testing.T) {
+	t.Parallel()
+	c, freeze := freezableCluster(t, func(m *member) {
+		if m.cfg.Name != "n1" {
+			m.cfg.HeartbeatTimeout = 2 * patience
+			m.cfg.ElectionTimeout = 2 * patience
+		}
+	})
+	old := c.leader()
+	freeze(old)
+	proposeLater(t.Context(), old, "hangs")
+	require.Contains(t, c.leader(old).journal.String(), "leader gave way")
+}
+
+func TestLeadershipStaysIfNoMajorityCanWrite(t *testing.T) {
+	t.Parallel()
+	for name, frozen := range map[string]func(c *testCluster, leader *member) []*member{
+		"all":                     func(c *testCluster, _ *member) []*member { return c.members },
+		"both followers":          func(c *testCluster, leader *member) []*member { return c.others(leader) },
+		"leader and one follower": func(c *testCluster, leader *member) []*member { return c.others(c.others(leader)[0]) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, freeze := freezableCluster(t)
+			leader := c.leader()
+			term := leader.raft.CurrentTerm()
+			members := frozen(c, leader)
+			var thaws []func()
+			for _, m := range members {
+				thaws = append(thaws, freeze(m))
+			}
+			outcome := proposeLater(t.Context(), leader, "slow")
+			for _, m := range members {
+				eventually(t, "the write has not begun", func() bool { return m.waits.longest() > 3*rafttest.HeartbeatTimeout })
+			}
+			for _, thaw := range thaws {
+				thaw()
+			}
+			require.NoError(t, <-outcome)
+			c.agree()
+			require.Equal(t, term, c.leader().raft.CurrentTerm())
+		})
+	}
+}
+
+func TestFollowerWhoseDiskHangsIsNotReady(t *testing.T) {
+	t.Parallel()
+	c, freeze := freezableCluster(t)
+	follower := c.others(c.leader())[0]
+	thaw := freeze(follower)
+	c.done("second")
+	eventually(t, "the follower is ready", func() bool { return !follower.diskCheck().OK })
+	require.ErrorContains(t, follower.DiskHangs(), follower.cfg.DataDir)
+	leader := c.leader()
+	leader.RecordReport(follower.ID(), MemberReport{DiskHangs: follower.Status().DiskHangs})
+	require.Zero(t, leader.Status().FailureTolerance())
+	thaw()
+	c.agree()
+	eventually(t, "the follower is not ready", func() bool { return follower.diskCheck().OK })
+}
+
+func TestLeaderKeepsOfficeIfOthersAreSealed(t *testing.T) {
+	t.Parallel()
+	c, _ := freezableCluster(t)
+	leader := c.leader()
+	canWrite := func() bool { return leader.othersCanWrite(t.Context(), leader.raft.CurrentTerm()) }
+	eventually(t, "healthy followers do not confirm", canWrite)
+	for _, m := range c.others(leader) {
+		leader.RecordReport(m.ID(), MemberReport{Sealed: true})
+	}
+	require.False(t, canWrite())
+}
