@@ -44,6 +44,7 @@ var onRecord = map[protoreflect.Name]string{
 	"confirm_stopped":  "",
 	"create_token":     "",
 	"revoke_token":     "",
+	"extend_tokens":    "",
 	"put_object":       "",
 	"delete_object":    "",
 	"act_on_cloud":     "",

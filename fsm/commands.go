@@ -38,6 +38,9 @@ var commands = commandTable(
 		return subject{"token.create", tokenID(c.GetToken())}
 	}),
 	row((*entryTxn).revokeToken, baseLevel, duringRestore, func(c *fsmpb.RevokeToken) subject { return subject{"token.revoke", c.GetId()} }),
+	row((*entryTxn).extendTokens, SafeguardLevel, duringRestore, func(c *fsmpb.ExtendTokens) subject {
+		return subject{"token.extend", truncateList(c.GetIds())}
+	}),
 
 	// Restores
 	row((*entryTxn).stageRestore, RestoreLevel, duringRestore, nil),

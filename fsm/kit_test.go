@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"iter"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -323,7 +324,7 @@ func (r *replica) holder(pubkey []byte) string { return r.View().Key(pubkey).Get
 func TestCommandWrapsEveryKind(t *testing.T) {
 	t.Parallel()
 	fields := (&fsmpb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
-	require.Equal(t, 70, fields.Len(), "a new kind of command: add it to the property test")
+	require.Equal(t, 71, fields.Len(), "a new kind of command: add it to the property test")
 }
 
 func sumOf(b []byte) []byte {
@@ -338,6 +339,11 @@ func sameResult(t rapid.TB, want, got Result) {
 	if x, isMessage := want.Value.(proto.Message); isMessage {
 		y, isToo := got.Value.(proto.Message)
 		require.True(t, isToo && proto.Equal(x, y), "%v\n%v", want, got)
+		return
+	}
+	if x, areTokens := want.Value.([]*fsmpb.Token); areTokens {
+		y, _ := got.Value.([]*fsmpb.Token)
+		require.True(t, slices.EqualFunc(x, y, func(a, b *fsmpb.Token) bool { return proto.Equal(a, b) }), "%v\n%v", want, got)
 		return
 	}
 	a, ok := want.Value.(Allocated)

@@ -236,7 +236,7 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 				l.seen[string(v.GetPubkey())] = v.GetStatus()
 			}
 		}
-	case c.GetCreateToken() != nil, c.GetRevokeToken() != nil:
+	case c.GetCreateToken() != nil, c.GetRevokeToken() != nil, c.GetExtendTokens() != nil:
 		l.token(t, c)
 	default:
 		l.account(t, c, before)

@@ -256,7 +256,9 @@ func TestAccountsAfterARestore(t *testing.T) {
 
 func TestTokensAfterARestore(t *testing.T) {
 	t.Parallel()
-	token := func(n byte) *fsmpb.Token { return &fsmpb.Token{Name: "t", Role: "admin", Sha256: hash32(n)} }
+	token := func(n byte) *fsmpb.Token {
+		return &fsmpb.Token{Name: "t", Role: "admin", Sha256: hash32(n), ExpiresWallMs: 9}
+	}
 	r := restored(t, func(r *replica) {
 		r.ok(&fsmpb.CreateToken{Token: token(1)})
 		r.ok(&fsmpb.CreateToken{Token: token(2)})
@@ -271,6 +273,7 @@ func TestTokensAfterARestore(t *testing.T) {
 	r.ok(&fsmpb.ConfirmToken{Id: tokenID(token(1))})
 	r.refused(NotFound, &fsmpb.ConfirmToken{Id: "none"})
 	require.False(t, r.View().Token(tokenID(token(1))).GetSuspended())
+	r.ok(&fsmpb.ExtendTokens{Ids: []string{tokenID(token(2))}})
 	require.True(t, r.View().Token(tokenID(token(2))).GetSuspended(), "revoked after the backup")
 }
 

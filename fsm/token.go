@@ -133,6 +133,34 @@ func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 	return nil
 }
 
+// extendTokens postpones the expiry of tokens, including expired ones. It never shortens a token's life, so a command that
+// arrives late cannot undo a later one. A suspended token stays suspended. The result is a slice with the stored
+// [*fsmpb.Token] for each ID.
+func (w *entryTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
+	expires := c.GetExpiresWallMs()
+	if expires < 0 {
+		return Result{Refusal: refuseTokenExpiryInvalid()}
+	}
+	for _, id := range c.GetIds() {
+		if first[*fsmpb.Token](w.txn, tableTokens, []byte(id)) == nil {
+			return Result{Refusal: refuseTokenUnknown(truncate(id))}
+		}
+	}
+	tokens := make([]*fsmpb.Token, len(c.GetIds()))
+	for i, id := range c.GetIds() {
+		t := first[*fsmpb.Token](w.txn, tableTokens, []byte(id))
+		if old := t.GetExpiresWallMs(); old != 0 && (expires == 0 || expires > old) {
+			t = proto.CloneOf(t)
+			t.ExpiresWallMs = expires
+			t.ExtendedWallMs = w.cmd.GetWallMs()
+			mustInsert(w.txn, tableTokens, t)
+			w.record("token.extend", id, fmt.Sprintf("%s; was until %d ms", tokenText(t), old))
+		}
+		tokens[i] = t
+	}
+	return Result{Value: tokens}
+}
+
 // revokeToken deletes a token.
 func (w *entryTxn) revokeToken(c *fsmpb.RevokeToken) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))

@@ -78,6 +78,46 @@ func TestTokensComeAndGo(t *testing.T) {
 	}, actions)
 }
 
+func TestExtendingNeverShortensAToken(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.ok(&fsmpb.CreateToken{Token: testToken(1)})
+	r.ok(&fsmpb.CreateToken{Token: testToken(2)})
+	a := tokenID(testToken(1))
+	b := tokenID(testToken(2))
+	expiries := func() []int64 {
+		return []int64{r.View().Token(a).GetExpiresWallMs(), r.View().Token(b).GetExpiresWallMs()}
+	}
+	r.refused(NotFound, &fsmpb.ExtendTokens{Ids: []string{a, "revoked"}, ExpiresWallMs: 20})
+	r.refused(Invalid, &fsmpb.ExtendTokens{Ids: []string{a}, ExpiresWallMs: -1})
+	require.Equal(t, []int64{9, 9}, expiries())
+
+	audits := r.View().Meta().GetNextAudit()
+	require.Len(t, r.ok(&fsmpb.ExtendTokens{Ids: []string{a, b}, ExpiresWallMs: 20}), 2)
+	extended := r.wall
+	r.ok(&fsmpb.ExtendTokens{Ids: []string{a, b}, ExpiresWallMs: 20})
+	r.ok(&fsmpb.ExtendTokens{Ids: []string{b}})
+	r.ok(&fsmpb.ExtendTokens{Ids: []string{a, b}, ExpiresWallMs: 15})
+	require.Equal(t, []int64{20, 0}, expiries())
+	require.Equal(t, extended, r.View().Token(a).GetExtendedWallMs())
+	var records []string
+	for x := range r.View().Audit(audits + 1) {
+		records = append(records, x.GetAction()+" "+x.GetObject()+" "+x.GetDetail())
+	}
+	require.Equal(t, []string{
+		"token.extend " + a + " operator ci in namespaces a,b until 20 ms; was until 9 ms",
+		"token.extend " + b + " operator ci in namespaces a,b until 20 ms; was until 9 ms",
+		"token.extend " + b + " operator ci in namespaces a,b; was until 20 ms",
+	}, records)
+}
+
+func TestExtendingNeedsTheSafeguardLevel(t *testing.T) {
+	t.Parallel()
+	extend := command(1, 1, &fsmpb.ExtendTokens{})
+	require.ErrorIs(t, newReplicaAt(t, PoolLevel).View().Accepts(extend), Refused(FeatureRefused))
+	require.NoError(t, newReplicaAt(t, SafeguardLevel).View().Accepts(extend))
+}
+
 func TestTokensThatAreRefused(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
@@ -140,11 +180,21 @@ func TestCheckFindsWrongTokens(t *testing.T) {
 	}
 }
 
-// token follows created and revoked tokens.
+// token follows created, extended and revoked tokens.
 func (l *ledger) token(t rapid.TB, c *fsmpb.Command) {
 	t.Helper()
 	if x := c.GetCreateToken().GetToken(); x != nil {
 		l.tokens[tokenID(x)] = x
+	}
+	for _, id := range c.GetExtendTokens().GetIds() {
+		require.Contains(t, l.tokens, id)
+		x := proto.CloneOf(l.tokens[id])
+		if until := c.GetExtendTokens().GetExpiresWallMs(); until == 0 || x.GetExpiresWallMs() == 0 {
+			x.ExpiresWallMs = 0
+		} else {
+			x.ExpiresWallMs = max(x.GetExpiresWallMs(), until)
+		}
+		l.tokens[id] = x
 	}
 	if c.GetRevokeToken() != nil {
 		require.Contains(t, l.tokens, c.GetRevokeToken().GetId())
@@ -167,7 +217,14 @@ func (l *ledger) checkTokens(t rapid.TB, after *stateCopy) {
 }
 
 func drawToken(t *rapid.T, w *stateCopy) proto.Message {
-	if ids := slices.Sorted(maps.Keys(w.tokens)); rapid.Bool().Draw(t, "revoke") {
+	ids := slices.Sorted(maps.Keys(w.tokens))
+	if len(ids) > 0 && oneIn(t, 3, "extend") {
+		return &fsmpb.ExtendTokens{
+			Ids:           rapid.SliceOfN(rapid.SampledFrom(append(ids, "none")), 1, 2).Draw(t, "ids"),
+			ExpiresWallMs: rapid.SampledFrom([]int64{20, 30, 9, 5, 0, -1}).Draw(t, "expires"),
+		}
+	}
+	if rapid.Bool().Draw(t, "revoke") {
 		return &fsmpb.RevokeToken{Id: rapid.SampledFrom(append(ids, "", "none")).Draw(t, "id")}
 	}
 	x := testToken(rapid.Byte().Draw(t, "token") % 4)

@@ -122,6 +122,7 @@ var titles = map[string]string{ //nolint:gosec // no credentials
 	"stake.finish":          "Stake change finished",
 	"stake.plan":            "Stake change planned",
 	"stake.sign":            "Stake change signed",
+	"token.extend":          "Access token extended",
 	"token.confirm":         "Access token reactivated",
 	"token.create":          "Access token created",
 	"token.revoke":          "Access token revoked",
