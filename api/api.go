@@ -82,7 +82,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 		return nil, nil, err
 	}
 	cfg.Overview.Pools = validators.Pools
-	cfg.Overview.BroadGrants = gate.BroadGrants
+	cfg.Overview.Gate = gate
 	cfg.Overview.MaxExitsPerDay = cfg.Validators.MaxExitsPerDay
 	overview, err := overview.New(cfg.Overview, cfg.HTTP)
 	if err != nil {

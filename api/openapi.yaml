@@ -1176,6 +1176,30 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Token"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/tokens/extend:
+    post:
+      operationId: extendTokens
+      tags: [cluster]
+      summary: Postpone the expiry of access tokens
+      description: |
+        The secrets stay the same, so their holders need no change. An expired token becomes
+        valid again, and a suspended one stays suspended. A token that is already valid until
+        the given time stays unchanged, so repeating is safe. If one token does not exist,
+        the answer is 404 and none is changed. Needs feature level 6. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/TokenExtension"}
+      responses:
+        "200":
+          description: The tokens, in the order of the request.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TokenList"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/tokens/{id}:
     parameters:
       - name: id
@@ -3912,6 +3936,7 @@ components:
         created: {type: string, format: date-time}
         createdBy: {type: string}
         expires: {type: string, format: date-time}
+        extended: {type: string, format: date-time, description: When the token was last extended.}
         cloud: {type: string, description: Of the role user.}
         user: {type: string, description: Of the role user.}
         pod: {type: string, description: Of the role pod.}
@@ -3963,6 +3988,14 @@ components:
           description: |
             Confirms that there were never deposits for keys of this seed, so none are
             searched for. Ignored if the backup contains deposits.
+    TokenExtension:
+      type: object
+      additionalProperties: false
+      required: [ids]
+      properties:
+        ids: {type: array, minItems: 1, maxItems: 10000, items: {type: string}, x-go-name: IDs}
+        expires: {type: string, format: date-time, description: The new expiry. Give either this or `neverExpires`.}
+        neverExpires: {type: boolean}
     TokenList:
       type: object
       additionalProperties: false

@@ -99,6 +99,20 @@ func (c *Client) tokens(ctx context.Context, path string) ([]wire.Token, error) 
 	return list.Tokens, nil
 }
 
+// ExtendTokens postpones the expiry of access tokens, and returns them in the order of ids. The zero time means no expiry. An
+// expired token becomes valid again, and a token that is already valid until then stays unchanged, so repeating the call is
+// safe. A Problem of type not-found means that one of the tokens does not exist, and that none was changed.
+func (c *Client) ExtendTokens(ctx context.Context, ids []string, expires time.Time) ([]wire.Token, error) {
+	list, err := get[wire.TokenList](ctx, c, call{
+		method: http.MethodPost, path: pathTokens + "/extend", limit: maxList,
+		json: wire.TokenExtension{IDs: ids, Expires: expires, NeverExpires: expires.IsZero()},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("extend tokens: %w", err)
+	}
+	return list.Tokens, nil
+}
+
 // RevokeToken revokes an access token. A Problem of type not-found means that there is no
 // such token.
 func (c *Client) RevokeToken(ctx context.Context, id string) error {

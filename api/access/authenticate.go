@@ -5,12 +5,12 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/problem"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
@@ -31,7 +31,11 @@ func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, 
 			challenge("", "send the header Authorization: Bearer <token>; most HTTP clients drop it after a redirect to the leader: "+
 				"use curl --location-trusted, or ask the leader directly"))
 	}
-	return g.callerOfCertificate(certificate, remote)
+	caller, err := g.callerOfCertificate(certificate, remote)
+	if err == nil {
+		g.uses.noteCertificate(certificate, caller, rule, failpoint.Now())
+	}
+	return caller, err
 }
 
 func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string) (Caller, error) {
@@ -46,10 +50,10 @@ func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string)
 // limit applies, so that callers with wrong tokens cannot lock out callers with valid tokens. That lookup is cheap, unlike a
 // token review by Kubernetes.
 func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
-	caller, expires, suspended, known := g.ownerOf(token)
+	t, known := g.findToken(sha256.Sum256([]byte(token)))
 	switch {
 	case known:
-		return caller, g.checkToken(remote, expires, suspended)
+		return t.caller, g.checkToken(t, remote, rule)
 	case g.cfg.PodTokens == nil || !podtoken.IsJWT(token):
 		return Caller{}, g.wrongToken(remote, unknownToken, "unknown token")
 	}
@@ -59,36 +63,37 @@ func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule
 	return g.authenticatePod(ctx, token, remote, rule)
 }
 
-func (g *Gate) checkToken(remote string, expires time.Time, suspended bool) error {
+// checkToken records the use of a token, and rejects it if it is suspended or has expired. The error can name the token,
+// because the caller has shown that it knows the secret.
+func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
+	now := failpoint.Now()
+	g.uses.noteToken(t, rule, now)
 	switch {
-	case suspended:
-		return g.Deny(remote, "suspended-token", challenge(`, error="invalid_token"`,
-			"the token is suspended after a restore: an admin can reactivate it with keysteward tokens confirm, or create another"))
-	case !expires.IsZero() && !failpoint.Now().Before(expires):
-		return g.Deny(remote, "expired-token", challenge(`, error="invalid_token"`, "the token has expired"))
+	case t.suspended:
+		return g.Deny(remote, "suspended-token", challenge(`, error="invalid_token"`, fmt.Sprintf(
+			"%s is suspended after a restore: an admin can reactivate it with keysteward tokens confirm %s, or create another",
+			t, t.caller.Credential)))
+	case t.hasExpired(now):
+		advice := "an admin can extend it with keysteward tokens extend " + t.caller.Credential
+		if t.caller.Method == byTokenFile {
+			advice = "change its expiry in the servers' --token-hashes"
+		}
+		return g.Deny(remote, "expired-token", challenge(`, error="invalid_token"`,
+			fmt.Sprintf("%s expired at %s: %s", t, t.expires.UTC().Format(time.RFC3339), advice)))
 	}
 	return nil
 }
 
-// ownerOf looks an access token up in the token file, then in the state of this node. It compares hashes, so its timing
+// findToken looks an access token up in the token file, then in the state of this node. It compares hashes, so its timing
 // reveals nothing about tokens.
-func (g *Gate) ownerOf(token string) (caller Caller, expires time.Time, suspended, known bool) {
-	return g.ownerOfHash(sha256.Sum256([]byte(token)))
-}
-
-func (g *Gate) ownerOfHash(hash [sha256.Size]byte) (caller Caller, expires time.Time, suspended, known bool) {
-	caller, expires, known = g.cfg.Tokens.lookup(hash)
-	if known {
-		return caller, expires, false, true
+func (g *Gate) findToken(hash tokenHash) (_ accessToken, known bool) {
+	if t, inFile := g.cfg.Tokens.all()[hash]; inFile {
+		return t, true
 	}
-	t := g.state().TokenBySHA256(hash)
-	if t == nil {
-		return Caller{}, time.Time{}, false, false
+	if t := g.state().TokenBySHA256(hash); t != nil {
+		return storedToken(t), true
 	}
-	if ms := t.GetExpiresWallMs(); ms != 0 {
-		expires = time.UnixMilli(ms)
-	}
-	return callerOf(t), expires, t.GetSuspended(), true
+	return accessToken{}, false
 }
 
 // wrongToken rejects a token that this node found invalid without asking Kubernetes. If too many invalid tokens have
@@ -102,14 +107,6 @@ func (g *Gate) wrongToken(remote, reason, detail string) error {
 
 func (g *Gate) tooManyLogins(remote string, wait time.Duration) error {
 	return g.denyTemporarily(remote, "too-many-logins", wait, "too many unknown tokens from this address, or in total")
-}
-
-// callerOf returns the caller for an access token that is stored in the replicated state.
-func callerOf(t *fsmpb.Token) Caller {
-	return Caller{
-		Name: t.GetName(), Role: Role(t.GetRole()), Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Pools: t.GetPools(),
-		Method: byToken, Credential: t.GetId(),
-	}.forPod(t.GetPod(), int(t.GetMaxKeys()))
 }
 
 // HasBearer reports whether a request has a bearer token. If it has one, its other credentials are ignored.

@@ -74,6 +74,14 @@ func (c Caller) forPod(name string, maxKeys int) Caller {
 	return c
 }
 
+// OfPod returns the words " of pod NAMESPACE/NAME" to follow the name of a pod's token. It is empty for other callers.
+func (c Caller) OfPod() string {
+	if c.Pod == nil {
+		return ""
+	}
+	return " of pod " + c.Pod.Namespace + "/" + c.Pod.Name
+}
+
 // Proto returns the caller in the form that commands and audit records use.
 func (c Caller) Proto() *fsmpb.Caller {
 	return &fsmpb.Caller{Name: c.Name, Role: string(c.Role), Remote: c.Remote, Method: c.Method, Credential: c.Credential}

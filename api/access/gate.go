@@ -1,6 +1,7 @@
 // Package access authenticates and authorizes callers: access tokens (tokenfile.go), client
 // certificates (certificate.go), pod tokens (podtoken.go, podrules.go), roles and limits
-// (permit.go, caller.go), browser sessions (session.go), and limits on wrong tokens (logins.go).
+// (permit.go, caller.go), browser sessions (session.go), limits on wrong tokens (logins.go), and
+// credentials that expire while they are in use (expiry.go, uses.go).
 // Every request passes the [Gate].
 package access
 
@@ -77,6 +78,7 @@ type Gate struct {
 	// requestLimit limits the requests of each caller, and is nil if there is no limit. logins limits wrong tokens.
 	requestLimit *ratelimit.Buckets
 	logins       *logins
+	uses         *useTable
 
 	denied *prometheus.CounterVec // denied counts denied requests by reason.
 	// logLimit limits the log messages about denied requests. unlogged counts the messages that were omitted since the last
@@ -94,7 +96,8 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 		return nil, err
 	}
 	g := &Gate{
-		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLogins(), logLimit: rate.NewLimiter(rate.Every(time.Second), 10),
+		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLogins(), uses: newUseTable(),
+		logLimit: rate.NewLimiter(rate.Every(time.Second), 10),
 		denied: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_refused_callers_total", Help: "Requests denied because of their caller or rate, by reason.",
 		}, []string{"reason"}),

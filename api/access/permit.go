@@ -2,6 +2,7 @@ package access
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/problem"
 )
@@ -18,6 +19,11 @@ type Rule struct {
 	// accepted at once and reviewed again in the background, because a validator's duty cannot wait for Kubernetes. Session
 	// cookies are ignored, because browsers send them to every port of a host.
 	signing bool
+}
+
+// isForValidator reports whether a validator's duties depend on the caller's request: it asks the remote signer, or renews a lease.
+func (r Rule) isForValidator(c Caller) bool {
+	return (r.signing || r.RecallPods) && slices.Contains(holderRule.Roles, c.Role)
 }
 
 // These are the common rules. Each one admits a role and all more privileged roles.

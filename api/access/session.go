@@ -132,13 +132,13 @@ func (g *Gate) callerOfSession(s session, remote string) (caller Caller, expires
 		}
 		return caller, expires, g.Deny(remote, "oidc", challenge("", "no entry of --oidc-roles matches the user "+s.User.name()))
 	}
-	var hash [sha256.Size]byte
+	var hash tokenHash
 	copy(hash[:], s.TokenHash)
-	caller, expires, suspended, known := g.ownerOfHash(hash)
+	t, known := g.findToken(hash)
 	if !known {
 		return caller, expires, g.wrongToken(remote, "unknown-token", "unknown or revoked token")
 	}
-	return caller, expires, g.checkToken(remote, expires, suspended)
+	return t.caller, t.expires, g.checkToken(t, remote, Rule{})
 }
 
 // checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates automatically, even

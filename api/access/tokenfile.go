@@ -35,13 +35,7 @@ var TokenName = regexp.MustCompile(`^[A-Za-z0-9._:@/-]{1,128}$`)
 // The file may be readable by all users, because the hash of 32 random bytes reveals nothing. It must not be writable by
 // anyone but its owner.
 type Tokens struct {
-	file *watched[map[[sha256.Size]byte]fileToken]
-}
-
-// fileToken is a parsed entry of the token file. If expires is zero, the token never expires.
-type fileToken struct {
-	caller  Caller
-	expires time.Time
+	file *watched[map[tokenHash]accessToken]
 }
 
 type tokenFile struct {
@@ -69,20 +63,14 @@ func OpenTokens(path string, log *slog.Logger) (*Tokens, error) {
 
 // Lookup returns the caller for a token. It reports false if the token is unknown or has expired.
 func (t *Tokens) Lookup(token string) (Caller, bool) {
-	caller, expires, found := t.lookup(sha256.Sum256([]byte(token)))
-	if !found || !expires.IsZero() && !failpoint.Now().Before(expires) {
+	entry, found := t.all()[sha256.Sum256([]byte(token))]
+	if !found || entry.hasExpired(failpoint.Now()) {
 		return Caller{}, false
 	}
-	return caller, true
+	return entry.caller, true
 }
 
-// lookup returns the caller for the token with the given hash.
-func (t *Tokens) lookup(hash [sha256.Size]byte) (c Caller, expires time.Time, found bool) {
-	entry, found := t.all()[hash]
-	return entry.caller, entry.expires, found
-}
-
-func (t *Tokens) all() map[[sha256.Size]byte]fileToken {
+func (t *Tokens) all() map[tokenHash]accessToken {
 	if t == nil {
 		return nil
 	}
@@ -103,13 +91,13 @@ func decodeFile(data []byte, into any) error {
 	return nil
 }
 
-func parseTokens(data []byte) (map[[sha256.Size]byte]fileToken, error) {
+func parseTokens(data []byte) (map[tokenHash]accessToken, error) {
 	var file tokenFile
 	if err := decodeFile(data, &file); err != nil {
 		return nil, err
 	}
 	names := make(map[string]bool)
-	byHash := make(map[[sha256.Size]byte]fileToken)
+	byHash := make(map[tokenHash]accessToken)
 	for i, e := range file.Tokens {
 		entry := func() string { return fmt.Sprintf("token %d%s", i+1, textfile.ItemLine(data, "tokens", i)) }
 		hash, err := hex.DecodeString(e.SHA256)
@@ -124,12 +112,12 @@ func parseTokens(data []byte) (map[[sha256.Size]byte]fileToken, error) {
 		case limits != nil:
 			return nil, fmt.Errorf("%s: %w", entry(), limits)
 		}
-		key := [sha256.Size]byte(hash)
+		key := tokenHash(hash)
 		if _, taken := byHash[key]; taken {
 			return nil, fmt.Errorf("%s: duplicate token", entry())
 		}
 		names[e.Name] = true
-		byHash[key] = fileToken{expires: e.Expires, caller: Caller{
+		byHash[key] = accessToken{expires: e.Expires, caller: Caller{
 			Name: e.Name, Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects, Pools: e.Pools,
 			Method: byTokenFile, Credential: tokenIDOf(key),
 		}}

@@ -108,7 +108,7 @@ func TestTokenFileIsReloaded(t *testing.T) {
 		tokens, err := OpenTokens(path, slog.New(slog.NewTextHandler(log, nil)))
 		require.NoError(t, err)
 		role := func(token string) Role {
-			c, _, _ := tokens.lookup(sha256.Sum256([]byte(token)))
+			c := tokens.all()[sha256.Sum256([]byte(token))].caller
 			return c.Role
 		}
 		nextLook := func() { <-time.After(reload.Interval) } // by the bubble's clock

@@ -124,6 +124,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/v1/audit", admins, reads, s.listAudit, "from", "limit", "action", "caller", "object"),
 		op(get, "/v1/tokens", admins, reads, s.listTokens),
 		op(post, "/v1/tokens", admins, onLeader, httpserver.WithBody(s.createToken)),
+		op(post, "/v1/tokens/extend", admins, onLeader, httpserver.WithBody(s.extendTokens)),
 		op(del, "/v1/tokens/{id}", admins, onLeader, s.revokeToken),
 		op(post, "/v1/tokens/{id}/confirm", admins, onLeader, s.confirmToken),
 		op(get, "/v1/restore", readers, reads, s.getRestore),

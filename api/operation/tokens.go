@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -18,6 +19,8 @@ import (
 )
 
 var tokenID = regexp.MustCompile(`^[0-9a-f]{16}$`)
+
+const tokenIDForm = "expected 16 hex digits, as in the list of tokens"
 
 func (s *Service) listTokens(c *httpserver.Call) (httpserver.Answer, error) {
 	list := wire.TokenList{Tokens: []wire.Token{}}
@@ -54,14 +57,46 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 		Name: body.Name, Role: string(body.Role), Namespaces: body.Namespaces, Projects: body.Projects, Pools: body.Pools, Sha256: hash,
 		Cloud: body.Cloud, User: body.User, Pod: body.Pod, MaxKeys: uint32(body.MaxKeys), //nolint:gosec // checked
 	}
-	if !body.Expires.IsZero() {
-		if !body.Expires.After(failpoint.Now()) {
-			return httpserver.Answer{}, problem.BadField("expires", "%s is in the past by the clock of this node",
-				body.Expires.UTC().Format(time.RFC3339))
-		}
-		token.ExpiresWallMs = body.Expires.UnixMilli()
+	token.ExpiresWallMs, err = expiryWallMs(body.Expires)
+	if err != nil {
+		return httpserver.Answer{}, err
 	}
 	return answerToken(c, &fsmpb.Command{Body: &fsmpb.Command_CreateToken{CreateToken: &fsmpb.CreateToken{Token: token}}})
+}
+
+// expiryWallMs checks a requested expiry and converts it for a command. The zero time, which means no expiry, becomes 0.
+func expiryWallMs(expires time.Time) (int64, error) {
+	switch {
+	case expires.IsZero():
+		return 0, nil
+	case !expires.After(failpoint.Now()):
+		return 0, problem.BadField("expires", "%s is in the past by the clock of this node", expires.UTC().Format(time.RFC3339))
+	}
+	return expires.UnixMilli(), nil
+}
+
+// extendTokens postpones the expiry of tokens. Only admins without limits may call it. They could create each of these tokens
+// with any expiry, including their own, so an extension gives them nothing new.
+func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (httpserver.Answer, error) {
+	switch {
+	case len(body.IDs) == 0 || len(body.IDs) > fsm.MaxTokens:
+		return httpserver.Answer{}, problem.BadField("ids", "%d entries: expected 1 to %d", len(body.IDs), fsm.MaxTokens)
+	case slices.ContainsFunc(body.IDs, func(id string) bool { return !tokenID.MatchString(id) }):
+		return httpserver.Answer{}, problem.BadField("ids", tokenIDForm)
+	case body.Expires.IsZero() != body.NeverExpires:
+		return httpserver.Answer{}, problem.BadField("expires", "give either expires or neverExpires")
+	}
+	expires, err := expiryWallMs(body.Expires)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	extend := &fsmpb.ExtendTokens{Ids: body.IDs, ExpiresWallMs: expires}
+	tokens, err := httpserver.ProposeFor[[]*fsmpb.Token](c, &fsmpb.Command{Body: &fsmpb.Command_ExtendTokens{ExtendTokens: extend}})
+	var list wire.TokenList
+	for _, t := range tokens {
+		list.Tokens = append(list.Tokens, tokenOf(t))
+	}
+	return httpserver.OK(list), err
 }
 
 // checkPodToken validates the fields of a new token that are required for the role "pod" and forbidden for other roles.
@@ -108,7 +143,7 @@ func answerToken(c *httpserver.Call, cmd *fsmpb.Command) (httpserver.Answer, err
 func pathTokenID(c *httpserver.Call) (string, error) {
 	id := c.Param("id")
 	if !tokenID.MatchString(id) {
-		return "", problem.BadField("id", "expected 16 hex digits, as in the list of tokens")
+		return "", problem.BadField("id", tokenIDForm)
 	}
 	return id, nil
 }
@@ -118,7 +153,7 @@ func tokenOf(t *fsmpb.Token) wire.Token {
 	return wire.Token{
 		ID: t.GetId(), Name: t.GetName(), Role: wire.TokenRole(t.GetRole()),
 		Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Pools: t.GetPools(), Cloud: t.GetCloud(), User: t.GetUser(),
-		Created: httpserver.Time(t.GetCreatedWallMs()), CreatedBy: t.GetCreatedBy(),
+		Created: httpserver.Time(t.GetCreatedWallMs()), CreatedBy: t.GetCreatedBy(), Extended: httpserver.Time(t.GetExtendedWallMs()),
 		Expires: expires, Expired: !expires.IsZero() && !failpoint.Now().Before(expires),
 		Suspended: t.GetSuspended(), Pod: t.GetPod(), MaxKeys: int(t.GetMaxKeys()),
 	}

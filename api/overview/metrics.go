@@ -7,18 +7,29 @@ import (
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
-var descAttention = gauge.Desc("attention", "Items that need a person, as this node sees them.", "code", "severity")
+var (
+	descAttention   = gauge.Desc("attention", "Items that need a person, as this node sees them.", "code", "severity")
+	descTokenExpiry = gauge.Desc("token_expiry_timestamp_seconds",
+		"When an access token of the attention list expires, or has expired.", "id", "name", "role")
+)
 
 type collector struct{ service *Service }
 
 // Describe implements prometheus.Collector.
-func (collector) Describe(ch chan<- *prometheus.Desc) { ch <- descAttention }
+func (collector) Describe(ch chan<- *prometheus.Desc) {
+	ch <- descAttention
+	ch <- descTokenExpiry
+}
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	counts := make(map[string]float64)
-	c.service.snapshot(0).eachItem(&access.Caller{}, func(it *item) { counts[it.code]++ })
+	last := c.service.snapshot(0)
+	last.eachItem(&access.Caller{}, func(it *item) { counts[it.code]++ })
 	for code, k := range kinds {
 		gauge.To(ch)(descAttention, counts[code], code, string(k.severity))
+	}
+	for _, t := range last.tokens {
+		gauge.To(ch)(descTokenExpiry, float64(t.Expires.Unix()), t.Caller.Credential, t.Caller.Name, string(t.Caller.Role))
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-// Config configures the [Service]. All fields are optional.
+// Config configures the [Service]. All fields but Gate are optional.
 type Config struct {
 	// Network is the name of the chain.
 	Network string
@@ -31,8 +31,8 @@ type Config struct {
 	Reports   *Reports
 	// Pools lists a caller's pools.
 	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
-	// BroadGrants lists the credentials that can take keys from several pools.
-	BroadGrants func(*fsm.View, time.Time) []access.BroadGrant
+	// Gate knows the credentials: which of them expire, and which can take keys from several pools.
+	Gate *access.Gate
 	// MaxExitsPerDay is the daily limit of exits for each pool. 0 means no limit.
 	MaxExitsPerDay uint32
 	// Genesis is the start of the beacon chain, and Epoch is the length of an epoch.
@@ -65,15 +65,22 @@ type snapshot struct {
 	chain   *beacon.Summary // chain is nil if no leader has read the duties from the chain.
 	// silent counts the keys without a recent attestation. It is set only if there is no recent summary of the chain.
 	silent int
+	tokens []access.ExpiringToken
 	items  []item // items lists the attention items other than those in census.found.
 }
 
-// New creates the service and registers the metric of the attention list.
+// New creates the service and registers the metrics of the attention list.
 func New(cfg Config, server httpserver.Config) (*Service, error) {
 	s := &Service{cfg: cfg, node: server.Node, shares: server.Shares, last: &snapshot{census: &census{}}}
 	// A snapshot is taken after each round of reports, so that an item's start time does not depend on when a caller asks.
 	if cfg.Reports != nil {
-		cfg.Reports.collected = func() { s.snapshot(0) }
+		cfg.Reports.collected = func() {
+			for _, r := range cfg.Reports.all() {
+				cfg.Gate.LearnUses(r.Uses.Tokens)
+			}
+			s.snapshot(0)
+		}
+		cfg.Reports.uses = func() access.Uses { return cfg.Gate.Uses(s.node.View(), time.Now()) }
 	}
 	return s, server.Registry.Register(collector{s})
 }
@@ -108,12 +115,13 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	watched := s.watchChain(next, view)
 	next.cluster = clusterFigures(view, status, next.reports)
 	next.cluster.Leaders = s.history.namedLeaders(view)
+	next.tokens = s.cfg.Gate.ExpiringTokens(view, now)
 	next.items = s.due(now, slices.Concat(
 		next.leaderItems(status), next.memberItems(), next.backupItems(), restoreItems(view),
 		next.depositItems(view), next.conflictItems(), next.refusalItems(), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view), slashedItems(view), next.beaconItems(),
 		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
-		s.ownerItems(view, now), next.refusedExitItems(),
+		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(), next.clientCertificateItems(),
 	))
 	s.last = next
 	return next

@@ -30,10 +30,8 @@ func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
 			items = append(items, keystoresAllowedItem(pool))
 		}
 	}
-	if s.cfg.BroadGrants != nil {
-		for _, grant := range s.cfg.BroadGrants(view, now) {
-			items = append(items, broadGrantItem(grant))
-		}
+	for _, grant := range s.cfg.Gate.BroadGrants(view, now) {
+		items = append(items, broadGrantItem(grant))
 	}
 	return items
 }

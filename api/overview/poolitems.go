@@ -43,6 +43,7 @@ func (s *snapshot) poolItems(view *fsm.View) (items []item) {
 		default:
 			continue
 		}
+		s.blameTokens(&it, view, c.Pool)
 		items = append(items, it)
 	}
 	if s.unplaced > 0 {

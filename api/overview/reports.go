@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
@@ -54,6 +55,8 @@ type Report struct {
 	BeaconUsable   int             `json:"beaconUsable,omitempty"`
 	// Chain summarizes the duties on the chain. It dates from the last time that this member was the leader.
 	Chain *beacon.Summary `json:"chain,omitempty"`
+	// Uses is added by [Reports].
+	Uses access.Uses `json:"uses,omitzero"`
 }
 
 // BeaconProblem says why a beacon node cannot be used.
@@ -87,7 +90,8 @@ type Conflict struct {
 // Reports keeps the last report of each member. Every node asks all other members, so that it can tell which are unreachable
 // even if there is no leader. A nil Reports contains no reports.
 type Reports struct {
-	own     func() Report
+	facts   func() Report
+	uses    func() access.Uses
 	members http.RoundTripper
 	last    atomic.Pointer[map[string]received]
 	// collected is called each time that all members have been asked for their reports.
@@ -104,7 +108,13 @@ type received struct {
 
 // NewReports creates an empty collection. It sends no requests until [Reports.Run] is called.
 func NewReports(own func() Report, members http.RoundTripper) *Reports {
-	return &Reports{own: own, members: members, collected: func() {}}
+	return &Reports{facts: own, uses: func() access.Uses { return access.Uses{} }, members: members, collected: func() {}}
+}
+
+func (r *Reports) own() Report {
+	report := r.facts()
+	report.Uses = r.uses()
+	return report
 }
 
 // ServeHTTP sends this node's report to another member.

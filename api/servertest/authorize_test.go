@@ -82,6 +82,7 @@ var routeRights = map[string]rights{
 	"GET /v1/audit":                                {"admin", nothing, nothing},
 	"GET /v1/tokens":                               {"admin", nothing, nothing},
 	"POST /v1/tokens":                              {"admin", nothing, nothing},
+	"POST /v1/tokens/extend":                       {"admin", nothing, nothing},
 	"DELETE /v1/tokens/{id}":                       {"admin", nothing, nothing},
 	"POST /v1/tokens/{id}/confirm":                 {"admin", nothing, nothing},
 	"GET /v1/restore":                              {"admin operator viewer", nothing, nothing},

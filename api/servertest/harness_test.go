@@ -53,14 +53,15 @@ var tokenRoles = []access.Role{access.RoleAdmin, access.RoleOperator, access.Rol
 // harness is a server on a fake node. It checks every answer against openapi.yaml.
 type harness struct {
 	*testing.T
-	node   *fakeNode
-	sealer *fakeSealer
-	server *httpserver.Server
-	cfg    api.Config
-	tokens map[access.Role]string
-	log    *logtest.Log
-	remote string
-	visits int
+	node    *fakeNode
+	sealer  *fakeSealer
+	server  *httpserver.Server
+	holders *access.Holders
+	cfg     api.Config
+	tokens  map[access.Role]string
+	log     *logtest.Log
+	remote  string
+	visits  int
 }
 
 func newHarness(t *testing.T, change ...func(*api.Config)) *harness {
@@ -87,7 +88,7 @@ func (h *harness) change(change ...func(*api.Config)) {
 	}
 	var err error
 	h.cfg.HTTP.Registry = prometheus.NewRegistry()
-	h.server, err = api.New(h.cfg)
+	h.server, h.holders, err = api.NewWithHolders(h.cfg)
 	require.NoError(h, err)
 	h.Cleanup(h.server.Stop)
 }

@@ -3846,7 +3846,10 @@ type Token struct {
 	// Expired By the clock of the answering node.
 	Expired bool      `json:"expired,omitempty,omitzero"`
 	Expires time.Time `json:"expires,omitempty,omitzero"`
-	ID      string    `json:"id"`
+
+	// Extended When the token was last extended.
+	Extended time.Time `json:"extended,omitempty,omitzero"`
+	ID       string    `json:"id"`
 
 	// MaxKeys Of the role pod.
 	MaxKeys    int      `json:"maxKeys,omitempty,omitzero"`
@@ -3864,6 +3867,14 @@ type Token struct {
 
 	// User Of the role user.
 	User string `json:"user,omitempty,omitzero"`
+}
+
+// TokenExtension defines model for TokenExtension.
+type TokenExtension struct {
+	// Expires The new expiry. Give either this or `neverExpires`.
+	Expires      time.Time `json:"expires,omitempty,omitzero"`
+	IDs          []string  `json:"ids"`
+	NeverExpires bool      `json:"neverExpires,omitempty,omitzero"`
 }
 
 // TokenList defines model for TokenList.
@@ -4820,6 +4831,9 @@ type PreviewStakeChangeJSONRequestBody = StakeOperation
 
 // CreateTokenJSONRequestBody defines body for CreateToken for application/json ContentType.
 type CreateTokenJSONRequestBody = NewToken
+
+// ExtendTokensJSONRequestBody defines body for ExtendTokens for application/json ContentType.
+type ExtendTokensJSONRequestBody = TokenExtension
 
 // CreateClusterControllerJSONRequestBody defines body for CreateClusterController for application/json ContentType.
 type CreateClusterControllerJSONRequestBody = Controller

@@ -139,3 +139,38 @@ func TestTokensCheckArgumentsFirst(t *testing.T) {
 	}
 	require.Empty(t, cluster.Requests())
 }
+
+func TestTokensAreExtended(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	cluster.RaiseFeatureLevel()
+	sh := at(cluster)
+	for _, args := range []string{"a --pod a --max-keys 1 -n one", "b --pod b --max-keys 1 -n two", "ci --role viewer"} {
+		got := sh.run(t, strings.Fields("tokens create --expires-in 10d "+args)...)
+		require.Zero(t, got.code, got.err)
+	}
+	ids := make(map[string]string)
+	daysLeft := func() map[string]int {
+		left := make(map[string]int)
+		for _, token := range listed(t, sh) {
+			ids[token.Name] = token.ID
+			left[token.Name] = int(max(time.Until(token.Expires), 0).Round(24*time.Hour).Hours() / 24)
+		}
+		return left
+	}
+	extend := func(args string) string {
+		got := sh.run(t, strings.Fields("tokens extend "+args)...)
+		require.Zero(t, got.code, got.err)
+		return got.out
+	}
+	extend("--all-pods -n one")
+	require.Equal(t, map[string]int{"a": 90, "b": 10, "ci": 10}, daysLeft())
+	require.Contains(t, extend("--all-pods --expires-in 30d"), "already valid for longer")
+	require.Equal(t, map[string]int{"a": 90, "b": 30, "ci": 10}, daysLeft())
+	require.Equal(t, 2, strings.Count(extend(ids["ci"]+" "+ids["b"]+" --expires-in 0"), "never"))
+
+	for _, args := range []string{"", ids["a"] + " --all-pods", ids["a"] + " -n one", "kst_00", "--all-pods --namespace="} {
+		require.Equal(t, ExitUsage, sh.run(t, strings.Fields("tokens extend "+args)...).code, args)
+	}
+	require.Contains(t, sh.run(t, "tokens", "extend", "--all-pods", "-n", "three").err, "no token of a pod matches")
+}

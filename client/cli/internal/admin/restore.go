@@ -171,8 +171,12 @@ func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 		if err != nil {
 			return err
 		}
+		state := "is active"
+		if t.Expired {
+			state = "is confirmed, but has expired: run keysteward tokens extend " + t.ID
+		}
 		if !f.Quiet {
-			fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("token %s (%s, role %s) is active", t.ID, t.Name, t.Role)))
+			fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("token %s (%s, role %s) %s", t.ID, t.Name, t.Role, state)))
 		}
 	}
 	return nil

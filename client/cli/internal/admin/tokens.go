@@ -25,10 +25,11 @@ var tokenRoles = []string{
 
 func TokensCommand(a *kit.App) *cobra.Command {
 	list := &tokensListFlags{}
+	extend := &tokensExtendFlags{}
 	revoke := &tokensRevokeFlags{}
 	confirm := &tokensConfirmFlags{}
 	return kit.Group("tokens", "Manage access tokens",
-		createTokenCommand(a), list.command(a),
+		createTokenCommand(a), list.command(a), extend.command(a),
 		revoke.command(a), confirm.command(a))
 }
 
@@ -284,9 +285,8 @@ token, but changes nothing and discloses no secret.
 }
 
 func (f *tokensRevokeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	if strings.HasPrefix(args[0], "kst_") {
-		return kit.Usagef("this is a token, not its ID: see keysteward tokens list for the ID. Revoke the token, " +
-			"because others can read command lines")
+	if err := rejectSecrets(args); err != nil {
+		return err
 	}
 	if err := f.cloud.revoke(ctx, c, args[0]); err != nil || f.Quiet {
 		return err

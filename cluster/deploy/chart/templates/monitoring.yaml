@@ -186,6 +186,19 @@ spec:
           annotations:
             summary: '{{ "The certificate of {{ $labels.subject }} on port {{ $labels.port }} expires soon" }}'
             description: See "Certificates" in docs/kubernetes.md.
+        - alert: KeystewardTokenEnds
+          expr: count by (namespace) (max by (namespace, id) (keysteward_token_expiry_timestamp_seconds{ {{- $own -}} })) > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: '{{ "Access tokens in use that expire soon or have expired: {{ $value }}" }}'
+            description: "`keysteward status` names them. Extend them with `keysteward tokens extend`, or revoke them."
+        - alert: KeystewardTokenExpired
+          expr: max by (namespace) (keysteward_attention{ {{- $own }},code="token-expired"}) > 0
+          labels: {severity: critical}
+          annotations:
+            summary: Validators miss their duties because their access tokens have expired
+            description: "`keysteward status` names the tokens. Extend them with `keysteward tokens extend`."
         - alert: KeystewardAuditFileFails
           expr: keysteward_audit_file_failing{ {{- $own -}} } == 1
           for: 10m
@@ -301,7 +314,7 @@ spec:
         - alert: KeystewardNeedsAttention
           expr: >-
             max by (namespace, code, severity) (
-            keysteward_attention{ {{- $own }},code!~"no-leader|restore-unconfirmed|member-sealed|member-disk|member-check|certificate-expiring|funds-low|deposits-waiting|seed-missing|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|signing-paused|keys-unserved|keys-lack-copies|signature-refused|pod-waiting|quarantine-unproven|kubernetes-cluster|kubernetes-credential"}
+            keysteward_attention{ {{- $own }},code!~"no-leader|restore-unconfirmed|member-sealed|member-disk|member-check|certificate-expiring|token-expiring|token-expired|funds-low|deposits-waiting|seed-missing|beacon-node|validator-slashed|key-runs-elsewhere|duties-missed|keys-idle|signing-paused|keys-unserved|keys-lack-copies|signature-refused|pod-waiting|quarantine-unproven|kubernetes-cluster|kubernetes-credential"}
             and on (namespace, pod) (keysteward_leader{ {{- $own -}} } == 1)) > 0
           for: 5m
           annotations:

@@ -1,0 +1,43 @@
+package access
+
+import (
+	"crypto/sha256"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+type tokenHash = [sha256.Size]byte
+
+// accessToken is a token of the token file or of the replicated state.
+type accessToken struct {
+	caller Caller
+	// created is zero for a token of the file, extended is zero if it never was, and expires is zero if it never does.
+	created, extended, expires time.Time
+	suspended                  bool
+}
+
+func storedToken(t *fsmpb.Token) accessToken {
+	caller := Caller{
+		Name: t.GetName(), Role: Role(t.GetRole()), Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Pools: t.GetPools(),
+		Method: byToken, Credential: t.GetId(),
+	}
+	return accessToken{
+		caller: caller.forPod(t.GetPod(), int(t.GetMaxKeys())), suspended: t.GetSuspended(),
+		created: timeOf(t.GetCreatedWallMs()), extended: timeOf(t.GetExtendedWallMs()), expires: timeOf(t.GetExpiresWallMs()),
+	}
+}
+
+func timeOf(wallMs int64) time.Time {
+	if wallMs == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(wallMs)
+}
+
+func (t accessToken) hasExpired(now time.Time) bool {
+	return !t.expires.IsZero() && !now.Before(t.expires)
+}
+
+// String names the token in errors.
+func (t accessToken) String() string { return "token " + t.caller.Name + t.caller.OfPod() }

@@ -1,0 +1,110 @@
+package access
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+)
+
+const (
+	// noticeShare makes the last sixth of a credential's life the time in which its expiry is announced.
+	noticeShare = 6
+	// inUseShare makes a token count as in use for a third of its life after each request. With 90 days, that covers a monthly job.
+	inUseShare = 3
+	// shortLife is the longest life of a token that is meant to run out, such as one for a day's work.
+	shortLife = 24 * time.Hour
+	// fileTokenLife is assumed for the tokens of the token file, which does not say when they were created.
+	fileTokenLife = 90 * 24 * time.Hour
+	// dutyGap is the longest time between two requests of a running validator client. It is more than an epoch.
+	dutyGap = 10 * time.Minute
+)
+
+// ExpiringToken is an access token that is still needed, and that has expired or is in the last sixth of its life.
+type ExpiringToken struct {
+	// Caller has the token's name and limits. Its Credential is the token's ID.
+	Caller Caller
+	// Notice is when the last sixth of the token's life began.
+	Notice, Expires time.Time
+	// InFile means that the token is from the token file, and not from the replicated state.
+	InFile bool
+	// StopsDuties means that the token has expired and a validator still sends it.
+	StopsDuties bool
+}
+
+// ExpiringTokens returns the tokens that need to be extended or revoked, in the order of their expiry.
+func (g *Gate) ExpiringTokens(view *fsm.View, now time.Time) (list []ExpiringToken) {
+	uses := g.uses.all()
+	for t := range g.accessTokens(view) {
+		use := uses[t.caller.Credential]
+		if t.expires.IsZero() || t.suspended || now.Before(t.notice()) || !t.isNeeded(use, now) {
+			continue
+		}
+		t.caller.state = g.state
+		list = append(list, ExpiringToken{
+			Caller: t.caller, Notice: t.notice(), Expires: t.expires, InFile: t.caller.Method == byTokenFile,
+			StopsDuties: t.hasExpired(now) && !use.ByValidator.Before(t.expires) && now.Sub(use.ByValidator) < dutyGap,
+		})
+	}
+	slices.SortFunc(list, func(a, b ExpiringToken) int {
+		return cmp.Or(a.Expires.Compare(b.Expires), cmp.Compare(a.Caller.Name, b.Caller.Name),
+			cmp.Compare(a.Caller.Credential, b.Caller.Credential))
+	})
+	return list
+}
+
+// accessTokens iterates over the tokens of the token file and of the state. If both have a token, the file's entry counts.
+func (g *Gate) accessTokens(view *fsm.View) iter.Seq[accessToken] {
+	return func(yield func(accessToken) bool) {
+		inFile := g.cfg.Tokens.all()
+		for _, t := range inFile {
+			if !yield(t) {
+				return
+			}
+		}
+		for t := range view.Tokens("") {
+			if _, hidden := inFile[tokenHash(t.GetSha256())]; !hidden && !yield(storedToken(t)) {
+				return
+			}
+		}
+	}
+}
+
+// life is the time from the token's creation, or from its last extension, to its expiry.
+func (t accessToken) life() time.Duration {
+	if t.created.IsZero() {
+		return fileTokenLife
+	}
+	return t.expires.Sub(cmp.Or(t.extended, t.created))
+}
+
+func (t accessToken) notice() time.Time { return t.expires.Add(-t.life() / noticeShare) }
+
+// isNeeded reports whether the token's expiry would surprise somebody. A pod's token counts as in use until it expires,
+// because a pod that is stopped now needs it at its next start.
+func (t accessToken) isNeeded(use TokenUse, now time.Time) bool {
+	inUse := func(last time.Time) bool { return now.Sub(last) < max(t.life()/inUseShare, dutyGap) }
+	switch {
+	case t.caller.Role == RolePod:
+		return inUse(t.expires) || inUse(use.Last)
+	case t.expires.Sub(t.created) <= shortLife:
+		return inUse(use.ByValidator)
+	}
+	return inUse(use.Last)
+}
+
+// MayServe reports whether validators with this token could be pods of the named pool.
+func (t ExpiringToken) MayServe(view *fsm.View, pool string) bool {
+	namespaces := t.Caller.Namespaces
+	if pod := t.Caller.Pod; pod != nil {
+		if pools := view.PoolsOfPod(pod.Namespace, pod.Name); len(pools) > 0 {
+			return slices.Contains(pools, pool)
+		}
+		namespaces = []string{pod.Namespace}
+	}
+	named := poolsByNamespace(view)
+	reaches := func(namespace string) bool { return slices.Contains(named.reachedFrom(namespace), pool) }
+	return t.Caller.InPool(pool) && (len(namespaces) == 0 || slices.ContainsFunc(namespaces, reaches))
+}

@@ -1,0 +1,171 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// maxNamedTokens is how many tokens an item names.
+const maxNamedTokens = 5
+
+// tokenGroup has the tokens that share an attention item, in the order of their expiry.
+type tokenGroup []access.ExpiringToken
+
+// tokenItems returns the items about expiring tokens. The tokens of pods are often created together, so those with the same
+// namespace, pools and state share one item.
+func (s *snapshot) tokenItems() (items []item) {
+	type groupKey struct {
+		id, namespace, pools string
+		expired, stopsDuties bool
+	}
+	groups := make(map[groupKey]tokenGroup)
+	for _, t := range s.tokens {
+		key := groupKey{id: t.Caller.Credential}
+		if pod := t.Caller.Pod; pod != nil {
+			key = groupKey{
+				namespace: pod.Namespace, pools: strings.Join(t.Caller.Pools, ","), expired: !s.at.Before(t.Expires), stopsDuties: t.StopsDuties,
+			}
+		}
+		groups[key] = append(groups[key], t)
+	}
+	for _, g := range groups {
+		items = append(items, g.item(s.at))
+	}
+	return items
+}
+
+func (g tokenGroup) item(now time.Time) item {
+	first := g[0]
+	expired := !now.Before(first.Expires)
+	it := item{
+		code: "token-expiring", object: first.Caller.Credential, since: first.Notice, concerns: g.concerns,
+		title:  g.subject() + g.choose(" expires soon", " expire soon"),
+		text:   g.choose("It expires", "The first of "+g.names()+" expires") + " at " + timeText(first.Expires) + ".",
+		action: g.action(), command: g.command(expired),
+	}
+	if expired {
+		it.since = first.Expires
+		it.title = g.subject() + g.choose(" has expired", " have expired")
+		it.text = g.choose("It expired", "The first of "+g.names()+" expired") + " at " + timeText(first.Expires) + "."
+	}
+	switch {
+	case first.StopsDuties:
+		it.code = "token-expired"
+		it.text += " Validators still send " + g.choose("it", "them") + ", and miss their duties."
+	case first.Caller.Pod != nil:
+		it.text += " A pod cannot sign without a valid token."
+	default:
+		it.text += " It was in use lately."
+	}
+	return it
+}
+
+// choose returns the wording for one token or that for several.
+func (g tokenGroup) choose(one, several string) string {
+	if len(g) == 1 {
+		return one
+	}
+	return several
+}
+
+func (g tokenGroup) subject() string {
+	c := g[0].Caller
+	if len(g) == 1 {
+		return "Token " + c.Name + c.OfPod()
+	}
+	return fmt.Sprintf("%d tokens of pods in namespace %s", len(g), c.Pod.Namespace)
+}
+
+func (g tokenGroup) names() string {
+	var names []string
+	for _, t := range g[:min(len(g), maxNamedTokens)] {
+		names = append(names, t.Caller.Name)
+	}
+	if len(g) > maxNamedTokens {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(g)-maxNamedTokens)
+	}
+	return strings.Join(names, ", ")
+}
+
+func (g tokenGroup) action() string {
+	if g[0].InFile {
+		return "Change its expiry in the file of --token-hashes on every node, or remove it there if it is no longer needed."
+	}
+	return g.choose("Extend it: its holder needs no change. If it is no longer needed, revoke it.",
+		"Extend them: their holders need no change. Revoke those that are no longer needed.")
+}
+
+// command returns the command that extends the tokens. Only the tokens of pods in one namespace can be too many to name.
+func (g tokenGroup) command(expired bool) string {
+	words := []string{"keysteward", "tokens", "extend"}
+	switch {
+	case g[0].InFile:
+		return ""
+	case len(g) <= maxNamedTokens:
+		for _, t := range g {
+			words = append(words, t.Caller.Credential)
+		}
+	case expired:
+		words = append(words, "--all-pods", "--namespace", g[0].Caller.Pod.Namespace, "--include-expired")
+	default:
+		words = append(words, "--all-pods", "--namespace", g[0].Caller.Pod.Namespace)
+	}
+	return shell(words...)
+}
+
+// concerns shows a limited caller the item about its own token, and the items about pods that it sees.
+func (g tokenGroup) concerns(c *access.Caller) bool {
+	return !slices.ContainsFunc(g, func(t access.ExpiringToken) bool {
+		pod := t.Caller.Pod
+		return c.Key() != t.Caller.Key() && (pod == nil || !c.Sees(pod.Namespace, pod.Name))
+	})
+}
+
+// blameTokens rewrites the advice of an item about a pool that lacks clients, if expired tokens keep its pods out.
+func (s *snapshot) blameTokens(it *item, view *fsm.View, pool string) {
+	var refused tokenGroup
+	for _, t := range s.tokens {
+		if t.StopsDuties && t.MayServe(view, pool) {
+			refused = append(refused, t)
+		}
+	}
+	if len(refused) == 0 {
+		return
+	}
+	it.text += " Its pods are refused with " + refused.choose("an expired token", "expired tokens") + "."
+	it.action = "Extend the expired " + refused.choose("token ", "tokens ") + refused.names() + "."
+	it.command = "keysteward tokens list --state expired"
+	if len(refused) <= maxNamedTokens && !slices.ContainsFunc(refused, func(t access.ExpiringToken) bool { return t.InFile }) {
+		it.command = refused.command(true)
+	}
+}
+
+// clientCertificateItems returns one item for each expiring certificate that validators send, even if several members got it.
+func (s *snapshot) clientCertificateItems() (items []item) {
+	bySerial := make(map[string]access.CertificateUse)
+	for _, m := range s.cluster.Members {
+		// The last report of an unreachable member is never replaced, so its certificates would stay listed.
+		if m.State == wire.MemberStateUnreachable {
+			continue
+		}
+		for _, c := range s.reports[m.ID].Uses.Certificates {
+			bySerial[c.Serial] = c
+		}
+	}
+	for _, c := range bySerial {
+		items = append(items, item{
+			code: "client-certificate", object: c.Serial, title: "Validator client " + c.Name + " needs a new certificate",
+			text:   "Its client certificate is valid until " + timeText(c.Expires) + ". It gets no signatures after that.",
+			action: "Issue a new one, for example with keysteward tls client, and restart the program that sends it.",
+		})
+	}
+	return items
+}
+
+func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -1,0 +1,254 @@
+package servertest
+
+import (
+	"context"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/json"
+	"fmt"
+	"math/big"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+)
+
+const oneDay = 24 * time.Hour
+
+// tokenOfPod creates a token for a pod in the namespace "staking" that is valid for 90 days.
+func (h *harness) tokenOfPod(pod string, pools ...string) string {
+	token, body := newToken(h.T, func(b *wire.NewToken) {
+		*b = wire.NewToken{
+			Name: "of-" + pod, Role: wire.TokenRolePod, Namespaces: []string{"staking"}, Pod: pod, MaxKeys: 1, Pools: pools,
+			Sha256: b.Sha256, Expires: time.Now().Add(90 * oneDay),
+		}
+	})
+	read[wire.Token](h.T, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body))
+	return token
+}
+
+// askSigner authenticates a request as the remote signer does.
+func (h *harness) askSigner(as requestOption) error {
+	r := httptest.NewRequestWithContext(h.Context(), http.MethodGet, "/", nil)
+	as(r)
+	_, err := h.holders.Authenticate(r)
+	return err
+}
+
+func (h *harness) extend(extension wire.TokenExtension) *httptest.ResponseRecorder {
+	body, err := json.Marshal(extension)
+	require.NoError(h, err)
+	return h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/extend", string(body))
+}
+
+// withReports exchanges reports with the given other members for a few seconds.
+func (h *harness) withReports(own overview.Report, others inProcess) (reports *overview.Reports, exchange func()) {
+	own.ID = "node-a"
+	reports = overview.NewReports(func() overview.Report { return own }, others)
+	h.change(func(c *api.Config) { c.Overview.Reports = reports })
+	return reports, func() {
+		ctx, cancel := context.WithTimeout(h.Context(), 3*time.Second)
+		defer cancel()
+		reports.Run(ctx, h.node.Status)
+	}
+}
+
+func TestTokenOfAPodIsAnnouncedAndExtended(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		token := h.tokenOfPod("v1")
+		id := idOfToken(token)
+		expires := time.Now().Add(90 * oneDay)
+		h.pass(75*oneDay - time.Second)
+		h.needs("")
+		require.Zero(h, h.metric("token_expiry_timestamp_seconds", id))
+		h.pass(time.Second)
+		it := h.needs("token-expiring", h.limited(access.RoleViewer, []string{"staking"}, nil))[0]
+		require.Equal(h, "Token of-v1 of pod staking/v1 expires soon", it.Title)
+		require.Equal(h, "keysteward tokens extend "+id, it.Command)
+		require.EqualValues(h, expires.Unix(), h.metric("token_expiry_timestamp_seconds", id))
+		h.needs("", h.limited(access.RoleViewer, []string{"other"}, nil))
+
+		h.pass(15 * oneDay)
+		require.Contains(h, h.needs("token-expiring")[0].Title, "has expired")
+		require.ErrorContains(h, h.askSigner(bearing(token)), "token of-v1 of pod staking/v1 expired at "+
+			expires.UTC().Format(time.RFC3339)+": an admin can extend it with keysteward tokens extend "+id)
+		h.needs("token-expired")
+
+		extension := wire.TokenExtension{IDs: []string{id}, Expires: time.Now().Add(60 * oneDay)}
+		extended := read[wire.TokenList](h.T, h.extend(extension))
+		require.WithinDuration(h, time.Now(), extended.Tokens[0].Extended, time.Second)
+		require.NoError(h, h.askSigner(bearing(token)))
+		h.pass(50*oneDay - time.Second)
+		require.Equal(h, extended, read[wire.TokenList](h.T, h.extend(extension)), "a repetition changes nothing")
+		h.needs("")
+		h.pass(time.Minute)
+		h.needs("token-expiring")
+		h.pass(30 * oneDay)
+		h.needs("") // No pod has missed it for a third of its life.
+	})
+}
+
+func TestTokensOfPodsShareAnItem(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		for i := range 7 {
+			h.tokenOfPod(fmt.Sprint("v", i))
+		}
+		h.pass(80 * oneDay)
+		items := h.needs("token-expiring")
+		require.Len(h, items, 1)
+		require.Contains(h, items[0].Text, "of-v0, of-v1, of-v2, of-v3, of-v4 and 2 more")
+		require.Equal(h, "keysteward tokens extend --all-pods --namespace staking", items[0].Command)
+		h.node.restored()
+		h.needs("restore-unconfirmed")
+	})
+}
+
+func TestOnlyLongLivedTokensInUseAreAnnounced(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		use := func(token string) { require.Equal(h, http.StatusOK, h.get("/v1/cluster", bearing(token)).Code) }
+		expires := time.Now().Add(90 * oneDay)
+		h.state("unused", access.RoleViewer, expires)
+		use(h.state("abandoned", access.RoleViewer, expires))
+		monthly := h.state("monthly", access.RoleViewer, expires, "team")
+		login := h.state("login", access.RoleAdmin, time.Now().Add(12*time.Hour))
+		h.pass(11 * time.Hour)
+		use(login)
+		h.needs("")
+		h.pass(60 * oneDay)
+		use(monthly)
+		h.pass(15 * oneDay)
+		items := h.needs("token-expiring")
+		require.Len(h, items, 1)
+		require.Equal(h, "Token monthly expires soon", items[0].Title)
+		h.needs("token-expiring", bearing(monthly))
+		h.needs("", h.limited(access.RoleViewer, []string{"team"}, nil))
+		h.revoke(monthly)
+		h.needs("")
+	})
+}
+
+func TestTokenOfTheFileIsAnnounced(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		token, hash := access.NewToken()
+		file := filepath.Join(h.TempDir(), "tokens.json")
+		text := fmt.Sprintf(`{"tokens":[{"name":"a","role":"viewer","sha256":%q,"expires":%q}]}`,
+			hash, time.Now().Add(16*oneDay).Format(time.RFC3339))
+		require.NoError(h, os.WriteFile(file, []byte(text), 0o600))
+		tokens, err := access.OpenTokens(file, nil)
+		require.NoError(h, err)
+		h.change(func(c *api.Config) { c.Access.Tokens = tokens })
+		require.Empty(h, h.overview(bearing(token)).Attention.Items)
+		h.pass(oneDay)
+		it := h.overview(bearing(token)).Attention.Items[0]
+		require.Contains(h, it.Action, "--token-hashes")
+		require.Empty(h, it.Command)
+	})
+}
+
+func TestMembersPassOnTheUsesOfTokens(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		token := h.state("ci", access.RoleViewer, time.Now().Add(90*oneDay))
+		h.pass(80 * oneDay)
+		reports, _ := h.withReports(overview.Report{}, http.NotFound)
+		h.get("/v1/cluster", bearing(token))
+		// In each round a node without memory hears only from the node of the round before.
+		for range 2 {
+			w := httptest.NewRecorder()
+			reports.ServeHTTP(w, nil)
+			other := read[overview.Report](h.T, w)
+			other.ID = "node-b"
+			var exchange func()
+			reports, exchange = h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
+				if r.Host == "c:7500" {
+					http.NotFound(w, r)
+					return
+				}
+				_ = json.NewEncoder(w).Encode(other) //nolint:errchkjson // the test fails without the report
+			})
+			h.needs("")
+			exchange()
+			h.needs("token-expiring")
+		}
+	})
+}
+
+func TestUnservedKeysNameTheExpiredToken(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		token := h.tokenOfPod("v1", "default")
+		h.pass(90*oneDay + time.Second)
+		coverage := []shares.Coverage{{Pool: "default", Unserved: 2}, {Pool: "other", Unserved: 2}}
+		_, exchange := h.withReports(overview.Report{Coverage: coverage}, http.NotFound)
+		exchange()
+		h.pass(time.Minute)
+		require.Contains(h, h.needs("keys-unserved token-expiring")[0].Action, "Add pods", "no pod sends the token")
+		require.Error(h, h.askSigner(bearing(token)))
+		items := h.needs("token-expired keys-unserved")
+		require.Equal(h, "Extend the expired token of-v1.", items[1].Action)
+		require.Equal(h, "keysteward tokens extend "+idOfToken(token), items[1].Command)
+		require.Contains(h, items[2].Action, "Add pods", "the token is not valid for this pool")
+	})
+}
+
+func TestCertificateOfAValidatorIsAnnounced(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		as := withCertificate(&x509.Certificate{
+			SerialNumber: big.NewInt(7), Subject: pkix.Name{CommonName: "uid-1", Organization: []string{"keysteward:operator"}},
+			NotBefore: time.Now(), NotAfter: time.Now().Add(90 * oneDay),
+		})
+		_, exchange := h.withReports(overview.Report{}, http.NotFound)
+		for _, step := range []struct {
+			after time.Duration
+			codes string
+		}{{74 * oneDay, ""}, {oneDay, "client-certificate"}} {
+			h.pass(step.after)
+			require.NoError(h, h.askSigner(as))
+			exchange()
+			h.needs(step.codes)
+		}
+		h.pass(10 * time.Minute)
+		exchange()
+		h.needs("")
+	})
+}
+
+func TestInvalidExtensionsAreRefused(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	ids := []string{idOfToken(h.state("ci", access.RoleViewer, time.Now().Add(time.Hour)))}
+	forever := wire.TokenExtension{IDs: ids, NeverExpires: true}
+	require.Contains(t, h.extend(forever).Body.String(), "upgrade all members")
+	h.node.RaiseFeatureLevel()
+	for _, c := range []struct {
+		field     string
+		extension wire.TokenExtension
+	}{
+		{"ids", wire.TokenExtension{IDs: []string{}, NeverExpires: true}},
+		{"ids", wire.TokenExtension{IDs: []string{"ci"}, NeverExpires: true}},
+		{"expires", wire.TokenExtension{IDs: ids}},
+		{"expires", wire.TokenExtension{IDs: ids, Expires: time.Now().Add(-time.Second)}},
+		{"expires", wire.TokenExtension{IDs: ids, Expires: time.Now().Add(oneDay), NeverExpires: true}},
+	} {
+		requireProblem(t, h.extend(c.extension), http.StatusBadRequest, problem.InvalidField, c.field)
+	}
+	requireProblem(t, h.extend(wire.TokenExtension{IDs: []string{"0000000000000000"}, NeverExpires: true}),
+		http.StatusNotFound, problem.NotFound, "")
+	require.Zero(t, read[wire.TokenList](t, h.extend(forever)).Tokens[0].Expires)
+}
