@@ -78,7 +78,7 @@ func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 		if t.caller.Method == byTokenFile {
 			advice = "change its expiry in the servers' --token-hashes"
 		}
-		return g.Deny(remote, "expired-token", challenge(`, error="invalid_token"`,
+		return g.Deny(remote, expiredToken, challenge(`, error="invalid_token"`,
 			fmt.Sprintf("%s expired at %s: %s", t, t.expires.UTC().Format(time.RFC3339), advice)))
 	}
 	return nil

@@ -1,7 +1,6 @@
 // Package access authenticates and authorizes callers: access tokens (tokenfile.go), client
 // certificates (certificate.go), pod tokens (podtoken.go, podrules.go), roles and limits
-// (permit.go, caller.go), browser sessions (session.go), limits on wrong tokens (logins.go), and
-// credentials that expire while they are in use (expiry.go, uses.go).
+// (permit.go, caller.go), browser sessions (session.go), and limits on wrong tokens (logins.go).
 // Every request passes the [Gate].
 package access
 
@@ -78,7 +77,6 @@ type Gate struct {
 	// requestLimit limits the requests of each caller, and is nil if there is no limit. logins limits wrong tokens.
 	requestLimit *ratelimit.Buckets
 	logins       *logins
-	uses         *useTable
 
 	denied *prometheus.CounterVec // denied counts denied requests by reason.
 	// logLimit limits the log messages about denied requests. unlogged counts the messages that were omitted since the last
@@ -88,6 +86,8 @@ type Gate struct {
 
 	cookies *Cookies
 	origins http.CrossOriginProtection
+
+	uses *useTable // uses decides which expiring credentials are announced.
 }
 
 // NewGate creates a gate that accepts the access tokens in the token file and in the replicated state.
@@ -189,9 +189,14 @@ const unknownToken = "unknown-token"
 // rate limit error instead, which does not match.
 var ErrUnknownToken = errors.New("unknown token")
 
+const expiredToken = "expired-token"
+
+// ErrExpiredToken matches the error for an access token that has expired.
+var ErrExpiredToken = errors.New("expired token")
+
 // Is implements the interface of errors.Is.
 func (r *deniedRequest) Is(target error) bool {
-	return target == ErrUnknownToken && r.reason == unknownToken
+	return target == ErrUnknownToken && r.reason == unknownToken || target == ErrExpiredToken && r.reason == expiredToken
 }
 
 // Deny counts a denied request and returns its error. [Gate.LogDenied] logs that error when the request is answered.

@@ -162,7 +162,7 @@ func (s *snapshot) clientCertificateItems() (items []item) {
 		items = append(items, item{
 			code: "client-certificate", object: c.Serial, title: "Validator client " + c.Name + " needs a new certificate",
 			text:   "Its client certificate is valid until " + timeText(c.Expires) + ". It gets no signatures after that.",
-			action: "Issue a new one, for example with keysteward tls client, and restart the program that sends it.",
+			action: "Issue a new one, for example with keysteward tls client, and replace the files. signer-proxy reloads them.",
 		})
 	}
 	return items

@@ -85,6 +85,7 @@ func TestTokenOfAPodIsAnnouncedAndExtended(t *testing.T) {
 		require.ErrorContains(h, h.askSigner(bearing(token)), "token of-v1 of pod staking/v1 expired at "+
 			expires.UTC().Format(time.RFC3339)+": an admin can extend it with keysteward tokens extend "+id)
 		h.needs("token-expired")
+		require.Contains(h, h.get("/ui/overview").Body.String(), "Token of-v1 of pod staking/v1 has expired")
 
 		extension := wire.TokenExtension{IDs: []string{id}, Expires: time.Now().Add(60 * oneDay)}
 		extended := read[wire.TokenList](h.T, h.extend(extension))
