@@ -72,6 +72,16 @@ func TestKnownPodDoesNotWaitForKubernetes(t *testing.T) {
 	require.Equal(t, http.StatusOK, newHarness(t).do(http.MethodPost, signPath, syncMessage, bearer("eyJ.a.b")).Code)
 }
 
+func TestExpiredTokenIsNamed(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	token := h.token(&fsmpb.Token{Name: "old", Role: "operator", ExpiresWallMs: 1000})
+	answer := h.do(http.MethodPost, "/api/v1/eth2/sign/"+heldKey, syncMessage, as("1", token))
+	require.Equal(t, http.StatusUnauthorized, answer.Code)
+	require.Regexp(t, `token \S+ expired at 1970-01-01T00:00:01Z`, answer.Body.String())
+	require.Equal(t, "expired-token", h.signer.failed[0].Reason)
+}
+
 func TestGreetingHasATokenVerifiedAndTellsNothing(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)

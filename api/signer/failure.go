@@ -81,6 +81,8 @@ func classify(r *http.Request, err error) (status int, reason string) {
 	var invalid *message.Error
 	var denied *problem.Problem
 	switch {
+	case errors.Is(err, access.ErrExpiredToken):
+		return http.StatusUnauthorized, "expired-token"
 	case errors.As(err, &denied):
 		if denied.Kind.Status != http.StatusUnauthorized && denied.Kind.Status != http.StatusForbidden {
 			// Kubernetes is unreachable, or the address has sent too many wrong tokens.
