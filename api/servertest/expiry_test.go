@@ -77,7 +77,7 @@ func TestTokenOfAPodIsAnnouncedAndExtended(t *testing.T) {
 		it := h.needs("token-expiring", h.limited(access.RoleViewer, []string{"staking"}, nil))[0]
 		require.Equal(h, "Token of-v1 of pod staking/v1 expires soon", it.Title)
 		require.Equal(h, "keysteward tokens extend "+id, it.Command)
-		require.EqualValues(h, expires.Unix(), h.metric("token_expiry_timestamp_seconds", id))
+		require.InDelta(h, expires.Unix(), h.metric("token_expiry_timestamp_seconds", id), 0)
 		h.needs("", h.limited(access.RoleViewer, []string{"other"}, nil))
 
 		h.pass(15 * oneDay)
@@ -180,7 +180,7 @@ func TestMembersPassOnTheUsesOfTokens(t *testing.T) {
 					http.NotFound(w, r)
 					return
 				}
-				_ = json.NewEncoder(w).Encode(other) //nolint:errchkjson // the test fails without the report
+				_ = json.NewEncoder(w).Encode(other)
 			})
 			h.needs("")
 			exchange()
