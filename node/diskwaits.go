@@ -1,6 +1,8 @@
 package node
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -58,6 +60,25 @@ func (w *diskWaits) wasSlow(within time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return time.Since(w.lastSlow) < within
+}
+
+// hangFactor is the number of heartbeat timeouts after which a disk that does not answer makes a node not ready.
+const hangFactor = 4
+
+var errDiskHangs = errors.New("the member's disk hangs")
+
+// DiskHangs returns an error while this node's disk has not answered for so long that the node should serve no client. That
+// takes four heartbeat timeouts, or one on a leader that has given way.
+func (n *Node) DiskHangs() error {
+	waited := n.waits.longest()
+	limit := hangFactor * n.cfg.HeartbeatTimeout
+	if n.trans.isSilenced(n.raft.CurrentTerm()) {
+		limit = n.cfg.HeartbeatTimeout
+	}
+	if waited < limit {
+		return nil
+	}
+	return fmt.Errorf("disk of %s hangs: no answer for %v (docs/runbook.md#a-disk-hangs)", n.cfg.DataDir, waited.Round(100*time.Millisecond))
 }
 
 // diskLog is the Raft log on disk.

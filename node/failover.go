@@ -28,7 +28,7 @@ import (
 //
 //	following → leader down    An incoming Raft connection closes, and the leader's port then refuses a connection
 //	                           (checkLeader). A timeout is not a refusal. Or the leader announces that it has given way
-//	                           because its disk hangs (giveway.go), which counts as a refusal.
+//	                           (giveway.go), which counts as a refusal.
 //	leader down → yielding     The node grants a pre-vote (grant).
 //	yielding → leader down     T/4 passes without a further grant.
 //	leader down → finished     A majority of all voters, counting this node, grants its pre-vote (gatherMajority). The

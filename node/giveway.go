@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,28 +11,34 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// This file replaces a leader whose disk hangs. Such a leader commits nothing, but the library sends its heartbeats from
-// goroutines that never touch the disk, so no follower would begin an election. The leader cannot transfer leadership
-// either, because that needs Raft's main loop, which may be waiting for the disk. T stands for the heartbeat timeout below.
+// This file replaces a leader that keeps its lease but cannot commit in time. T stands for the heartbeat timeout below. There
+// are two such troubles:
+//
+//	disk   An operation on the leader's disk has waited for T. The library sends heartbeats from goroutines that never
+//	       touch the disk, so no follower would begin an election.
+//	late   The leader lacks processor time, or its network loses packets. Enough heartbeats get through to prevent an
+//	       election, but no majority answers them promptly (lateness.go), and a commit takes several such delays.
+//
+// A leadership transfer does not help, because it needs Raft's main loop, which may be waiting for the disk.
 //
 // Within one term, a leader is in one of these states:
 //
-//	leading    No operation on its disk has waited for T.
-//	asking     An operation has waited for T. The leader asks the other voters to make a test write, round after round.
+//	leading    It has neither trouble.
+//	asking     It has a trouble, and asks the other voters whether they would do better (selfcheck.go), round after round.
 //	gave way   Its transport sends no more entries or heartbeats of this term, and its session has ended.
 //
 // The transitions are:
 //
-//	leading → asking    An operation has waited for T.
-//	asking → leading    The operation ends.
-//	asking → gave way   Enough voters for a majority without the leader confirm that their disks are fast, and the
-//	                    operation still waits. The leader announces this, and the followers begin an early election
-//	                    (failover.go). If the announcement is lost, their heartbeat timeouts begin the election.
+//	leading → asking    A trouble begins.
+//	asking → leading    The trouble ends.
+//	asking → gave way   Enough voters for a majority without the leader confirm, and the trouble lasts. The leader
+//	                    announces this, and the followers begin an early election (failover.go). If the announcement is
+//	                    lost, their heartbeat timeouts begin the election.
 //
 // These invariants hold:
 //
-//  1. A leader gives way only to a majority that can write. A voter confirms only if none of its operations, including the
-//     test write, took T/2 during the last 2T. So leadership stays where it is if all disks are slow.
+//  1. A leader gives way only to a majority that does not have its trouble. So leadership stays where it is if all disks,
+//     all processors or all links are slow.
 //  2. Giving way is final for the term. Raft's lease makes the node a follower as soon as its main loop runs again.
 //
 // Raft's safety depends on none of this: to the other members, the leader looks like one that has crashed.
@@ -41,51 +46,71 @@ import (
 // These markers take the place of the sender's address in a pre-vote request, like leaderDownAddress. A member that runs an
 // older version passes such a request to Raft, which denies it.
 const (
-	// testWriteAddress marks the leader's question "is your disk fast?".
-	testWriteAddress = "asks-for-a-test-write"
+	// diskQuestionAddress marks the leader's question "is your disk fast?".
+	diskQuestionAddress = "asks-about-disk"
+	// lateQuestionAddress marks the leader's question "are your disk, your process and your links to the others fast?".
+	lateQuestionAddress = "asks-about-delays"
+	// pingAddress marks a request that is granted at once.
+	pingAddress = "measures-the-round-trip"
 	// gaveWayAddress marks the leader's announcement that it has given way.
 	gaveWayAddress = "leader-gave-way"
 )
 
-const (
-	// announcements is how often a leader announces that it has given way. A heartbeat that arrives after one announcement
-	// cancels it, so one would not be enough.
-	announcements = 4
-	// hangFactor is the number of heartbeat timeouts after which a disk that does not answer makes a node not ready.
-	hangFactor = 4
-)
+// announcements is how often a leader announces that it has given way. A heartbeat that arrives after one announcement
+// cancels it, so one would not be enough.
+const announcements = 4
+
+var errGaveWay = errors.New("this node has given up leadership")
+
+// trouble is a reason why a leader cannot commit in time.
+type trouble struct {
+	// cause is the label of the metric.
+	cause string
+	// reason is the text for the log.
+	reason string
+	// question marks the request that asks other voters whether they have the same trouble.
+	question string
+}
 
 var (
-	errGaveWay   = errors.New("this node has given up leadership because its disk hangs")
-	errDiskHangs = errors.New("the member's disk hangs")
+	diskTrouble = &trouble{"disk", "the disk of the data folder is slow or hangs", diskQuestionAddress}
+	lateTrouble = &trouble{"late", "heartbeats are late: this node lacks processor time, or its network loses packets", lateQuestionAddress}
 )
 
-// giveWayIfDiskHangs returns when this leader has given way, or when the context ends.
-func (n *Node) giveWayIfDiskHangs(ctx context.Context) {
-	limit := n.cfg.HeartbeatTimeout
-	for sleep.For(ctx, limit/10) == nil {
-		if n.waits.longest() < limit {
-			continue
-		}
+// giveWayInTrouble returns when this leader has given way, or when the context ends.
+func (n *Node) giveWayInTrouble(ctx context.Context) {
+	for sleep.For(ctx, n.cfg.HeartbeatTimeout/10) == nil {
 		term := n.raft.CurrentTerm()
-		if !n.othersCanWrite(ctx, term) {
+		found := n.troubleIn(term)
+		if found == nil || !n.othersDoBetter(ctx, found, term) {
 			continue
 		}
-		waited := n.waits.longest()
-		if waited < limit || n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
+		if n.troubleIn(term) != found || n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
 			continue
 		}
 		n.trans.silenceTerm(term)
-		n.metrics.gaveWay.Inc()
-		n.log.Error("disk hangs: giving up leadership", "folder", n.cfg.DataDir, "waited", waited.Round(time.Millisecond), "term", term)
 		n.spawn(func() { n.announceGaveWay(n.ctx, term) })
+		n.metrics.gaveWay.WithLabelValues(found.cause).Inc()
+		n.log.Error("giving up leadership", "reason", found.reason, "term", term)
 		return
 	}
 }
 
-// othersCanWrite reports whether the other voters could do better than this leader: a majority of all voters is among them
-// and has fast disks, and not all of them are sealed.
-func (n *Node) othersCanWrite(ctx context.Context, term uint64) bool {
+// troubleIn returns the trouble that the leader of the term has now, or nil.
+func (n *Node) troubleIn(term uint64) *trouble {
+	if n.waits.longest() >= n.cfg.HeartbeatTimeout {
+		return diskTrouble
+	}
+	others, quorum := n.votersWithout(raft.ServerID(n.ID()))
+	if n.trans.lateness.lacksMajority(others, quorum-1, term, time.Now()) {
+		return lateTrouble
+	}
+	return nil
+}
+
+// othersDoBetter reports whether the other voters include a majority of all voters that does not have the trouble. It is
+// false if all others are sealed, because none of them could lead.
+func (n *Node) othersDoBetter(ctx context.Context, t *trouble, term uint64) bool {
 	others, quorum := n.votersWithout(raft.ServerID(n.ID()))
 	unsealed := slices.ContainsFunc(others, func(s raft.Server) bool {
 		report, _ := n.lastReportOf(string(s.ID))
@@ -94,9 +119,10 @@ func (n *Node) othersCanWrite(ctx context.Context, term uint64) bool {
 	if !unsealed {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
+	// The answers pass through the same delays as the heartbeats.
+	ctx, cancel := context.WithTimeout(ctx, 2*n.cfg.HeartbeatTimeout)
 	defer cancel()
-	return n.countGrants(ctx, n.markedRequest(testWriteAddress, term), others, quorum) >= quorum
+	return n.countGrants(ctx, n.markedRequest(t.question, term), others, quorum) >= quorum
 }
 
 func (n *Node) announceGaveWay(ctx context.Context, term uint64) {
@@ -107,40 +133,4 @@ func (n *Node) announceGaveWay(ctx context.Context, term uint64) {
 		<-round.Done()
 		cancel()
 	}
-}
-
-// answerTestWrites answers the leader's questions about this node's disk, one at a time, until the context ends.
-func (n *Node) answerTestWrites(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case rpc := <-n.trans.testWrites:
-			respondToPreVote(rpc, n.diskIsFast())
-		}
-	}
-}
-
-func (n *Node) diskIsFast() bool {
-	recently := 2 * n.cfg.HeartbeatTimeout
-	if n.waits.wasSlow(recently) {
-		return false
-	}
-	err := n.timedLog.TestWrite()
-	return err == nil && !n.waits.wasSlow(recently)
-}
-
-// DiskHangs returns an error while this node's disk has not answered for so long that the node should serve no client. That
-// takes four heartbeat timeouts, or one on a leader that has given way.
-func (n *Node) DiskHangs() error {
-	waited := n.waits.longest()
-	limit := hangFactor * n.cfg.HeartbeatTimeout
-	if n.trans.isSilenced(n.raft.CurrentTerm()) {
-		limit = n.cfg.HeartbeatTimeout
-	}
-	if waited < limit {
-		return nil
-	}
-	return fmt.Errorf("disk of %s hangs: no answer for %v; check the volume and the kernel's log: docs/runbook.md#a-disk-hangs",
-		n.cfg.DataDir, waited.Round(100*time.Millisecond))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -84,7 +85,7 @@ func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
 			require.True(t, old.Status().Unfit)
 			require.False(t, old.diskCheck().OK)
 			require.Contains(t, old.diskCheck().Detail, "hangs")
-			require.InDelta(t, 1, testutil.ToFloat64(old.metrics.gaveWay), 0)
+			require.InDelta(t, 1, testutil.ToFloat64(old.metrics.gaveWay.WithLabelValues("disk")), 0)
 
 			thaw()
 			c.done("third")
@@ -160,10 +161,43 @@ func TestLeaderKeepsOfficeIfOthersAreSealed(t *testing.T) {
 	t.Parallel()
 	c, _ := freezableCluster(t)
 	leader := c.leader()
-	canWrite := func() bool { return leader.othersCanWrite(t.Context(), leader.raft.CurrentTerm()) }
+	canWrite := func() bool { return leader.othersDoBetter(t.Context(), diskTrouble, leader.raft.CurrentTerm()) }
 	eventually(t, "healthy followers do not confirm", canWrite)
 	for _, m := range c.others(leader) {
 		leader.RecordReport(m.ID(), MemberReport{Sealed: true})
 	}
 	require.False(t, canWrite())
+}
+
+// makeLate records two late answers of each other member, as if the leader had been stalled twice.
+func (c *testCluster) makeLate(leader *member) {
+	l := &leader.trans.lateness
+	for _, m := range c.others(leader) {
+		for _, ago := range []time.Duration{2 * l.timeout, l.timeout, 0} {
+			l.answered(raft.ServerID(m.ID()), leader.raft.CurrentTerm(), time.Now().Add(-ago))
+		}
+	}
+}
+
+func TestLateLeaderGivesWay(t *testing.T) {
+	t.Parallel()
+	c, _ := freezableCluster(t)
+	old := c.leader()
+	eventually(t, "the leader stays", func() bool {
+		c.makeLate(old)
+		return testutil.ToFloat64(old.metrics.gaveWay.WithLabelValues("late")) > 0
+	})
+	c.done("second")
+	c.agree()
+}
+
+func TestLateLeaderStaysIfOthersCannotReachEachOther(t *testing.T) {
+	t.Parallel()
+	c, _ := freezableCluster(t)
+	leader := c.leader()
+	term := leader.raft.CurrentTerm()
+	eventually(t, "healthy followers do not confirm", func() bool { return leader.othersDoBetter(t.Context(), lateTrouble, term) })
+	followers := c.others(leader)
+	c.wires.set(followers[0].address, followers[1].address, true)
+	require.False(t, leader.othersDoBetter(t.Context(), lateTrouble, term))
 }

@@ -52,7 +52,7 @@ func (n *Node) startLeadership(ctx context.Context) (end func()) {
 		}
 	})
 	n.running.Go(func() {
-		n.giveWayIfDiskHangs(ctx)
+		n.giveWayInTrouble(ctx)
 		cancel()
 	})
 	return func() {

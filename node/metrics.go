@@ -24,7 +24,7 @@ type metrics struct {
 	snapshotTook  *prometheus.HistogramVec
 	candidacies   prometheus.Counter
 	leaderChanges prometheus.Counter
-	gaveWay       prometheus.Counter
+	gaveWay       *prometheus.CounterVec
 	commits       commitTimes
 }
 
@@ -35,6 +35,13 @@ func newMetrics() *metrics {
 	}
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "keysteward", Name: name, Help: help})
+	}
+	gaveWay := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Namespace: "keysteward", Name: "leadership_given_up_total",
+		Help: "Times that this node gave up leadership because it could not commit in time, by cause: disk, late.",
+	}, []string{"cause"})
+	for _, t := range []*trouble{diskTrouble, lateTrouble} {
+		gaveWay.WithLabelValues(t.cause)
 	}
 	return &metrics{
 		commands: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -53,7 +60,7 @@ func newMetrics() *metrics {
 		}, []string{"result"}),
 		candidacies:   counter("candidacies_total", "Elections in which this node was a candidate."),
 		leaderChanges: counter("leader_changes_total", "Leader changes that this node observed."),
-		gaveWay:       counter("leadership_given_up_total", "Times that this node gave up leadership because its disk was slow or hung."),
+		gaveWay:       gaveWay,
 	}
 }
 

@@ -137,7 +137,7 @@ func (n *Node) Start(controllers ...Controller) {
 	n.controllers = controllers
 	n.running.Go(func() { followLeadership(n.ctx, n.raft.LeaderCh(), n.startLeadership) })
 	n.running.Go(func() { n.watchLeader(n.ctx) })
-	n.running.Go(func() { n.answerTestWrites(n.ctx) })
+	n.running.Go(func() { n.answerLeader(n.ctx) })
 	n.running.Go(func() { n.watchSeal(n.ctx) })
 	n.running.Go(func() { n.watchDisk(n.ctx) })
 }
@@ -165,6 +165,7 @@ func (n *Node) startRaft() error {
 	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, n.waits, logger, n.log)
 	n.entries = n.newBackgroundLog()
 	n.cache = newLogCache(n.entries)
+	n.trans.lateness.timeout = n.cfg.HeartbeatTimeout
 	n.trans.awaitDisk = n.entries.await
 	n.trans.absences.replicates = n.replicates
 	c := n.raftConfig()

@@ -30,7 +30,7 @@ const (
 //     Otherwise a member that took over the address of another could get a second vote in the same term.
 //   - It records the first commit index that a leader sends.
 //   - It answers the pre-votes for an early election, and can start such an election: see failover.go.
-//   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose disk hangs: see giveway.go.
+//   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader in trouble: see giveway.go.
 //   - It resumes replication as soon as an absent member answers again: see [absences].
 //   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
 type transport struct {
@@ -41,12 +41,13 @@ type transport struct {
 	running     sync.WaitGroup
 	moves       moves
 	downTracker downTracker
+	lateness    lateness
 	absences    absences
 	// campaigns passes requests for an early election from [transport.campaign] to the goroutine that runs [transport.forward].
 	campaigns chan func() bool
-	// testWrites passes on the leader's requests for a test write. gaveWay passes on the term of a leader that has given way.
-	testWrites chan raft.RPC
-	gaveWay    chan uint64
+	// questions passes on the questions of a leader in trouble. gaveWay passes on the term of a leader that has given way.
+	questions chan raft.RPC
+	gaveWay   chan uint64
 	// silenced is the last term in which this node has given way, or 0.
 	silenced atomic.Uint64
 	waits    *diskWaits
@@ -78,7 +79,7 @@ func newTransportWithin(
 		}),
 		rpcs: make(chan raft.RPC), closed: make(chan struct{}), pipelines: make(map[*pipeline]bool),
 		awaitDisk: func(uint64) error { return nil }, campaigns: make(chan func() bool),
-		testWrites: make(chan raft.RPC), gaveWay: make(chan uint64, 1), waits: waits, timeout: timeout,
+		questions: make(chan raft.RPC), gaveWay: make(chan uint64, 1), waits: waits, timeout: timeout,
 	}
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.running.Go(t.forward)
@@ -157,12 +158,15 @@ func (t *transport) interceptGiveWay(rpc raft.RPC) (taken bool) {
 		return false
 	}
 	switch string(q.Addr) {
-	case testWriteAddress:
+	case diskQuestionAddress, lateQuestionAddress:
 		select {
-		case t.testWrites <- rpc:
-		default: // The previous test write has not ended.
+		case t.questions <- rpc:
+		default: // The previous question has not been answered.
 			respondToPreVote(rpc, false)
 		}
+		return true
+	case pingAddress:
+		respondToPreVote(rpc, true)
 		return true
 	case gaveWayAddress:
 		select {
@@ -243,6 +247,7 @@ func (t *transport) AppendEntries(
 	switch {
 	case isHeartbeat(q) && err == nil:
 		t.absences.answered(id)
+		t.lateness.answered(id, q.Term, time.Now())
 	case isHeartbeat(q):
 	case err == nil:
 		return t.awaitOwnCopy(q)
