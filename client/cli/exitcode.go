@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/signal"
 	"runtime"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/logqueue"
 )
 
 // These are the exit codes of the keysteward command.
@@ -107,9 +109,16 @@ func Run(ctx context.Context, root *cobra.Command) int {
 		if strings.Contains(text, " in time: ") {
 			text = strings.TrimSuffix(text, ": timeout")
 		}
-		fmt.Fprintf(root.ErrOrStderr(), "keysteward: %s\n", kit.OneLine(text))
+		stderr := root.ErrOrStderr()
+		if isService(cmd) {
+			// A service must exit even if nobody reads its output. Otherwise it would never be restarted.
+			queue := logqueue.New(stderr, logqueue.Text(slog.LevelError))
+			defer queue.Flush()
+			stderr = queue
+		}
+		fmt.Fprintf(stderr, "keysteward: %s\n", kit.OneLine(text))
 		if step := nextStep(cmd, err); step != "" {
-			fmt.Fprintf(root.ErrOrStderr(), "keysteward: %s\n", kit.OneLine(step))
+			fmt.Fprintf(stderr, "keysteward: %s\n", kit.OneLine(step))
 		}
 	}
 	return exitCode(err)

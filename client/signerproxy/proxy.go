@@ -138,7 +138,10 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) { p.mux.ServeH
 // has left the pool, which can take up to three epochs.
 func (p *Proxy) Serve(ctx context.Context, ln net.Listener) error {
 	defer p.transport.CloseIdleConnections()
-	server := &http.Server{Handler: p, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout}
+	server := &http.Server{
+		Handler: p, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		ErrorLog: slog.NewLogLogger(p.cfg.Logger.Handler(), slog.LevelWarn),
+	}
 	served := make(chan error, 1)
 	// The connections must outlive ctx, because a pod that is leaving its pool still signs.
 	warmCtx, stopWarming := context.WithCancel(context.WithoutCancel(ctx))

@@ -46,14 +46,16 @@ joins the existing cluster; /readyz says what it waits for.`,
 }
 
 func serve(ctx context.Context, o *options) error {
-	log, err := o.observability.logger()
+	queue, err := o.observability.logQueue()
 	if err != nil {
 		return cli.UsageError(err)
 	}
-	c, err := o.assemble(ctx, log)
+	defer queue.Flush()
+	c, err := o.assemble(ctx, queue)
 	if err != nil {
 		return err
 	}
+	log := c.log
 	if failpoint.Enabled {
 		log.Warn("failpoints enabled: for tests only")
 	}

@@ -36,12 +36,14 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/pods"
 	"github.com/keysteward/keysteward/node/kubernetes/statefulset"
 	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/logqueue"
 	"github.com/keysteward/keysteward/node/seal"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
 type components struct {
 	log      *slog.Logger
+	logQueue *logqueue.Queue
 	listener net.Listener
 	tls      *tls.Config
 	apiURL   string
@@ -95,8 +97,9 @@ type components struct {
 
 // assemble creates all components of a node. It opens the data folder only after it has read the files given in flags and
 // opened the API and Raft ports. A failure in those earlier steps therefore leaves the data untouched.
-func (o *options) assemble(ctx context.Context, log *slog.Logger) (_ *components, err error) {
-	c := &components{log: log, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
+func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *components, err error) {
+	log := queue.Logger()
+	c := &components{log: log, logQueue: queue, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
 	c.founders, err = o.listen.founders(o.node.name)
 	if err != nil {
 		return nil, cli.UsageError(err)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/logqueue"
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
 )
@@ -43,7 +45,7 @@ func componentsWithEverything(t *testing.T) *components {
 	o.bind(f)
 	require.NoError(t, f.Parse(flags[1:]))
 	require.NoError(t, o.check())
-	p, err := o.assemble(t.Context(), slog.New(slog.DiscardHandler))
+	p, err := o.assemble(t.Context(), logqueue.New(io.Discard, logqueue.Text(slog.LevelError)))
 	require.NoError(t, err)
 	t.Cleanup(p.abandon)
 	return p

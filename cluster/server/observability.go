@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/spf13/pflag"
 
+	"github.com/keysteward/keysteward/node/logqueue"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
@@ -49,17 +50,17 @@ func (o *observabilityOptions) check() error {
 	return nil
 }
 
-func (o *observabilityOptions) logger() (*slog.Logger, error) {
+// logQueue returns the queue through which the server logs to standard error.
+func (o *observabilityOptions) logQueue() (*logqueue.Queue, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(o.logLevel)); err != nil {
 		return nil, fmt.Errorf("--log-level %q: expected debug, info, warn or error", o.logLevel)
 	}
-	options := &slog.HandlerOptions{Level: level}
 	switch strings.ToLower(o.logFormat) {
 	case "text":
-		return slog.New(slog.NewTextHandler(os.Stderr, options)), nil
+		return logqueue.New(os.Stderr, logqueue.Text(level)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(os.Stderr, options)), nil
+		return logqueue.New(os.Stderr, logqueue.JSON(level)), nil
 	}
 	return nil, fmt.Errorf("--log-format %q: expected text or json", o.logFormat)
 }
@@ -87,12 +88,22 @@ func (o *observabilityOptions) start(ctx context.Context, version, name string, 
 func (c *components) registry() (*prometheus.Registry, error) {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	r.MustRegister(c.hangMetrics()...)
 	err := errors.Join(r.Register(c.link), r.Register(c.node.Disk()), r.Register(c.node.Metrics()), r.Register(memoryMetric()),
 		r.Register(c.report.Metrics()), c.certificates.register(r), c.sealer.Register(r), c.tracing.Register(r))
 	if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
 	return r, nil
+}
+
+// hangMetrics returns the metrics about things that the process does not wait for when they hang.
+func (c *components) hangMetrics() []prometheus.Collector {
+	return []prometheus.Collector{
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "keysteward_log_lines_dropped_total", Help: "Log lines that were lost because standard error was blocked or failed.",
+		}, func() float64 { return float64(c.logQueue.Dropped()) }),
+	}
 }
 
 const flushTimeout = 3 * time.Second

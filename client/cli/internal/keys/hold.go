@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/lease"
+	"github.com/keysteward/keysteward/node/logqueue"
 )
 
 type holdFlags struct {
@@ -106,7 +107,9 @@ func (f *holdFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	defer c.Close()
-	keeper, err := f.keeper(a, c, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
+	queue := logqueue.New(cmd.ErrOrStderr(), logqueue.Text(slog.LevelInfo))
+	defer queue.Flush()
+	keeper, err := f.keeper(a, c, queue.Logger())
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/signerproxy"
+	"github.com/keysteward/keysteward/node/logqueue"
 )
 
 type signerProxyFlags struct {
@@ -167,7 +168,9 @@ func (f *signerProxyFlags) run(cmd *cobra.Command, _ *kit.App) error {
 	if f.verbose {
 		level = slog.LevelDebug
 	}
-	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: level}))
+	queue := logqueue.New(cmd.ErrOrStderr(), logqueue.Text(level))
+	defer queue.Flush()
+	log := queue.Logger()
 	config := signerproxy.Config{Client: f.Config, PodUID: f.podUID, Namespace: f.namespace, Pod: f.pod, Logger: log}
 	if f.share.Pool != "" || f.share.KeymanagerURL != "" {
 		f.share.SignerURL = cmp.Or(f.share.SignerURL, f.localURL())
