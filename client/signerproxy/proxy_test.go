@@ -125,7 +125,9 @@ func TestRequestAndAnswerPassUnchanged(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(p.cfg.Client.TokenFile, []byte("token-2"), 0o600))
 	reload.All()
-	require.Contains(t, send(p, http.MethodGet, "/upcheck", "").Body.String(), "GET /upcheck  Bearer token-2", "Kubernetes replaces it")
+	require.Eventually(t, func() bool {
+		return strings.Contains(send(p, http.MethodGet, "/upcheck", "").Body.String(), "GET /upcheck  Bearer token-2")
+	}, time.Minute, time.Millisecond, "Kubernetes replaces it")
 	require.Equal(t, http.StatusNotFound, send(p, http.MethodGet, "/v1/allocations", "").Code)
 }
 

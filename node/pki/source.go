@@ -44,13 +44,13 @@ type Source struct {
 	// server caches the TLS server configuration that was built from the current certificates. It is nil until it is first
 	// needed.
 	server atomic.Pointer[tls.Config]
-	// reloading is held while the files are checked and read.
-	reloading sync.Mutex
 
-	mu        sync.Mutex
+	checker reload.Checker
+	// Only the functions of checker use lastCheck and seen. seen is the state of the files when they were last read.
 	lastCheck time.Time
-	// seen is the state of the files when they were last read.
-	seen *reload.Files
+	seen      *reload.Files
+
+	mu sync.Mutex
 	// failure says why the files on disk are not in use. It is nil if they are.
 	failure error
 	reloads uint64
@@ -69,6 +69,7 @@ func Open(cfg Config) (*Source, error) {
 		cfg.Now = failpoint.Now
 	}
 	s := &Source{cfg: cfg, seen: cfg.observe(), lastCheck: cfg.Now()}
+	s.checker = reload.Checker{What: "certificates of port " + cfg.Port, Log: cfg.Logger, Due: s.due, Check: s.reload}
 	m, err := cfg.read()
 	if err != nil {
 		return nil, err
@@ -83,7 +84,7 @@ func Open(cfg Config) (*Source, error) {
 
 // Current returns the certificates for a new connection.
 func (s *Source) Current() *Material {
-	s.reload()
+	s.checker.Refresh()
 	return s.current.Load()
 }
 
@@ -109,41 +110,34 @@ func (s *Source) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			s.reload()
+			s.checker.Refresh()
 			s.logState()
 		}
 	}
 }
 
-// reload reads the files again if they have changed. Concurrent callers do not wait, and keep using the current certificates.
-func (s *Source) reload() {
-	if !s.reloading.TryLock() {
-		return
-	}
-	defer s.reloading.Unlock()
+// due reports whether the files must be checked. The second condition keeps the checks running after the clock was set back.
+func (s *Source) due() bool {
 	now := s.cfg.Now()
+	return now.Sub(s.lastCheck) >= reloadInterval || now.Before(s.lastCheck)
+}
+
+// reload reads the files again if they have changed.
+func (s *Source) reload() {
+	s.lastCheck = s.cfg.Now()
 	s.mu.Lock()
-	// The second condition keeps the checks running after the clock was set back.
-	due := now.Sub(s.lastCheck) >= reloadInterval || now.Before(s.lastCheck)
-	seen := s.seen
 	failed := s.failure != nil
-	if due {
-		s.lastCheck = now
-	}
 	s.mu.Unlock()
-	if !due {
-		return
-	}
 	// After an error, the files are read again even if they are unchanged, because a certificate that was not valid yet may be
 	// valid now.
-	if seen.Changed() || failed {
-		s.replace(now)
+	if s.seen.Changed() || failed {
+		s.replace(s.lastCheck)
 	}
 }
 
 // replace reads the files and starts using them, or records why they are unusable.
 func (s *Source) replace(now time.Time) {
-	seen := s.cfg.observe()
+	s.seen = s.cfg.observe()
 	m, err := s.cfg.read()
 	if err == nil {
 		err = m.check(s.cfg, now)
@@ -153,7 +147,6 @@ func (s *Source) replace(now time.Time) {
 	}
 	differs := err == nil && !m.equal(s.current.Load())
 	s.mu.Lock()
-	s.seen = seen
 	s.failure = err
 	if differs {
 		s.reloads++

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -62,6 +63,7 @@ func newBench(t *testing.T, changes ...pkitest.Change) *bench {
 	var err error
 	b.source, err = pki.Open(b.config())
 	require.NoError(t, err)
+	b.source.AwaitChecks()
 	return b
 }
 
@@ -176,6 +178,34 @@ func TestRotation(t *testing.T) {
 	b.authority.Write(t, b.dir, hosts)
 	b.clock.forward(-time.Hour)
 	require.NotEqual(t, third, b.source.Current().Certificate.Leaf.SerialNumber.String())
+}
+
+// stall is a log that blocks once it is armed. It stands for a file system that hangs, because a check of the files logs.
+type stall struct {
+	armed  atomic.Bool
+	resume chan struct{}
+}
+
+func (s *stall) Write(line []byte) (int, error) {
+	if s.armed.Load() {
+		<-s.resume
+	}
+	return len(line), nil
+}
+
+func TestHandshakeDoesNotWaitForACheckThatHangs(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	log := &stall{resume: make(chan struct{})}
+	defer close(log.resume)
+	cfg := b.config()
+	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+	source, err := pki.Open(cfg)
+	require.NoError(t, err)
+	b.authority.Write(t, b.dir, hosts)
+	b.clock.forward(time.Second)
+	log.armed.Store(true)
+	require.Eventually(t, func() bool { return source.Current() != nil }, time.Minute, time.Millisecond)
 }
 
 func failing(t *testing.T, s *pki.Source) int {

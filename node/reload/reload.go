@@ -1,13 +1,12 @@
 // Package reload picks up changes to certificates, CAs, tokens and other settings in files while a process runs. Files are
-// checked when they are used, so the package needs no goroutine. It does not matter how a file is replaced: in place, by
-// renaming, or through a symbolic link as in Kubernetes.
+// checked when they are used, so nothing needs to be started or stopped. It does not matter how a file is replaced: in
+// place, by renaming, or through a symbolic link as in Kubernetes.
 package reload
 
 import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -63,47 +62,53 @@ func same(a, b fs.FileInfo) bool {
 }
 
 // Value holds a value that was read from files. It keeps the result of the last successful read, so a file that is half
-// written or invalid has no effect. It is safe for concurrent use.
+// written, invalid or on a file system that hangs has no effect. It is safe for concurrent use.
 type Value[T any] struct {
-	what string
-	log  *slog.Logger
-	read func(*Files) (T, error)
+	read    func(*Files) (T, error)
+	checker Checker
+	value   atomic.Pointer[T]
 
-	mu      sync.Mutex
-	checked time.Time
-	files   Files
-	value   T
+	// Only the functions of checker use the fields below. checked and generation describe the start of the last check.
+	checked    time.Time
+	generation uint64
+	files      Files
 	// failure is the error text of the last read. It is empty if that read succeeded.
 	failure string
 }
 
 // Watch calls read once, and returns a [Value] that calls it again when the files change. read must call [Files.Add] for
 // each file that it uses. The string what describes the files in log messages. log may be nil.
-func Watch[T any](what string, log *slog.Logger, read func(*Files) (T, error)) (_ *Value[T], err error) {
+func Watch[T any](what string, log *slog.Logger, read func(*Files) (T, error)) (*Value[T], error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	v := &Value[T]{what: what, log: log, read: read, checked: time.Now()}
-	v.value, err = read(&v.files)
+	v := &Value[T]{read: read, checked: time.Now(), generation: generation.Load()}
+	v.checker = Checker{What: what, Log: log, Due: v.due, Check: v.check}
+	value, err := read(&v.files)
 	if err != nil {
 		return nil, err
 	}
+	v.value.Store(&value)
 	return v, nil
 }
 
 // Current returns the value. A change to the files takes up to one [Interval] to show in the result.
 func (v *Value[T]) Current() T {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if time.Since(v.checked) < Interval && v.files.generation == generation.Load() {
-		return v.value
-	}
+	v.checker.Refresh()
+	return *v.value.Load()
+}
+
+func (v *Value[T]) due() bool {
+	return time.Since(v.checked) >= Interval || v.generation != generation.Load()
+}
+
+func (v *Value[T]) check() {
 	v.checked = time.Now()
+	v.generation = generation.Load()
 	// After a failure, read even unchanged files again, because a fix such as chown is not detected as a change.
 	if v.files.Changed() || v.failure != "" {
 		v.replace()
 	}
-	return v.value
 }
 
 func (v *Value[T]) replace() {
@@ -111,11 +116,11 @@ func (v *Value[T]) replace() {
 	value, err := v.read(&v.files)
 	switch {
 	case err == nil:
-		v.value = value
+		v.value.Store(&value)
 		v.failure = ""
-		v.log.Info("file reloaded", "what", v.what)
+		v.checker.Log.Info("file reloaded", "what", v.checker.What)
 	case err.Error() != v.failure:
 		v.failure = err.Error()
-		v.log.Error("invalid file: previous version stays in use", "what", v.what, "error", err)
+		v.checker.Log.Error("invalid file: previous version stays in use", "what", v.checker.What, "error", err)
 	}
 }
