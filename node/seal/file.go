@@ -6,12 +6,8 @@ import (
 	"crypto/hkdf"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/keysteward/keysteward/node/textfile"
 )
@@ -19,11 +15,6 @@ import (
 // fileKEK is a key in a file that only the owner and the group may read. The file contains 32 bytes in hexadecimal, as
 // `openssl rand -hex 32` writes them.
 type fileKEK struct{ path string }
-
-const (
-	worldAccess  = 0o007
-	maxFileBytes = 4096
-)
 
 func newFile(path string) (KEK, error) {
 	if !filepath.IsAbs(path) {
@@ -33,42 +24,13 @@ func newFile(path string) (KEK, error) {
 	return fileKEK{path: path}, nil
 }
 
-func (f fileKEK) load() ([]byte, error) {
-	text, err := readSecret(f.path)
+func (f fileKEK) load(ctx context.Context) ([]byte, error) {
+	text, err := readInTime(ctx, f.path, readSecret)
 	if err != nil {
 		return nil, err
 	}
 	defer clear(text)
 	return parseHex(text, f.path)
-}
-
-// readSecret reads a small file, and rejects it if it is accessible to all users. The caller clears the result. Errors
-// contain the path, but nothing of the content.
-func readSecret(path string) ([]byte, error) {
-	// O_NONBLOCK keeps the call from blocking if the path is a named pipe.
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrKEK, err)
-	}
-	defer file.Close()
-	info, err := file.Stat()
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("%w: %w", ErrKEK, err)
-	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%w %s: not a regular file", ErrKEK, path)
-	case info.Mode().Perm()&worldAccess != 0:
-		return nil, fmt.Errorf("%w %s: mode %v is accessible to all users (chmod o= %s)", ErrKEK, path, info.Mode().Perm(), path)
-	case info.Size() > maxFileBytes:
-		return nil, fmt.Errorf("%w %s: larger than %d bytes", ErrKEK, path, maxFileBytes)
-	}
-	text := make([]byte, maxFileBytes)
-	n, err := io.ReadFull(file, text)
-	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		clear(text)
-		return nil, fmt.Errorf("%w: %w", ErrKEK, err)
-	}
-	return text[:n], nil
 }
 
 // parseHex decodes a key in hexadecimal. It leaves no other copy of the key in memory, and its errors do not quote the input.
@@ -90,15 +52,15 @@ func parseHex(raw []byte, path string) ([]byte, error) {
 }
 
 // Check implements KEK.
-func (f fileKEK) Check(context.Context) error {
-	key, err := f.load()
+func (f fileKEK) Check(ctx context.Context) error {
+	key, err := f.load(ctx)
 	clear(key)
 	return err
 }
 
 // Identify implements KEK.
-func (f fileKEK) Identify(context.Context, string) (Identity, error) {
-	key, err := f.load()
+func (f fileKEK) Identify(ctx context.Context, _ string) (Identity, error) {
+	key, err := f.load(ctx)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -127,8 +89,8 @@ func fileID(key []byte) (string, error) {
 }
 
 // Wrap implements KEK.
-func (f fileKEK) Wrap(_ context.Context, _ string, plaintext, additional []byte) ([]byte, error) {
-	key, err := f.load()
+func (f fileKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte) ([]byte, error) {
+	key, err := f.load(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -137,8 +99,8 @@ func (f fileKEK) Wrap(_ context.Context, _ string, plaintext, additional []byte)
 }
 
 // Unwrap implements KEK.
-func (f fileKEK) Unwrap(_ context.Context, _ string, wrapped, additional []byte) ([]byte, error) {
-	key, err := f.load()
+func (f fileKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte) ([]byte, error) {
+	key, err := f.load(ctx)
 	if err != nil {
 		return nil, err
 	}

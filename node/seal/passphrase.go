@@ -66,8 +66,8 @@ func newPassphrase(path string) (KEK, error) {
 // load reads the passphrase and returns its spellings: the byte sequences that encode the same text ([textfile.Spellings]).
 // The NFC form comes first. saved is the index of the spelling that the file itself contains. The caller clears the
 // spellings.
-func (p passphraseKEK) load() (spellings [][]byte, saved int, err error) {
-	raw, err := readSecret(p.path)
+func (p passphraseKEK) load(ctx context.Context) (spellings [][]byte, saved int, err error) {
+	raw, err := readInTime(ctx, p.path, readSecret)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -105,7 +105,7 @@ func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KE
 		return kek
 	}
 	// The error can be ignored here, because the next use of the key reports it.
-	spellings, saved, _ := p.load()
+	spellings, saved, _ := p.load(ctx)
 	textfile.Clear(spellings)
 	for i := range spellings {
 		p.spelling = (saved + i) % len(spellings)
@@ -132,7 +132,7 @@ func (p passphraseKEK) with(ctx context.Context, clusterID string, use func(key 
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, err)
 	}
-	spellings, _, err := p.load()
+	spellings, _, err := p.load(ctx)
 	if err != nil {
 		return err
 	}
@@ -180,8 +180,8 @@ func (d *derivedKeys) derive(phrase []byte, clusterID string) error {
 }
 
 // Check implements KEK. It reads the file without deriving the key.
-func (p passphraseKEK) Check(context.Context) error {
-	spellings, _, err := p.load()
+func (p passphraseKEK) Check(ctx context.Context) error {
+	spellings, _, err := p.load(ctx)
 	textfile.Clear(spellings)
 	return err
 }
