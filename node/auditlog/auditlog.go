@@ -22,6 +22,8 @@ const (
 	// The delay after a failure doubles from firstRetry to lastRetry.
 	firstRetry = time.Second
 	lastRetry  = 30 * time.Second
+	// hangsAfter is the duration after which a batch that is still being written counts as a failure.
+	hangsAfter = 10 * time.Second
 )
 
 // batchRecords is the maximum number of records in one sync. A busy cluster creates fewer records than this while one sync
@@ -57,12 +59,14 @@ type Shipper struct {
 	// restores is how many times the cluster had been restored from a backup when the last record was written.
 	restores uint64
 	failure  atomic.Pointer[string]
+	// hangsAfter holds the constant of the same name, so that tests can shorten it.
+	hangsAfter time.Duration
 }
 
 // Open opens the audit file and removes an incomplete last line. If the file does not end with an audit record, Open fails
 // and leaves it unchanged.
 func Open(cfg Config) (*Shipper, error) {
-	s := &Shipper{cfg: cfg, log: cfg.Logger, metrics: newMetrics()}
+	s := &Shipper{cfg: cfg, log: cfg.Logger, metrics: newMetrics(), hangsAfter: hangsAfter}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
@@ -101,7 +105,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		view := s.cfg.View()
 		changes := view.WatchAudit()
-		more, err := s.ship(view)
+		more, err := s.shipWatched(view)
 		s.logFailure(err)
 		switch {
 		case err != nil:
@@ -117,6 +121,20 @@ func (s *Shipper) Run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// shipWatched calls ship, and reports a failure while that call hangs.
+func (s *Shipper) shipWatched(view *fsm.View) (more bool, err error) {
+	reported := make(chan struct{})
+	report := time.AfterFunc(s.hangsAfter, func() {
+		defer close(reported)
+		s.logFailure(fmt.Errorf("the file system has not answered for %v", s.hangsAfter))
+	})
+	more, err = s.ship(view)
+	if !report.Stop() {
+		<-reported
+	}
+	return more, err
 }
 
 // ship writes one batch of new records, and reports whether there are more.
@@ -211,6 +229,7 @@ func (s *Shipper) recordWritten(batch []audit.Line) error {
 	for _, l := range batch {
 		if l.Gap != nil {
 			s.log.Warn("gap in audit file", "first", l.Gap.First, "last", l.Gap.Last, "reason", l.Gap.Reason)
+			s.metrics.missed.Add(float64(l.Gap.Last + 1 - l.Gap.First))
 			continue
 		}
 		s.metrics.written.Inc()

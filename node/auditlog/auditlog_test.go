@@ -6,16 +6,20 @@ import (
 	"crypto/sha256"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -136,6 +140,7 @@ func TestGapsAreSaid(t *testing.T) {
 	require.NotNil(t, gap)
 	require.Equal(t, []uint64{4, 8}, []uint64{gap.First, gap.Last}, "%+v", gap)
 	require.Equal(t, s.Machine.View().AuditAnchor().Hash, gap.Anchor)
+	require.InDelta(t, 5, testutil.ToFloat64(s.shipper.metrics.missed), 0)
 	chain := audit.NewChain(audit.Head{Seq: gap.Last, Hash: gap.Anchor})
 	for _, l := range lines[4:] {
 		require.NoError(t, chain.Next(*l.Record))
@@ -162,6 +167,34 @@ func TestFileNotesAnotherHistory(t *testing.T) {
 	require.Contains(t, lines[6].Gap.Reason, "history replaced")
 	require.EqualValues(t, 1, lines[7].Record.Seq)
 	require.EqualValues(t, 7, lines[len(lines)-1].Record.Seq)
+}
+
+func TestWriteThatHangsIsReportedAndCaughtUp(t *testing.T) {
+	t.Parallel()
+	s := newStage(t)
+	s.shipper.hangsAfter = time.Millisecond
+	// The shipper blocks when it saves its position, because opening a named pipe waits for a reader.
+	pipe := s.config().StateFile + atomicfile.Suffix
+	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
+	require.NoError(t, os.Link(pipe, pipe+".kept"))
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = s.shipper.Run(ctx) })
+	require.Eventually(t, func() bool {
+		return strings.Contains(s.shipper.Check().Detail, "record 1: the file system has not answered")
+	}, time.Minute, time.Millisecond)
+	require.False(t, s.shipper.Check().OK)
+	s.change(3)
+	require.EqualValues(t, 3, s.shipper.Lag())
+
+	require.NoError(t, os.Remove(pipe))
+	reader, err := os.OpenFile(pipe+".kept", os.O_RDWR, 0)
+	require.NoError(t, err)
+	defer reader.Close()
+	require.Eventually(t, func() bool { return s.shipper.Lag() == 0 && s.shipper.Check().OK }, time.Minute, time.Millisecond)
+	stop()
+	running.Wait()
+	s.requireAll(1, s.path())
 }
 
 // TestRecoveryAfterAMissingFolder removes the file's folder and creates it again.

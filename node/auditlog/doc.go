@@ -18,6 +18,7 @@
 //   - A node that has applied fewer records than the file contains, as after each start, writes nothing until it has caught
 //     up, unless the state was restored.
 //   - A failure is logged once when it begins and once when it ends, and is retried after 1 to 30 seconds. It does not stop
-//     the node or make it unready. Only a failure at startup stops the node, so that a wrong path is noticed.
+//     the node or make it unready. Only a failure at startup stops the node, so that a wrong path is noticed. A write
+//     that hangs counts as a failure after 10 seconds.
 //   - The file is locked, so that two nodes on one machine cannot share it.
 package auditlog
