@@ -51,7 +51,7 @@ linters:
             - "${config-path}/client/**.go"
             - "!${config-path}/client/clienttest/*.go"
             - "${config-path}/api/wire/*.go"
-            - "${config-path}/node/{atomicfile,format,logqueue,reload,sleep,textfile}/**.go"
+            - "${config-path}/node/{atomicfile,format,logqueue,redial,reload,sleep,textfile}/**.go"
             - "${config-path}/node/backup/*.go"
             - "${config-path}/node/ethereum/{signinghistory,validator}/**.go"
             - "${config-path}/node/kubernetes/kubeconfig/*.go"
@@ -67,6 +67,7 @@ linters:
             - github.com/keysteward/keysteward/node/format
             - github.com/keysteward/keysteward/node/kubernetes/kubeconfig
             - github.com/keysteward/keysteward/node/logqueue
+            - github.com/keysteward/keysteward/node/redial
             - github.com/keysteward/keysteward/node/reload
             - github.com/keysteward/keysteward/node/sleep
             - github.com/keysteward/keysteward/node/textfile

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/node/redial"
 	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
@@ -63,6 +64,12 @@ func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
 	transport, err := reload.NewTransport("CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
 		files.Add(c.CAFile, c.CertFile, c.KeyFile)
 		_, transport, err := c.Connect()
+		if err != nil || c.CertFile == "" {
+			return transport, err
+		}
+		// The certificate is kept in memory, so that a handshake does not wait for a file system that hangs.
+		pair, err := readCertificate(c.CertFile, c.KeyFile)
+		transport.TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 		return transport, err
 	})
 	if err == nil {
@@ -122,7 +129,7 @@ func newTransport(config Config) (*http.Transport, error) {
 			return &pair, err
 		}
 	}
-	dialer := &net.Dialer{Timeout: config.DialTimeout, KeepAlive: 15 * time.Second}
+	dialer := redial.New(net.Dialer{Timeout: config.DialTimeout, KeepAlive: 15 * time.Second})
 	return &http.Transport{
 		DialContext:         dialer.DialContext,
 		TLSClientConfig:     secure,
