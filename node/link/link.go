@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/keysteward/keysteward/node/redial"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -90,8 +91,8 @@ func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link,
 		k.address = raft.ServerAddress(l.Addr().String())
 	}
 	from := localAddr(l.Addr())
+	d := redial.New(net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()})
 	k.Dialer = func(ctx context.Context, address string) (net.Conn, error) {
-		d := net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()}
 		return d.DialContext(ctx, "tcp", address)
 	}
 	k.raft = newProtocolListener(k)
