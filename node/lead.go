@@ -61,7 +61,7 @@ func (n *Node) startLeadership(ctx context.Context) (end func()) {
 		case <-done:
 			return
 		case <-time.After(n.cfg.CommitTimeout):
-			// While a controller is stuck, Raft can elect this node again, but the node cannot open a session.
+			// While the session is stuck, Raft can elect this node again, but the node cannot open a session.
 			n.fail(fmt.Errorf("%w: %s", errStuck, n.activeControllers()))
 		}
 		<-done
@@ -94,8 +94,8 @@ func (n *Node) runLeadership(ctx context.Context) error {
 }
 
 // runSession runs a session until leadership ends or a backup is restored. A restore ends the session because it invalidates
-// decisions that were based on the old state. runSession returns only when all of the session's goroutines have stopped, so
-// the session's proposals precede the next session in the log.
+// decisions that were based on the old state. runSession returns only when the session accepts no more proposals, so
+// its proposals precede the next session in the log.
 func (n *Node) runSession(ctx context.Context, term uint64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

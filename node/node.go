@@ -54,7 +54,7 @@ type Node struct {
 	reports sync.Map
 
 	controllers []Controller
-	// working is the set of the names of the running controllers.
+	// working maps the name of each running controller to a channel that is closed when it stops.
 	working sync.Map
 	// ctx is canceled when the node closes or fails.
 	ctx     context.Context

@@ -95,7 +95,8 @@ func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 
 // submit queues a proposal and waits for its outcome.
 func (s *Session) submit(ctx context.Context, p *proposal) outcome {
-	if s.offer(ctx, p) {
+	// A controller of an ended session may still run. Its context has ended, so none of its commands enters a later session.
+	if ctx.Err() == nil && s.offer(ctx, p) {
 		select {
 		case o := <-p.done:
 			return o

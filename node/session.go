@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -59,8 +60,8 @@ func newSession(n *Node, term uint64) *Session {
 // View returns the applied state.
 func (s *Session) View() *fsm.View { return s.node.View() }
 
-// run keeps the session open until the context ends, and waits for everything in it to
-// stop.
+// run keeps the session open until the context ends, and waits for its proposals and reads. It does not wait for the
+// controllers, because one that hangs in a disk or an outside service must not delay the next session.
 func (s *Session) run(ctx context.Context) {
 	s.done = ctx.Done()
 	var workers sync.WaitGroup
@@ -69,7 +70,7 @@ func (s *Session) run(ctx context.Context) {
 	workers.Go(func() { serveInRounds(ctx, s.barriers, s.barrier) })
 	workers.Go(func() { s.tick(ctx) })
 	for _, d := range s.node.controllers {
-		workers.Go(func() { s.runController(ctx, d) })
+		s.node.running.Go(func() { s.runController(ctx, d) })
 	}
 	s.node.session.Store(s)
 	s.node.noteLeader()
@@ -79,10 +80,22 @@ func (s *Session) run(ctx context.Context) {
 	workers.Wait()
 }
 
-// runController runs a controller, and restarts it whenever it returns before the session has ended.
+// runController runs a controller, and restarts it whenever it returns before the session has ended. It first waits until
+// the controller has returned from the previous session.
 func (s *Session) runController(ctx context.Context, d Controller) {
-	s.node.working.Store(d.Name(), true)
+	stopped := make(chan struct{})
+	defer close(stopped)
+	if !s.node.claimController(ctx, d.Name(), stopped) {
+		return
+	}
 	defer s.node.working.Delete(d.Name())
+	defer context.AfterFunc(ctx, func() {
+		select {
+		case <-stopped:
+		case <-time.After(s.node.cfg.CommitTimeout):
+			s.node.fail(fmt.Errorf("%w: %s", errStuck, d.Name()))
+		}
+	})()
 	for {
 		err := d.Run(ctx, s)
 		if ctx.Err() != nil {
@@ -96,6 +109,23 @@ func (s *Session) runController(ctx context.Context, d Controller) {
 }
 
 const controllerPause = time.Second
+
+// claimController registers a run of a controller as soon as the previous run has stopped. The caller closes stopped after its
+// own run. claimController returns false if the context ends first.
+func (n *Node) claimController(ctx context.Context, name string, stopped <-chan struct{}) bool {
+	for {
+		stored, running := n.working.LoadOrStore(name, stopped)
+		if !running {
+			return true
+		}
+		previous, _ := stored.(<-chan struct{})
+		select {
+		case <-previous:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
 
 // activeControllers returns the names of running controllers.
 func (n *Node) activeControllers() string {
