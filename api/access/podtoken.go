@@ -19,6 +19,8 @@ type PodTokens interface {
 	Review(ctx context.Context, token string) (podtoken.Pod, error)
 	// Recall returns the pod of a token that was reviewed before and has not expired.
 	Recall(token string) (podtoken.Pod, bool)
+	// Presume is like Recall, but also accepts a token by its signature. It is for tokens whose review got no answer.
+	Presume(token string) (podtoken.Pod, bool)
 	// Refresh asks Kubernetes to verify a remembered token again, if it is time for another review. It does not wait for the
 	// result.
 	Refresh(ctx context.Context, token string)
@@ -30,6 +32,9 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 	if rule.signing {
 		if pod, known := g.cfg.PodTokens.Recall(token); known {
 			g.cfg.PodTokens.Refresh(ctx, token)
+			return g.callerOfPod(pod, remote)
+		}
+		if pod, presumed := g.presume(ctx, token, remote); presumed {
 			return g.callerOfPod(pod, remote)
 		}
 	}
@@ -53,6 +58,25 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 	}
 	g.logins.remember(token)
 	return g.callerOfPod(pod, remote)
+}
+
+// dutyReviewWait is how long a request to the signer waits for Kubernetes before the token's signature decides.
+const dutyReviewWait = 300 * time.Millisecond
+
+// presume starts the review of a token that this node has not seen yet, as after a fail-over or a rotation of the token. If
+// Kubernetes does not answer in time, presume accepts the token by its signature. Otherwise the review decides.
+func (g *Gate) presume(ctx context.Context, token, remote string) (podtoken.Pod, bool) {
+	if g.logins.reviewWait(remote, token) > 0 {
+		return podtoken.Pod{}, false
+	}
+	brief, cancel := context.WithTimeout(ctx, dutyReviewWait)
+	defer cancel()
+	_, err := g.cfg.PodTokens.Review(brief, token)
+	// A caller that has disconnected says nothing about Kubernetes.
+	if !errors.Is(err, podtoken.ErrUnavailable) || ctx.Err() != nil {
+		return podtoken.Pod{}, false
+	}
+	return g.cfg.PodTokens.Presume(token)
 }
 
 // callerOfPod returns the caller for an authenticated pod. If the pod may not request keys, it denies the pod and calls

@@ -87,6 +87,8 @@ func (f fakePods) Recall(token string) (podtoken.Pod, bool) {
 	return pod, known
 }
 
+func (f fakePods) Presume(token string) (podtoken.Pod, bool) { return f.Recall(token) }
+
 func (fakePods) Refresh(context.Context, string) {}
 
 var anyPod = podRules("*/*=50")

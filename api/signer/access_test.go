@@ -40,6 +40,8 @@ func (hangingKubernetes) Recall(token string) (podtoken.Pod, bool) {
 	return podtoken.Pod{Namespace: "ns", Name: "p", UID: "1"}, token != unseenToken
 }
 
+func (k hangingKubernetes) Presume(token string) (podtoken.Pod, bool) { return k.Recall(token) }
+
 func (h *harness) token(t *fsmpb.Token) string {
 	token, _ := access.NewToken()
 	hash := sha256.Sum256([]byte(token))

@@ -68,7 +68,7 @@ func (o *callerOptions) check() error {
 	return nil
 }
 
-// addTo adds the authentication settings to c. It opens the files and the Kubernetes API that the flags specify.
+// addTo adds the authentication settings to c. It opens the files that the flags specify.
 func (o *callerOptions) addTo(c *access.Config, log *slog.Logger) (err error) {
 	c.RateLimit = o.rateLimit
 	if o.tokenHashes != "" {
@@ -83,6 +83,11 @@ func (o *callerOptions) addTo(c *access.Config, log *slog.Logger) (err error) {
 			return fmt.Errorf("--cert-roles: %w", err)
 		}
 	}
+	return nil
+}
+
+// addPods lets pods authenticate with their tokens. It does nothing without --kubernetes.
+func (o *callerOptions) addPods(c *access.Config, server *components) (err error) {
 	if o.kubernetes == "" {
 		return nil
 	}
@@ -91,14 +96,15 @@ func (o *callerOptions) addTo(c *access.Config, log *slog.Logger) (err error) {
 	if err != nil {
 		return fmt.Errorf("--pods: %w", err)
 	}
-	config, err := kubernetes.Config(o.kubernetes, log)
+	config, err := kubernetes.Config(o.kubernetes, server.log)
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}
-	reviewer, err := kubernetes.NewReviewer(config, o.audience, log)
+	server.reviewer, err = kubernetes.NewReviewer(config, o.audience, server.log)
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}
-	c.PodTokens = podtoken.NewCache(reviewer, o.audience)
+	server.podTokens = podtoken.NewCache(server.reviewer, o.audience)
+	c.PodTokens = server.podTokens
 	return nil
 }

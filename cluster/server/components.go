@@ -33,7 +33,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/keys"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
+	"github.com/keysteward/keysteward/node/kubernetes"
 	"github.com/keysteward/keysteward/node/kubernetes/pods"
+	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 	"github.com/keysteward/keysteward/node/kubernetes/statefulset"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logqueue"
@@ -66,6 +68,9 @@ type components struct {
 	watcher *beacon.Watcher
 	secrets *clouds.Secrets
 	clouds  *clouds.Controller
+	// reviewer and podTokens are nil without --kubernetes.
+	reviewer  *kubernetes.Reviewer
+	podTokens *podtoken.Cache
 	// pods is nil without --witness kubernetes.
 	pods *pods.Watcher
 	// replicas is nil without --statefulset.
@@ -114,6 +119,9 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	}
 	var callers access.Config
 	if err := o.callers.addTo(&callers, log); err != nil {
+		return nil, err
+	}
+	if err := o.callers.addPods(&callers, c); err != nil {
 		return nil, err
 	}
 	c.oidc, err = o.signIn.open(&callers, log)
@@ -279,6 +287,7 @@ func (c *components) checks() []node.Check {
 // notes returns the lines of /readyz that do not affect readiness.
 func (c *components) notes() []node.Check {
 	list := append([]node.Check{c.sealer.Check(c.node.View())}, memoryNotes()...)
+	list = append(list, c.hangNotes()...)
 	if c.auditFile != nil {
 		list = append(list, c.auditFile.Check())
 	}

@@ -89,21 +89,15 @@ func (c *components) registry() (*prometheus.Registry, error) {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	r.MustRegister(c.hangMetrics()...)
+	if c.podTokens != nil {
+		r.MustRegister(c.podTokens.Metrics())
+	}
 	err := errors.Join(r.Register(c.link), r.Register(c.node.Disk()), r.Register(c.node.Metrics()), r.Register(memoryMetric()),
 		r.Register(c.report.Metrics()), c.certificates.register(r), c.sealer.Register(r), c.tracing.Register(r))
 	if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
 	return r, nil
-}
-
-// hangMetrics returns the metrics about things that the process does not wait for when they hang.
-func (c *components) hangMetrics() []prometheus.Collector {
-	return []prometheus.Collector{
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "keysteward_log_lines_dropped_total", Help: "Log lines that were lost because standard error was blocked or failed.",
-		}, func() float64 { return float64(c.logQueue.Dropped()) }),
-	}
 }
 
 const flushTimeout = 3 * time.Second

@@ -78,6 +78,9 @@ func (c *components) background() []func(context.Context) error {
 	for _, source := range c.certificates.sources() {
 		list = append(list, func(ctx context.Context) error { source.Run(ctx); return nil })
 	}
+	if c.podTokens != nil {
+		list = append(list, func(ctx context.Context) error { c.podTokens.FollowKeys(ctx, c.reviewer.PublicKeys, c.log); return nil })
+	}
 	if c.pods != nil {
 		list = append(list, c.pods.Run)
 	}

@@ -3,8 +3,10 @@
 package kubernetes
 
 import (
+	"context"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -63,6 +65,17 @@ func TestReview(t *testing.T) {
 			require.NotContains(c, err.Error(), strings.Split(token, ".")[1])
 		}, 10*time.Second, 20*time.Millisecond)
 	}
+
+	cache := podtoken.NewCache(r, audience)
+	ctx, stop := context.WithCancel(t.Context())
+	var following sync.WaitGroup
+	following.Go(func() { cache.FollowKeys(ctx, r.PublicKeys, slog.New(slog.DiscardHandler)) })
+	require.Eventually(t, func() bool {
+		presumed, _ := cache.Presume(good)
+		return presumed == pod
+	}, time.Minute, 20*time.Millisecond, "the signature gives the same pod as the review")
+	stop()
+	following.Wait()
 
 	k.Stop()
 	_, err = r.Review(t.Context(), good)

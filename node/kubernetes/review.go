@@ -138,11 +138,20 @@ func (r *Reviewer) Review(ctx context.Context, token string) (podtoken.Pod, erro
 	status, err := r.reviews.Token(ctx, authentication.TokenReviewSpec{Token: token, Audiences: []string{r.audience}})
 	if err != nil {
 		if r.logLimit.Allow() {
-			r.log.Warn("TokenReview failed: pod tokens rejected", "error", errorText(err))
+			r.log.Warn("TokenReview failed: pods can only keep what they have", "error", errorText(err))
 		}
 		return podtoken.Pod{}, fmt.Errorf("%w: TokenReview failed: %s", podtoken.ErrUnavailable, errorText(err))
 	}
 	return r.podOf(status)
+}
+
+// PublicKeys is a [podtoken.KeySource]. By default, Kubernetes lets every service account read the keys.
+func (r *Reviewer) PublicKeys(ctx context.Context) ([]byte, error) {
+	keys, err := r.reviews.PublicKeys(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("get /openid/v1/jwks: %s", errorText(err))
+	}
+	return keys, nil
 }
 
 // errorText describes an error without quoting any part of the request.

@@ -67,6 +67,12 @@ func (q *Queue) Logger() *slog.Logger { return slog.New(handler{q.format(q), q})
 // Dropped returns how many lines were lost, because the queue was full or the output returned an error.
 func (q *Queue) Dropped() uint64 { return q.dropped.Load() }
 
+// Behind returns how long the lines that are being written have waited, or 0 if the queue is idle.
+func (q *Queue) Behind() time.Duration {
+	_, behind := q.backlog()
+	return behind
+}
+
 // Write queues one line. It never blocks and never fails.
 func (q *Queue) Write(line []byte) (int, error) {
 	q.mu.Lock()

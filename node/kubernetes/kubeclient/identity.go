@@ -54,6 +54,11 @@ func (r *Reviews) Token(ctx context.Context, spec authentication.TokenReviewSpec
 	return response.Status, err
 }
 
+// PublicKeys returns the keys with which the API server signs the tokens of service accounts, as a JWK Set.
+func (r *Reviews) PublicKeys(ctx context.Context) ([]byte, error) {
+	return r.client.Get().AbsPath("/openid/v1/jwks").SetHeader("Accept", "application/jwk-set+json").DoRaw(ctx)
+}
+
 // Self returns the user that the API server sees behind this client's credentials.
 func (r *Reviews) Self(ctx context.Context) (authentication.UserInfo, error) {
 	var response authentication.SelfSubjectReview

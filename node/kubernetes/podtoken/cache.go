@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/go-jose/go-jose/v4"
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
 	"github.com/keysteward/keysteward/node/failpoint"
@@ -36,6 +39,9 @@ type Cache struct {
 	audience string
 	limiter  *rate.Limiter
 	slots    chan struct{}
+	reviews  *prometheus.CounterVec
+	// keys are the public keys of Kubernetes, or nil before they were fetched.
+	keys atomic.Pointer[jose.JSONWebKeySet]
 
 	mu       sync.Mutex
 	results  map[[sha256.Size]byte]*result
@@ -48,6 +54,8 @@ type acceptedPod struct {
 	pod     Pod
 	expires time.Time
 	refresh time.Time // refresh is when the next review is due.
+	// rejected marks a token with a valid signature that a review has rejected. It keeps [Cache.Presume] from accepting the token.
+	rejected bool
 }
 
 // Recall returns the pod of a token that Kubernetes accepted earlier. It keeps doing so until the token expires or a later
@@ -56,7 +64,7 @@ func (c *Cache) Recall(token string) (Pod, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v, known := c.accepted[sha256.Sum256([]byte(token))]
-	return v.pod, known && failpoint.Now().Before(v.expires)
+	return v.pod, known && !v.rejected && failpoint.Now().Before(v.expires)
 }
 
 // Refresh starts a new review in the background for a token that [Cache.Recall] knows, if the last review is old enough.
@@ -68,7 +76,7 @@ func (c *Cache) Refresh(ctx context.Context, token string) {
 	now := failpoint.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if v, known := c.accepted[key]; known && !now.Before(v.refresh) {
+	if v, known := c.accepted[key]; known && !v.rejected && !now.Before(v.refresh) {
 		v.refresh = now.Add(reviewTimeout) // If this review fails, the next one is due after its timeout.
 		c.accepted[key] = v
 		time.AfterFunc(time.Duration(key[0])*time.Second/256, func() { _, _ = c.Review(context.WithoutCancel(ctx), token) })
@@ -78,13 +86,20 @@ func (c *Cache) Refresh(ctx context.Context, token string) {
 // updateAccepted updates what [Cache.Recall] returns.
 func (c *Cache) updateAccepted(token string, r *result, expires time.Time) {
 	key := sha256.Sum256([]byte(token))
-	now := failpoint.Now()
 	switch {
+	case r.revoked:
+		c.remember(key, acceptedPod{expires: expires, rejected: true})
 	case errors.Is(r.err, ErrRefused):
 		delete(c.accepted, key)
 	case r.err == nil:
-		c.accepted[key] = acceptedPod{r.pod, expires, now.Add(KeepAccepted)}
+		c.remember(key, acceptedPod{pod: r.pod, expires: expires, refresh: failpoint.Now().Add(KeepAccepted)})
 	}
+}
+
+// remember adds an entry to accepted, and drops others if there are too many. The caller holds the lock.
+func (c *Cache) remember(key [sha256.Size]byte, entry acceptedPod) {
+	c.accepted[key] = entry
+	now := failpoint.Now()
 	for old, v := range c.accepted {
 		if len(c.accepted) <= maxCached {
 			return
@@ -101,12 +116,14 @@ type result struct {
 	pod   Pod
 	err   error
 	until time.Time // until is when the result expires. It is zero while the result is pending.
+	// revoked is true if Kubernetes has rejected a token that it had signed, usually because the pod was deleted.
+	revoked bool
 }
 
 // NewCache returns a cache for tokens with this audience.
 func NewCache(reviewer Reviewer, audience string) *Cache {
 	return &Cache{
-		reviewer: reviewer, audience: audience,
+		reviewer: reviewer, audience: audience, reviews: newReviewCounter(),
 		limiter: rate.NewLimiter(reviewRate, reviewBurst), slots: make(chan struct{}, maxConcurrent),
 		results: make(map[[sha256.Size]byte]*result), accepted: make(map[[sha256.Size]byte]acceptedPod),
 	}
@@ -143,18 +160,15 @@ func (c *Cache) Review(ctx context.Context, token string) (Pod, error) {
 	if err != nil {
 		return Pod{}, err
 	}
-	for {
-		r, mine := c.join(key)
-		if mine {
-			c.ask(ctx, r, token, expires)
-			return r.pod, r.err
-		}
-		select {
-		case <-r.done:
-			return r.pod, r.err
-		case <-ctx.Done():
-			return Pod{}, fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
-		}
+	r, mine := c.join(key)
+	if mine {
+		go c.ask(ctx, r, token, expires)
+	}
+	select {
+	case <-r.done:
+		return r.pod, r.err
+	case <-ctx.Done():
+		return Pod{}, fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
 	}
 }
 
@@ -196,6 +210,10 @@ func (c *Cache) ask(ctx context.Context, r *result, token string, expires time.T
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reviewTimeout)
 	defer cancel()
 	pod, err := c.review(ctx, token)
+	c.reviews.WithLabelValues(resultLabel(err)).Inc()
+	if errors.Is(err, ErrRefused) {
+		_, r.revoked = c.verify(token)
+	}
 	now := failpoint.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"golang.org/x/time/rate"
@@ -152,6 +153,10 @@ func TestOneReviewPerTokenAtATime(t *testing.T) {
 			}
 			wg.Go(func() {
 				pod, err := cache.Review(ctx, token)
+				if i == 0 {
+					require.ErrorIs(t, err, context.Canceled)
+					return
+				}
 				require.NoError(t, err)
 				require.Equal(t, testPod, pod)
 			})
@@ -162,6 +167,7 @@ func TestOneReviewPerTokenAtATime(t *testing.T) {
 		close(released)
 		wg.Wait()
 		require.EqualValues(t, 1, r.n.Load())
+		require.InDelta(t, 1, testutil.ToFloat64(cache.reviews.WithLabelValues("accepted")), 0)
 	})
 }
 

@@ -5,7 +5,8 @@ import (
 	"errors"
 )
 
-// Pod is the pod to which a token is bound. Its fields come from the review by Kubernetes, not from the token's claims.
+// Pod is the pod to which a token is bound. Its fields come from the review by Kubernetes, or from claims whose
+// signature was verified.
 type Pod struct {
 	Namespace, Name, UID string
 	// ServiceAccount is the name of the pod's service account.
