@@ -2,9 +2,11 @@ package server
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,12 +69,17 @@ func TestServicesWorkAndExitWhileNobodyReadsTheirLog(t *testing.T) {
 	}
 
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	for _, url := range []string{"http://" + api + "/readyz", "http://" + proxy + "/healthcheck"} {
+	for url, want := range map[string]string{"http://" + api + "/readyz": "standard error is", "http://" + proxy + "/healthcheck": "UP"} {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		require.NoError(t, err)
 		require.Eventually(t, func() bool {
 			answer, err := client.Do(request)
-			return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
+			if err != nil {
+				return false
+			}
+			defer answer.Body.Close()
+			text, _ := io.ReadAll(answer.Body)
+			return answer.StatusCode == http.StatusOK && strings.Contains(string(text), want)
 		}, time.Minute, 20*time.Millisecond, url)
 	}
 	stop()

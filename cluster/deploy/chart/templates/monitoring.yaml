@@ -206,6 +206,28 @@ spec:
           annotations:
             summary: '{{ "{{ $labels.pod }} cannot write its audit file" }}'
             description: See its log and /readyz.
+        - alert: KeystewardLogLinesDropped
+          expr: increase(keysteward_log_lines_dropped_total{ {{- $own -}} }[10m]) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: '{{ "{{ $labels.pod }} loses log lines" }}'
+            description: Its standard error is blocked or fails. See "When something hangs" in docs/operations.md.
+        - alert: KeystewardFileSystemHangs
+          expr: keysteward_file_reloads_hanging{ {{- $own -}} } > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: '{{ "{{ $labels.pod }} cannot check its certificates, tokens or settings for changes" }}'
+            description: Its log names the files. See "When something hangs" in docs/operations.md.
+        - alert: KeystewardTokenReviewsFail
+          expr: >-
+            sum by (namespace, pod) (rate(keysteward_pod_token_reviews_total{ {{- $own -}} , result="failed"}[2m]))
+            > sum by (namespace, pod) (rate(keysteward_pod_token_reviews_total{ {{- $own -}} , result!="failed"}[2m]))
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: '{{ "Kubernetes does not review pod tokens for {{ $labels.pod }}" }}'
+            description: Pods sign only until their tokens expire. See "When something hangs" in docs/operations.md.
         # Former leaders keep their old value, so the newest one counts. 0: there never was a backup.
         - alert: KeystewardBackupLate
           expr: >-
