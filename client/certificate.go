@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"sync/atomic"
 
+	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -29,6 +31,27 @@ func (c Config) checkCertificate(servers []*url.URL) error {
 	}
 	_, err := readCertificate(cert, key)
 	return err
+}
+
+// certificateReader returns a function that reads the client certificate for a handshake. While the file system hangs, the
+// function returns the result of the previous read.
+func (c Config) certificateReader() func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	type result struct {
+		pair tls.Certificate
+		err  error
+	}
+	var last atomic.Pointer[result]
+	read := func() {
+		pair, err := readCertificate(c.CertFile, c.KeyFile)
+		last.Store(&result{pair, err})
+	}
+	read()
+	checker := &reload.Checker{What: "client certificate", Log: c.Logger, Due: func() bool { return true }, Check: read}
+	return func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		checker.Refresh()
+		r := last.Load()
+		return &r.pair, r.err
+	}
 }
 
 func readCertificate(cert, key string) (tls.Certificate, error) {

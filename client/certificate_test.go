@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -134,4 +135,23 @@ func TestOpenClientFollowsItsCertificateAndCAFiles(t *testing.T) {
 	require.True(t, callerIs("alice"))
 	replaceAll("bob")
 	require.Eventually(t, func() bool { return callerIs("bob") }, 20*time.Second, 20*time.Millisecond)
+}
+
+func TestHandshakeUsesTheLastCertificateWhileItsFileBlocks(t *testing.T) {
+	t.Parallel()
+	folder, err := pki.InitFolder(t.TempDir(), nil, time.Hour, time.Now())
+	require.NoError(t, err)
+	alice, err := folder.IssueCaller(pki.Caller{Name: "alice", Role: "admin"}, time.Hour)
+	require.NoError(t, err)
+	file := alice + ".crt"
+	_, transport, err := Config{Servers: []string{"https://127.0.0.1:1"}, CertFile: file, KeyFile: alice + ".key"}.Connect()
+	require.NoError(t, err)
+	// Opening a named pipe blocks until it has a writer.
+	require.NoError(t, os.Remove(file))
+	require.NoError(t, syscall.Mkfifo(file, 0o600))
+	require.Eventually(t, func() bool {
+		pair, err := transport.TLSClientConfig.GetClientCertificate(nil)
+		return err == nil && len(pair.Certificate) > 0
+	}, time.Minute, time.Millisecond)
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
 }

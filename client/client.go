@@ -64,12 +64,6 @@ func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
 	transport, err := reload.NewTransport("CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
 		files.Add(c.CAFile, c.CertFile, c.KeyFile)
 		_, transport, err := c.Connect()
-		if err != nil || c.CertFile == "" {
-			return transport, err
-		}
-		// The certificate is kept in memory, so that a handshake does not wait for a file system that hangs.
-		pair, err := readCertificate(c.CertFile, c.KeyFile)
-		transport.TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 		return transport, err
 	})
 	if err == nil {
@@ -124,10 +118,7 @@ func newTransport(config Config) (*http.Transport, error) {
 	}
 	secure := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots}
 	if config.CertFile != "" {
-		secure.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			pair, err := readCertificate(config.CertFile, config.KeyFile)
-			return &pair, err
-		}
+		secure.GetClientCertificate = config.certificateReader()
 	}
 	dialer := redial.New(net.Dialer{Timeout: config.DialTimeout, KeepAlive: 15 * time.Second})
 	return &http.Transport{
