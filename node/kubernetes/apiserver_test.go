@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/rest"
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -66,10 +67,15 @@ func TestReview(t *testing.T) {
 		}, 10*time.Second, 20*time.Millisecond)
 	}
 
+	// A service account needs no role to read the public keys.
+	account := rest.AnonymousClientConfig(k.Admin)
+	account.BearerToken = k.AccountToken("staging")
+	keys, err := NewReviewer(account, audience, nil)
+	require.NoError(t, err)
 	cache := podtoken.NewCache(r, audience)
 	ctx, stop := context.WithCancel(t.Context())
 	var following sync.WaitGroup
-	following.Go(func() { cache.FollowKeys(ctx, r.PublicKeys, slog.New(slog.DiscardHandler)) })
+	following.Go(func() { cache.FollowKeys(ctx, keys.PublicKeys, slog.New(slog.DiscardHandler)) })
 	require.Eventually(t, func() bool {
 		presumed, _ := cache.Presume(good)
 		return presumed == pod
