@@ -35,6 +35,8 @@ func unusedAddress() string {
 }
 
 // startCommand runs a command until the context ends. The channel receives its exit code.
+//
+//nolint:contextcheck // commands get ctx from Run
 func startCommand(ctx context.Context, args ...string) <-chan int {
 	root := cli.New("test")
 	AddCommands(root, "test")

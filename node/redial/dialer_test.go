@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -52,7 +53,7 @@ func (s *nameServer) serve(conn net.Conn) {
 	copy(m[2:], []byte{0x85, 0x80 | byte(s.code.Load()), 0, 1, 0, 0, 0, 0, 0, 0})
 	if m[end+2] == 1 && s.code.Load() == 0 {
 		m[7] = 1
-		m = append(m, 0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
+		m = slices.Concat(m, []byte{0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1})
 	}
 	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(m))), m...))
 }

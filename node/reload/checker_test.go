@@ -27,7 +27,9 @@ func TestValueStaysUsableWhileItsFileBlocks(t *testing.T) {
 	require.NoError(t, os.Remove(path))
 	require.NoError(t, syscall.Mkfifo(path, 0o600))
 	All()
-	require.Eventually(t, func() bool { return v.Current() == "old" && v.Current() == "old" }, time.Minute, time.Millisecond)
+	for range 2 {
+		require.Eventually(t, func() bool { return v.Current() == "old" }, time.Minute, time.Millisecond)
+	}
 	require.NoError(t, os.WriteFile(path, []byte("new"), 0o600))
 	require.Eventually(t, func() bool { return v.Current() == "new" }, time.Minute, time.Millisecond)
 }
