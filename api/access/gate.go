@@ -18,9 +18,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/keysteward/keysteward/api/problem"
-	"github.com/keysteward/keysteward/api/ratelimit"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
+	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
 // The rate limit protects a node from faulty callers. Callers that work correctly stay far below it.

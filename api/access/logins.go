@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keysteward/keysteward/api/ratelimit"
+	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
 // These limits protect a node from faulty callers. Callers that work correctly stay far below them.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/api/ratelimit"
+	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
 type service struct {
