@@ -69,6 +69,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if cfg.HTTP.Registry == nil {
 		cfg.HTTP.Registry = prometheus.NewRegistry()
 	}
+	cfg.Access.LeaseDuration = cfg.Validators.LeaseDuration
 	gate, err := access.NewGate(cfg.Access, cfg.HTTP.Node.View, cfg.HTTP.Registry)
 	if err != nil {
 		return nil, nil, err

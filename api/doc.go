@@ -5,7 +5,7 @@
 //	validators  validator keys, allocations and deposits
 //	clouds      logical clouds
 //	operation   health, members, keyring, tokens, audit, backups
-//	problem, jsonbody, naming, ratelimit  shared parts
+//	problem, jsonbody, naming  shared parts
 //	wire        the types of openapi.yaml, for servers and clients
 //	apitest     fakes for tests of the API and its clients
 //	servertest  tests of the whole server

@@ -1,6 +1,7 @@
 // Package access authenticates and authorizes callers: access tokens (tokenfile.go), client
 // certificates (certificate.go), pod tokens (podtoken.go, podrules.go), roles and limits
-// (permit.go, caller.go), browser sessions (session.go), and limits on wrong tokens (logins.go).
+// (permit.go, caller.go), browser sessions (session.go), limits on wrong tokens (logins.go), and limits on
+// what one credential may use (limits.go).
 // Every request passes the [Gate].
 package access
 
@@ -51,6 +52,8 @@ type Config struct {
 	// RateLimit is the number of requests per second that one caller may send. A caller may send four seconds' worth at once. 0
 	// disables the limit.
 	RateLimit int
+	// LeaseDuration is how long a lease lasts, or 0 without leases. With short leases, pods may make more changes per second.
+	LeaseDuration time.Duration
 	// SessionKey returns 32 secret bytes that all members share. If it is nil or fails, sessions are
 	// valid on this node only.
 	SessionKey func() ([]byte, error)
@@ -77,6 +80,7 @@ type Gate struct {
 	// requestLimit limits the requests of each caller, and is nil if there is no limit. logins limits wrong tokens.
 	requestLimit *ratelimit.Buckets
 	logins       *logins
+	limits       limits
 
 	denied *prometheus.CounterVec // denied counts denied requests by reason.
 	// logLimit limits the log messages about denied requests. unlogged counts the messages that were omitted since the last
@@ -102,6 +106,7 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 			Name: "keysteward_refused_callers_total", Help: "Requests denied because of their caller or rate, by reason.",
 		}, []string{"reason"}),
 	}
+	g.limits = newLimits(cfg.LeaseDuration)
 	if n := cfg.RateLimit; n > 0 {
 		g.requestLimit = ratelimit.New(float64(n), rateBurst*n)
 	}
@@ -170,7 +175,7 @@ func (g *Gate) checkRateLimit(c Caller) error {
 	if wait == 0 {
 		return nil
 	}
-	return g.denyTemporarily(c.Remote, "too-many-requests", wait, "%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
+	return g.denyTemporarily(c.Remote, tooManyRequests, wait, "%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
 }
 
 // deniedRequest is the error for a denied request. It wraps the problem that is sent to the caller, and adds the address and

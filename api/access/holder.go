@@ -41,7 +41,7 @@ type Holders struct {
 }
 
 // Holders returns the authenticator for validator clients. It applies no rate limit to requests, because all keys of a pod
-// can sign at the same time.
+// can sign at the same time. The limits that do apply are in limits.go.
 func (g *Gate) Holders() *Holders { return &Holders{gate: g, state: g.state} }
 
 // holderRule lists the roles that may ask for signatures.
@@ -63,14 +63,8 @@ type Holder struct {
 // Authenticate identifies the caller and the pod that it names. It returns a [problem.Problem] if the caller is denied.
 func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	remote := remoteOf(r)
-	user, password, basic := r.BasicAuth()
-	var caller Caller
-	var err error
-	if basic && password != "" {
-		caller, err = h.gate.authenticateToken(r.Context(), password, remote, holderRule)
-	} else {
-		caller, err = h.gate.authenticate(r, remote, holderRule)
-	}
+	user, _, basic := r.BasicAuth()
+	caller, err := h.gate.authenticateHolder(r, holderRule)
 	if err != nil {
 		return Holder{}, err
 	}
@@ -93,6 +87,27 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 		return Holder{}, h.gate.Deny(remote, "no-holder", challenge("", noPodText))
 	}
 	return Holder{caller: caller, named: named, gate: h.gate, state: h.state}, nil
+}
+
+// authenticateHolder also accepts a token as the password of HTTP Basic authentication.
+func (g *Gate) authenticateHolder(r *http.Request, rule Rule) (Caller, error) {
+	if _, password, _ := r.BasicAuth(); password != "" {
+		return g.authenticateToken(r.Context(), password, remoteOf(r), rule)
+	}
+	return g.authenticate(r, remoteOf(r), rule)
+}
+
+// AdmitJoin authenticates the caller again if its pod has not joined a shared pool, and reports whether it did. Kubernetes
+// must accept a pod token now, because a deleted pod could otherwise join and take keys from the pods that work. A pod that
+// has joined never waits for Kubernetes.
+func (h Holder) AdmitJoin(r *http.Request, p *fsmpb.Pod) (admitted bool, err error) {
+	if h.state().PoolPod(p) != nil {
+		return false, nil
+	}
+	rule := holderRule
+	rule.reviewAgain = true
+	_, err = h.gate.authenticateHolder(r, rule)
+	return err == nil, err
 }
 
 // RequirePod returns an error unless the caller has specified a pod.
@@ -171,9 +186,6 @@ func podOfUser(user string) (p *fsmpb.Pod, valid bool) {
 func (h *Holders) LogDenied(err error, requestID string, log *slog.Logger) {
 	h.gate.LogDenied(err, requestID, log)
 }
-
-// Key identifies the caller and its pod, for limits that apply to each caller.
-func (h Holder) Key() string { return h.caller.Key() + " " + h.named.GetUid() }
 
 // Named returns the caller's pod for use in failure reports. The result includes the pod's namespace and name only if the
 // caller has access to that pod. It is nil if the caller has not specified a pod.

@@ -19,6 +19,8 @@ type Rule struct {
 	// accepted at once and reviewed again in the background, because a validator's duty cannot wait for Kubernetes. Session
 	// cookies are ignored, because browsers send them to every port of a host.
 	signing bool
+	// reviewAgain means that Kubernetes must accept a pod token now, even if it has accepted the token before.
+	reviewAgain bool
 }
 
 // isForValidator reports whether a validator's duties depend on the caller's request: it asks the remote signer, or renews a lease.

@@ -17,6 +17,8 @@ type PodTokens interface {
 	CheckClaims(token string) error
 	// Review asks Kubernetes to verify a token, and returns the pod that the token belongs to.
 	Review(ctx context.Context, token string) (podtoken.Pod, error)
+	// ReviewAgain is like Review, but never answers from an earlier acceptance.
+	ReviewAgain(ctx context.Context, token string) (podtoken.Pod, error)
 	// Recall returns the pod of a token that was reviewed before and has not expired.
 	Recall(token string) (podtoken.Pod, bool)
 	// Presume is like Recall, but also accepts a token by its signature. It is for tokens whose review got no answer.
@@ -29,7 +31,7 @@ type PodTokens interface {
 // authenticatePod asks Kubernetes to verify a pod token. It refuses to ask if too many tokens from the caller's address have
 // been rejected.
 func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
-	if rule.signing {
+	if rule.signing && !rule.reviewAgain {
 		if pod, known := g.cfg.PodTokens.Recall(token); known {
 			g.cfg.PodTokens.Refresh(ctx, token)
 			return g.callerOfPod(pod, remote)
@@ -41,7 +43,11 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 	if wait := g.logins.reviewWait(remote, token); wait > 0 {
 		return Caller{}, g.tooManyLogins(remote, wait)
 	}
-	pod, err := g.cfg.PodTokens.Review(ctx, token)
+	review := g.cfg.PodTokens.Review
+	if rule.reviewAgain {
+		review = g.cfg.PodTokens.ReviewAgain
+	}
+	pod, err := review(ctx, token)
 	switch {
 	case errors.Is(err, podtoken.ErrRefused):
 		g.logins.reviews.count(remote)

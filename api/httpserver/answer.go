@@ -48,7 +48,8 @@ func Pending(body any, retry time.Duration) Answer {
 
 const streamBuffer = 32 << 10
 
-func (a Answer) send(e echo.Context) error {
+func (a Answer) send(c *Call) error {
+	e := c.echo
 	h := e.Response().Header()
 	for name, values := range a.Header {
 		h[name] = values
@@ -76,6 +77,11 @@ func (a Answer) send(e echo.Context) error {
 	if err != nil {
 		return fmt.Errorf("encode the answer: %w", err)
 	}
+	release, err := c.reserveAnswer(len(body))
+	if err != nil {
+		return err
+	}
+	defer release()
 	h[echo.HeaderContentType] = jsonContent
 	e.Response().WriteHeader(a.Status)
 	_, err = e.Response().Write(append(body, '\n'))

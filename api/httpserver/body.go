@@ -16,6 +16,27 @@ import (
 // MaxBody is the maximum size of a body in bytes.
 const MaxBody = 1 << 20
 
+// reserveMemory charges the request and its body to the credential of a limited caller. That also keeps such a caller from
+// using up all connections, or all places for held requests.
+func (c *Call) reserveMemory() (release func(), err error) {
+	if !c.Caller.Limited() {
+		return func() {}, nil
+	}
+	length := c.Request().ContentLength
+	if length < 0 || length > MaxBody {
+		length = MaxBody
+	}
+	return c.server.gate.Reserve(c.Caller, access.RequestMemory+access.BodyMemory(length))
+}
+
+// reserveAnswer charges the answer of a read to the credential of a limited caller. The answer of a change is always sent.
+func (c *Call) reserveAnswer(length int) (release func(), err error) {
+	if !c.Caller.Limited() || c.route.Method != http.MethodGet {
+		return func() {}, nil
+	}
+	return c.server.gate.Reserve(c.Caller, access.AnswerMemory(int64(length)))
+}
+
 // WithBody adapts a handler that takes a JSON body of type T.
 func WithBody[T any](handle func(*Call, T) (Answer, error)) func(*Call) (Answer, error) {
 	return func(c *Call) (Answer, error) {

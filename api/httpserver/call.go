@@ -129,6 +129,9 @@ func (c *Call) RequireUnsealed() error {
 
 // Propose proposes a command. It adds the caller and the request ID, which the audit records need.
 func (c *Call) Propose(cmd *fsmpb.Command) (any, error) {
+	if err := c.server.gate.LimitChanges(c.Caller, c.Object); err != nil {
+		return nil, err
+	}
 	cmd.Caller = c.Caller.Proto()
 	cmd.RequestId = c.RequestID()
 	return Await(c, func(ctx context.Context) (any, error) { return c.Node().Propose(ctx, cmd) })

@@ -122,7 +122,7 @@ func (c *Call) answer() error {
 		return unanswered
 	}
 	c.logFailure(err, p)
-	return a.send(c.echo)
+	return a.send(c)
 }
 
 // serve runs the checks and then the handler. Every request to a route goes through it.
@@ -134,6 +134,11 @@ func (c *Call) serve() error {
 	}
 	c.Caller = caller
 	c.admitted = caller.Name
+	release, err := c.reserveMemory()
+	if err != nil {
+		return err
+	}
+	defer release()
 	if err := c.checkSession(r); err != nil {
 		return err
 	}
@@ -156,5 +161,5 @@ func (c *Call) serve() error {
 	if err != nil {
 		return err
 	}
-	return a.send(c.echo)
+	return a.send(c)
 }

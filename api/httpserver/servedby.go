@@ -115,6 +115,9 @@ func (c *Call) use(view *fsm.View, ageMs int64) {
 // Barrier confirms that this node is still the leader and that its state is up to date. It gives up after barrierTimeout.
 func (c *Call) Barrier() error { return c.confirm(Node.Barrier) }
 
+// ReadBarrier is like [Call.Barrier] for an answer that leads to no change. It usually adds no log entry.
+func (c *Call) ReadBarrier() error { return c.confirm(Node.ReadBarrier) }
+
 func (c *Call) confirm(barrier func(Node, context.Context) error) error {
 	bounded, cancel := context.WithTimeout(c.Context(), barrierTimeout)
 	defer cancel()

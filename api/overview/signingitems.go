@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -43,6 +44,8 @@ func (s *snapshot) refusals() []wire.SigningRefusals {
 var refusalGraces = map[string]time.Duration{
 	"malformed": 0, "invalid": 0, "clock-differs": conflictGrace, "unauthenticated": conflictGrace, "unknown-key": conflictGrace,
 	"fee-recipient": 0, "no-share": conflictGrace, "not-in-share": 15 * time.Minute,
+	"too-much-at-once": conflictGrace, "too-many-decisions": conflictGrace,
+	"too-many-reports": conflictGrace, "too-many-changes": conflictGrace,
 }
 
 func (s *snapshot) refusalItems() (items []item) {
@@ -57,6 +60,9 @@ func (s *snapshot) refusalItems() (items []item) {
 		it.title = it.object + " gets no signatures: " + r.Reason
 		it.text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
 		it.action = "Check the validator client's network, clock and credentials. Its validators miss these duties."
+		if strings.HasPrefix(r.Reason, "too-") {
+			it.action = "Its credential exceeds a limit. Check that the validator client works, and that nobody else has the credential."
+		}
 		if r.Reason == "fee-recipient" {
 			it.code = r.Reason
 			it.title = it.object + " has another fee recipient than its pool"

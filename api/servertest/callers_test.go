@@ -81,6 +81,10 @@ func (f fakePods) Review(_ context.Context, token string) (podtoken.Pod, error) 
 	return pod, nil
 }
 
+func (f fakePods) ReviewAgain(ctx context.Context, token string) (podtoken.Pod, error) {
+	return f.Review(ctx, token)
+}
+
 // Recall accepts tokens by their names.
 func (f fakePods) Recall(token string) (podtoken.Pod, bool) {
 	pod, known := f[strings.TrimSuffix(strings.TrimPrefix(token, "eyJ."), ".x")]

@@ -36,6 +36,10 @@ func (hangingKubernetes) Review(context.Context, string) (podtoken.Pod, error) {
 	panic("the request waits for Kubernetes")
 }
 
+func (hangingKubernetes) ReviewAgain(context.Context, string) (podtoken.Pod, error) {
+	return podtoken.Pod{}, podtoken.ErrUnavailable
+}
+
 func (hangingKubernetes) Recall(token string) (podtoken.Pod, bool) {
 	return podtoken.Pod{Namespace: "ns", Name: "p", UID: "1"}, token != unseenToken
 }

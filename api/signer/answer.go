@@ -20,10 +20,10 @@ func (s *Server) publicKeys(w http.ResponseWriter, r *http.Request, holder acces
 			list, err = s.keysOf(holder)
 		}
 	}
-	if err == nil {
-		answerJSON(w, http.StatusOK, list)
+	if err != nil {
+		return err
 	}
-	return err
+	return answerKeys(w, holder, len(list), list)
 }
 
 func (s *Server) keysOf(holder access.Holder) ([]string, error) {

@@ -18,11 +18,11 @@ const maxBatchBody = wire.MaxSignerBatch * 4 << 10
 
 // signBatch answers each request of a batch as if it had been sent separately.
 func (s *Server) signBatch(w http.ResponseWriter, r *http.Request, holder access.Holder, _ *signer.Failure) error {
-	r.Body = http.MaxBytesReader(w, r.Body, maxBatchBody)
-	body, err := s.readBody(w, r, holder)
+	body, release, err := readBody(w, r, holder, maxBatchBody)
 	if err != nil {
 		return err
 	}
+	defer release()
 	var requests []wire.BatchedRequest
 	if json.Unmarshal(body, &requests) != nil || len(requests) > wire.MaxSignerBatch {
 		return &message.Error{Kind: message.Malformed, Detail: fmt.Sprintf("expected a list of at most %d requests", wire.MaxSignerBatch)}
@@ -34,15 +34,17 @@ func (s *Server) signBatch(w http.ResponseWriter, r *http.Request, holder access
 			q.Body = requests[i-1].Body
 			requests[i] = q
 		}
-		all.Go(func() { answers[i] = s.signBatched(r.Clone(r.Context()), holder, q) })
+		all.Go(func() { answers[i] = s.signBatched(r, holder, q) })
 	}
 	all.Wait()
 	answerJSON(w, http.StatusOK, answers)
 	return nil
 }
 
-func (s *Server) signBatched(r *http.Request, holder access.Holder, q wire.BatchedRequest) (answer wire.BatchedAnswer) {
-	r.Header.Set("Accept", q.Accept)
+func (s *Server) signBatched(batch *http.Request, holder access.Holder, q wire.BatchedRequest) (answer wire.BatchedAnswer) {
+	// Only the headers that are still needed are copied, because a caller can send hundreds.
+	r := batch.WithContext(batch.Context())
+	r.Header = http.Header{"Accept": {q.Accept}, "Authorization": batch.Header["Authorization"], "X-Request-Id": batch.Header["X-Request-Id"]}
 	w := &recorder{BatchedAnswer: &answer, header: http.Header{}}
 	var f signer.Failure
 	var err error
@@ -56,6 +58,11 @@ func (s *Server) signBatched(r *http.Request, holder access.Holder, q wire.Batch
 		answer.Status = cmp.Or(answer.Status, http.StatusOK)
 		answer.ContentType = w.header.Get("Content-Type")
 	}()
+	release, err := holder.Reserve(batchedMemory + access.BodyMemory(int64(len(q.Body))) + valuesMemory(q.Body))
+	if err != nil {
+		return answer
+	}
+	defer release()
 	err = s.signWith(w, r, holder, &f, q.Key, q.Body)
 	return answer
 }

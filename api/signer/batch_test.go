@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -25,12 +24,14 @@ type concurrentSigner struct {
 	mu sync.Mutex
 }
 
-func (s *concurrentSigner) Sign(ctx context.Context, p *fsmpb.Pod, k validator.PublicKey, m *message.Message) (validator.Signature, error) {
+func (s *concurrentSigner) Sign(
+	ctx context.Context, by signer.Requester, k validator.PublicKey, m *message.Message,
+) (validator.Signature, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch k[0] {
 	case 0xaa:
-		return s.fakeSigner.Sign(ctx, p, k, m)
+		return s.fakeSigner.Sign(ctx, by, k, m)
 	case 0xbb:
 		panic("a bug")
 	}

@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"strings"
@@ -25,16 +26,14 @@ func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.H
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(wire.SignerBatchHeader, "1")
 		var f signer.Failure
-		holder, err := s.cfg.Holders.Authenticate(r)
-		// If this node's state is stale, the token may have been revoked or the keys may have moved. If the token is unknown, it
-		// may be newer than the state. In both cases the state is updated and the caller is authenticated again.
-		if err == nil && s.cfg.Signer.Stale() || errors.Is(err, access.ErrUnknownToken) {
-			err = s.cfg.Signer.Update(r.Context())
-			if err == nil {
-				holder, err = s.cfg.Holders.Authenticate(r)
-			}
+		holder, err := s.authenticate(r)
+		if err != nil {
+			s.fail(w, r, holder, f, err)
+			return
 		}
+		release, err := holder.Reserve(access.RequestMemory)
 		if err == nil {
+			defer release()
 			err = answer(w, r, holder, &f)
 		}
 		if err != nil {
@@ -43,12 +42,40 @@ func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.H
 	}
 }
 
+func (s *Server) authenticate(r *http.Request) (access.Holder, error) {
+	holder, err := s.cfg.Holders.Authenticate(r)
+	// If this node's state is stale, the token may have been revoked or the keys may have moved. If the token is unknown, it
+	// may be newer than the state. In both cases the state is updated and the caller is authenticated again.
+	if err == nil && s.cfg.Signer.Stale() || errors.Is(err, access.ErrUnknownToken) {
+		err = s.cfg.Signer.Update(r.Context())
+		if err == nil {
+			holder, err = s.cfg.Holders.Authenticate(r)
+		}
+	}
+	if err != nil && hasCredentials(r) && !errors.Is(err, access.ErrUnknownToken) {
+		// A valid credential can seem expired by a wrong clock. A server error makes the proxy ask another node.
+		err = cmp.Or(s.cfg.Signer.CheckClock(), err)
+	}
+	return holder, err
+}
+
+func hasCredentials(r *http.Request) bool {
+	return r.Header.Get("Authorization") != "" || r.TLS != nil && len(r.TLS.PeerCertificates) > 0
+}
+
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Holder, f signer.Failure, err error) {
 	if f.Pod == nil {
 		f.Pod = holder.Named()
 	}
 	var status int
 	status, f.Reason = classify(r, err)
+	if limit := limitOf(err); limit != "" {
+		f.Reason = limit
+		status = http.StatusInternalServerError
+		if f.Type == shareRequest { // Only signer-proxy sends reports, and it knows this status.
+			status = http.StatusTooManyRequests
+		}
+	}
 	if p := (*problem.Problem)(nil); errors.As(err, &p) {
 		s.cfg.Holders.LogDenied(err, r.Header.Get("X-Request-Id"), s.cfg.Logger)
 		err = errors.New(p.Detail)
@@ -76,6 +103,14 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 	}{status, err.Error(), err.Error()})
 }
 
+// limitOf returns the name of the limit that a request has exceeded, or "" if it failed for another reason.
+func limitOf(err error) string {
+	if reason := signer.ReasonOf(err); reason == string(signer.TooManyChanges) || reason == string(signer.TooManyDecisions) {
+		return reason
+	}
+	return access.LimitOf(err)
+}
+
 // classify returns a status that validator clients understand, and the reason for metrics and logs.
 func classify(r *http.Request, err error) (status int, reason string) {
 	var invalid *message.Error
@@ -88,7 +123,7 @@ func classify(r *http.Request, err error) (status int, reason string) {
 			// Kubernetes is unreachable, or the address has sent too many wrong tokens.
 			return http.StatusInternalServerError, signer.ReasonOf(signer.ErrUnavailable)
 		}
-		if r.Header.Get("Authorization") == "" && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0) {
+		if !hasCredentials(r) {
 			return http.StatusUnauthorized, "no-credentials"
 		}
 		return http.StatusUnauthorized, "unauthenticated"

@@ -37,7 +37,7 @@ const (
 // Signer is implemented by package node/ethereum/signer.
 type Signer interface {
 	// Sign signs a message for a pod. Its errors wrap the errors that package node/ethereum/signer exports.
-	Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error)
+	Sign(ctx context.Context, by signer.Requester, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error)
 	// SignOperation signs an exit or a deposit. It returns the same errors as Sign.
 	SignOperation(ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation) (validator.Signature, error)
 	// Share processes the status report from a pod of a shared pool, and returns the keys that are assigned to that pod. It
@@ -51,6 +51,8 @@ type Signer interface {
 	Stale() bool
 	// Update waits until this node's state includes everything that was committed before the call.
 	Update(ctx context.Context) error
+	// CheckClock returns an error while this node's wall clock is wrong.
+	CheckClock() error
 	// Healthy returns nil if the node expects to be able to sign now. Otherwise its error says why not.
 	Healthy() error
 }
@@ -72,7 +74,6 @@ type Config struct {
 type Server struct {
 	cfg     Config
 	handler http.Handler
-	large   largeBodies
 
 	attestation atomic.Pointer[parsed]
 }

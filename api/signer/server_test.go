@@ -35,15 +35,18 @@ type fakeSigner struct {
 	pod    *fsmpb.Pod // of the last request
 	update func()     // applies what the state lacks
 	stale  bool
+	clock  error
 	failed []signer.Failure
 }
 
 func (f *fakeSigner) Failed(failure signer.Failure) { f.failed = append(f.failed, failure) }
 
+func (f *fakeSigner) CheckClock() error { return f.clock }
+
 func (f *fakeSigner) Stale() bool { return f.stale }
 
-func (f *fakeSigner) Sign(_ context.Context, p *fsmpb.Pod, _ validator.PublicKey, m *message.Message) (validator.Signature, error) {
-	f.pod = p
+func (f *fakeSigner) Sign(_ context.Context, by signer.Requester, _ validator.PublicKey, m *message.Message) (validator.Signature, error) {
+	f.pod = by.Pod
 	return validator.Signature(append(m.Root[:], make([]byte, 64)...)), f.err
 }
 

@@ -22,27 +22,49 @@ func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Hol
 	if err := holder.RequirePod(); err != nil {
 		return err
 	}
-	body, err := s.readBody(w, r, holder)
+	body, release, err := readBody(w, r, holder, MaxBody)
 	if err != nil {
 		return err
 	}
+	defer release()
 	var report shares.Report
-	if err := json.Unmarshal(body, &report); err != nil ||
-		!slices.Contains([]string{shares.Down, shares.Up, shares.Leaving, shares.Left}, report.State) ||
-		report.Pool != "" && !naming.IsLabel(report.Pool) || len(report.Waiting) > MaxBody/1024 || len(report.LoadedVersion) > 64 {
+	if json.Unmarshal(body, &report) != nil || !isValid(&report) {
 		return &message.Error{Kind: message.Malformed, Detail: "expected a report with a state, and a pool's name or none"}
 	}
 	f.Pod, err = holder.PodIn(report.Pool)
 	if err != nil {
 		return err
 	}
+	if err := holder.LimitReports(f.Pod); err != nil {
+		return err
+	}
+	admitted := false
+	if report.Joins() {
+		admitted, err = holder.AdmitJoin(r, f.Pod)
+		if err != nil {
+			return err
+		}
+	}
 	caller := holder.Caller()
 	report.Pod = f.Pod
 	report.Caller = caller.Proto()
 	report.MaxKeys = uint32(caller.MaxKeys) //nolint:gosec // at most fsm.MaxKeysPerPod
+	report.MustNotJoin = !admitted
 	share, err := s.cfg.Signer.Share(r.Context(), &report)
-	if err == nil {
-		answerJSON(w, http.StatusOK, share)
+	if err != nil {
+		return err
 	}
-	return err
+	return answerKeys(w, holder, len(share.Keys), share)
+}
+
+// These are the maximum lengths of a report's texts in bytes. The name of the Kubernetes node is written to the log.
+const (
+	maxVersion  = 64
+	maxNodeName = 253
+)
+
+func isValid(r *shares.Report) bool {
+	return slices.Contains([]string{shares.Down, shares.Up, shares.Leaving, shares.Left}, r.State) &&
+		(r.Pool == "" || naming.IsLabel(r.Pool)) && len(r.Node) <= maxNodeName && len(r.Waiting) <= MaxBody/1024 &&
+		len(r.LoadedVersion) <= maxVersion && len(r.ShareVersion) <= maxVersion
 }

@@ -16,10 +16,11 @@ import (
 )
 
 func (s *Server) sign(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
-	body, err := s.readBody(w, r, holder)
+	body, release, err := readBody(w, r, holder, MaxBody)
 	if err != nil {
 		return err
 	}
+	defer release()
 	return s.signWith(w, r, holder, f, r.PathValue("identifier"), body)
 }
 
@@ -48,7 +49,7 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 	if err != nil {
 		return err
 	}
-	signature, err := s.cfg.Signer.Sign(r.Context(), f.Pod, pubkey, m)
+	signature, err := s.cfg.Signer.Sign(r.Context(), signer.Requester{Pod: f.Pod, Credential: holder.Caller().Key()}, pubkey, m)
 	if err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func (s *Server) parse(body []byte) (*message.Message, error) {
 		return last.message, nil
 	}
 	m, err := message.Parse(body, s.cfg.Network)
-	if err == nil && m.Attestation != nil && len(body) <= largeBody {
+	if err == nil && m.Attestation != nil && len(body) <= smallBody {
 		s.attestation.Store(&parsed{body, m})
 	}
 	return m, err
@@ -84,6 +85,9 @@ func (s *Server) operate(w http.ResponseWriter, r *http.Request, tool access.Hol
 			return err
 		}
 		return tool.RequirePod()
+	}
+	if err := tool.LimitRate(); err != nil {
+		return err
 	}
 	op, err := message.ParseOperation(r.Context(), body, s.cfg.Network, s.cfg.ExitDomain)
 	if err != nil {
@@ -116,21 +120,6 @@ func answerSignature(w http.ResponseWriter, r *http.Request, signature validator
 	}
 	w.Header().Set("Content-Type", jsonType)
 	_, _ = io.WriteString(w, `{"signature":"`+signature.String()+"\"}\n") //nolint:gosec // hexadecimal digits
-}
-
-func (s *Server) readBody(w http.ResponseWriter, r *http.Request, holder access.Holder) ([]byte, error) {
-	if r.ContentLength < 0 || r.ContentLength > largeBody {
-		leave, err := s.large.enter(r.Context(), holder.Key())
-		if err != nil {
-			return nil, err
-		}
-		defer leave()
-	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errBody, err)
-	}
-	return body, nil
 }
 
 // parseKey parses a hexadecimal public key in upper or lower case, with or without the prefix 0x.

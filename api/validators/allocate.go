@@ -117,7 +117,7 @@ func reasonChanged(view *fsm.View, body allocationBody, known *string) bool {
 // the state again, because this node may be a former leader with an outdated state.
 func stillWaiting(c *httpserver.Call, body allocationBody, view *fsm.View, fresh bool) (httpserver.Answer, error) {
 	if !fresh {
-		if err := c.Barrier(); err != nil {
+		if err := c.ReadBarrier(); err != nil {
 			return httpserver.Answer{}, err
 		}
 		view = c.Node().View()

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -86,6 +87,8 @@ type components struct {
 	signerNetwork  message.Network
 	signerAPI      *signerapi.Server
 	signerListener net.Listener
+	// openedSigner is signer for the node's goroutines, which start before the signer exists.
+	openedSigner atomic.Pointer[signer.Signer]
 
 	cluster  *membership.Cluster
 	founders []membership.Peer
@@ -290,6 +293,9 @@ func (c *components) notes() []node.Check {
 	list = append(list, c.hangNotes()...)
 	if c.auditFile != nil {
 		list = append(list, c.auditFile.Check())
+	}
+	if c.signer != nil {
+		list = append(list, c.clockNote())
 	}
 	if c.pods != nil {
 		list = append(list, c.pods.Check())

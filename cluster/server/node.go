@@ -55,7 +55,7 @@ func (o *nodeOptions) open(c *components) (err error) {
 	c.node, err = node.Open(node.Config{
 		Name: o.name, DataDir: o.dataDir, APIAdvertise: c.apiURL,
 		HeartbeatTimeout: o.heartbeat, ElectionTimeout: o.election, LeaseTimeout: o.lease,
-		Sealer: c.sealer, Logger: c.log, Checks: c.checks, Unfit: c.certificates.unfit, MinFreeDisk: o.minFreeDisk.bytes,
+		Sealer: c.sealer, Logger: c.log, Checks: c.checks, Unfit: c.unfit, MinFreeDisk: o.minFreeDisk.bytes,
 		SnapshotsKept: o.snapshotsKept,
 		Tracer:        c.tracing.Tracer(), Origins: c.origins, RequestLevel: c.requestLevel,
 	}, c.link)

@@ -58,7 +58,7 @@ func (c *components) controllers() []node.Controller {
 		})))
 	if c.signer != nil {
 		list = append(list, node.ControllerFunc("shares", func(ctx context.Context, s *node.Session) error {
-			return c.signer.Shares().Run(ctx, s)
+			return c.signer.TrackPods(ctx, s)
 		}))
 	}
 	return append(list, c.podControllers()...)

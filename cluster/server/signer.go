@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
@@ -70,12 +71,31 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 	if err != nil {
 		return err
 	}
+	c.openedSigner.Store(c.signer)
 	var lc net.ListenConfig
 	c.signerListener, err = lc.Listen(ctx, "tcp", o.signer.addr)
 	if err != nil {
 		return fmt.Errorf("--signer-addr: %w", err)
 	}
 	return nil
+}
+
+// unfit returns why another node should lead, or an empty string. The leader's wall clock dates the log entries.
+func (c *components) unfit() string {
+	if s := c.openedSigner.Load(); s != nil {
+		if err := s.CheckClock(); err != nil {
+			return err.Error()
+		}
+	}
+	return c.certificates.unfit()
+}
+
+// clockNote does not affect readiness, because a node with a wrong clock still signs.
+func (c *components) clockNote() node.Check {
+	if err := c.signer.CheckClock(); err != nil {
+		return node.Check{Name: "clock", Detail: err.Error()}
+	}
+	return node.Check{Name: "clock", OK: true, Detail: "agrees with the cluster"}
 }
 
 // exitDomain returns the function that provides the signing domain of voluntary exits, or nil without --signer-operations.

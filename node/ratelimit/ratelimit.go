@@ -1,4 +1,5 @@
-// Package ratelimit keeps a separate rate limit for each name, such as a caller or an address.
+// Package ratelimit keeps separate limits for each name, such as a caller or an address: on rates ([Buckets], [Pods]), on the
+// amount in use ([Quota]), and on the work in progress ([Slots]).
 package ratelimit
 
 import (

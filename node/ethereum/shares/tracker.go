@@ -52,7 +52,12 @@ type Report struct {
 	Pod     *fsmpb.Pod    `json:"pod"`
 	Caller  *fsmpb.Caller `json:"caller"`
 	MaxKeys uint32        `json:"maxKeys"`
+	// MustNotJoin means that the receiving node has not checked the credential as a join requires. Older versions omit it.
+	MustNotJoin bool `json:"mustNotJoin,omitempty"`
 }
+
+// Joins reports whether the pod joins a pool with this report, unless it has joined before.
+func (r *Report) Joins() bool { return r.Pool != "" && r.State == Up }
 
 // Session is the leadership session in which pods are tracked.
 type Session interface {

@@ -22,7 +22,7 @@ func (c Chain) slot(now time.Time) uint64 {
 
 // check rejects a message for another chain. It also rejects a block or an attestation that is later than the next epoch,
 // because the key could then sign no earlier message of that kind. In that case the error wraps ErrUnavailable rather than
-// ErrRefused, since this node's clock may be the one that is wrong.
+// ErrRefused, since this node may be the one that has the wrong time.
 func (c Chain) check(m *message.Message, now time.Time) error {
 	if m.HasFork && m.GenesisValidatorsRoot != c.GenesisValidatorsRoot {
 		return fmt.Errorf("%w: genesis_validators_root 0x%x is of another chain: expected 0x%x",
@@ -35,7 +35,7 @@ func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	length := uint64(c.SlotsPerEpoch) //nolint:gosec // positive
 	present := c.slot(now)
 	if slot/length > present/length+1 {
-		return fmt.Errorf("%w: slot %d is in epoch %d, but it is slot %d in epoch %d by this node's clock: correct the clocks",
+		return fmt.Errorf("%w: slot %d is in epoch %d, but it is slot %d in epoch %d by the cluster's clocks: correct the clocks",
 			ErrUnavailable, slot, slot/length, present, present/length)
 	}
 	return nil

@@ -20,6 +20,15 @@ var (
 	ErrUnavailable = errors.New("signer unavailable")
 )
 
+// These refusal codes do not come from the state machine. A node decides them on its own, because they play no part in
+// slashing protection.
+const (
+	WrongRecipient   fsm.Code = "fee-recipient"
+	NotInShare       fsm.Code = "not-in-share"
+	TooManyDecisions fsm.Code = "too-many-decisions"
+	TooManyChanges   fsm.Code = "too-many-changes"
+)
+
 // refusedError converts a refusal to an error that wraps ErrRefused.
 func refusedError(refusal *fsm.Refusal) error {
 	return fmt.Errorf("%w: %w", ErrRefused, refusalError{refusal})

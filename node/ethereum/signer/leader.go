@@ -15,8 +15,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -46,6 +44,7 @@ type leader struct {
 	http   *http.Client
 	shares *shares.Shares
 	pauses *pauses
+	clock  *clock
 
 	maxExitsPerDay uint32
 }
@@ -97,13 +96,16 @@ func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Sig
 }
 
 // propose commits the decisions for a command. It runs on the leader. A message whose slot is later than the next epoch, by
-// the leader's clock, is refused without being proposed.
+// the clocks of the majority, is refused without being proposed.
 func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
 	// The member that sent the request may not know that a backup was restored, so the leader checks that too.
 	if err := l.node.MissedRestore(); err != nil {
 		return nil, err
 	}
-	now := failpoint.Now()
+	if err := l.clock.await(ctx); err != nil {
+		return nil, err
+	}
+	now := l.clock.now()
 	// The leader throttles its own low-priority signing even if another node signs the block, so that the commit for the
 	// block is not delayed.
 	if r := c.GetRequests(); len(r) > 0 && r[0].GetBlock() != nil {
@@ -166,25 +168,6 @@ func (l *leader) withoutEarly(
 	return rest, keys
 }
 
-// checkHolder asks the leader to confirm that the pod may use the key. The key must be allocated to the pod, or be in the
-// pod's share of a shared pool.
-func (l *leader) checkHolder(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) error {
-	ctx, cancel := l.attempt(ctx)
-	defer cancel()
-	k := &fsmpb.KeysOfPod{Pod: p, Pubkeys: [][]byte{pubkey[:]}}
-	got := answer{}
-	if l.node.Leads() {
-		var err error
-		got, err = l.holder(ctx, k)
-		if err != nil {
-			return err
-		}
-	} else if err := l.ask(ctx, HolderPath, k, &got); err != nil {
-		return err
-	}
-	return got.first()
-}
-
 // first returns the refusal of the answer's first key as an error, or nil if that key may sign.
 func (a *answer) first() error {
 	if refusal, is := a.Refused[0]; is {
@@ -201,7 +184,7 @@ func (l *leader) update(ctx context.Context) error {
 	ctx, cancel := l.attempt(ctx)
 	defer cancel()
 	if l.node.Leads() {
-		return l.node.Barrier(ctx)
+		return l.node.ReadBarrier(ctx)
 	}
 	var got answer
 	if err := l.ask(ctx, HolderPath, &fsmpb.KeysOfPod{}, &got); err != nil {
@@ -223,7 +206,7 @@ func (l *leader) holder(ctx context.Context, k *fsmpb.KeysOfPod) (answer, error)
 	if err := l.node.MissedRestore(); err != nil {
 		return answer{}, err
 	}
-	if err := l.node.Barrier(ctx); err != nil {
+	if err := l.node.ReadBarrier(ctx); err != nil {
 		return answer{}, fmt.Errorf("read the key's holder: %w", err)
 	}
 	view := l.node.View()
@@ -298,6 +281,7 @@ func (s *Signer) Handlers() map[string]http.Handler {
 			return got, err
 		}),
 		HolderPath: handler(s.leader.holder), SharePath: handler(s.answerReport), OperationPath: handler(s.leader.record),
+		ClockPath: http.HandlerFunc(serveClock),
 	}
 }
 

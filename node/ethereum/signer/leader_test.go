@@ -32,6 +32,9 @@ func TestNodeThatMissedRestoreAllowsOthersNothing(t *testing.T) {
 
 	s := &Signer{leader: &leader{node: n, http: link.Client(0), chain: Chain{SecondsPerSlot: 12, SlotsPerEpoch: 32}}}
 	for path, handler := range s.Handlers() {
+		if path == ClockPath {
+			continue
+		}
 		answer := httptest.NewRecorder()
 		handler.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, path, strings.NewReader(map[string]string{SharePath: "{}"}[path])))
 		require.Equal(t, http.StatusServiceUnavailable, answer.Code, path)

@@ -30,11 +30,14 @@ func newMetrics() *metrics {
 	}
 }
 
-func (m *metrics) register(r prometheus.Registerer) error {
+func (m *metrics) register(r prometheus.Registerer, c *clock) error {
 	if r == nil {
 		return nil
 	}
-	if err := errors.Join(r.Register(m.took), r.Register(m.refused), r.Register(m.byPod)); err != nil {
+	offset := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "keysteward_clock_offset_seconds", Help: "How far this node's wall clock is ahead of the time by which it computes slots.",
+	}, func() float64 { return c.offset().Seconds() })
+	if err := errors.Join(r.Register(m.took), r.Register(m.refused), r.Register(m.byPod), r.Register(offset)); err != nil {
 		return fmt.Errorf("metrics of the signer: %w", err)
 	}
 	return nil
@@ -44,11 +47,13 @@ func (m *metrics) register(r prometheus.Registerer) error {
 func ReasonOf(err error) string {
 	refusal := (*fsm.Refusal)(nil)
 	switch {
+	case errors.As(err, &refusal) && refusal.Code == TooManyDecisions:
+		return string(TooManyDecisions)
 	case errors.Is(err, ErrUnavailable):
 		return "unavailable"
 	case errors.Is(err, ErrUnknownKey):
 		return "unknown-key"
-	case errors.As(err, &refusal):
+	case refusal != nil:
 		return string(refusal.Code)
 	}
 	return "invalid"

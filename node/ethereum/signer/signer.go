@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/ratelimit"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -49,8 +50,14 @@ type Signer struct {
 	secrets *secrets
 	shares  *shares.Shares
 	leader  *leader
+	clock   *clock
+	// updates and shareChecks combine the questions that this node asks the leader before it refuses a request.
+	updates, shareChecks *rounds
+	// reporting lets the leader handle one report at a time for each pod name, and changes limits what reports can change.
+	reporting *ratelimit.Slots
+	changes   *ratelimit.Pods
 	// Blocks have their own queue, so that a block does not wait for a command that is full of attestations.
-	blocks, votes *batches
+	blocks, votes decisions
 	turns         *turns
 	pauses        *pauses
 	registered    registrations
@@ -60,30 +67,35 @@ type Signer struct {
 	log           *slog.Logger
 }
 
-// New returns a signer for an open node. Blocks and attestations can be signed only while [Signer.Run] runs.
+// New returns a signer for an open node. It signs for pods only while [Signer.Run] runs.
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
 		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), pauses: &pauses{chain: cfg.Chain},
 		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout), maxExitsPerDay: cfg.MaxExitsPerDay},
 		turns:  newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
+	s.clock = newClock(failpoint.Now, s.readClocks, s.log)
 	s.shares = shares.New(shares.Config{
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
-		Now: failpoint.Now,
+		Now: s.clock.now,
 	})
 	s.duties.byPod = s.metrics.byPod
 	s.leader.shares = s.shares
 	s.leader.pauses = s.pauses
+	s.leader.clock = s.clock
 	if s.timeout == 0 {
 		s.timeout = answerWithin
 	}
-	s.blocks = newBatches(s.leader.decide)
-	s.votes = newBatches(s.leader.decide)
-	return s, s.metrics.register(cfg.Registry)
+	s.blocks = decisions{newBatches(s.leader.decide), ratelimit.NewSlots(blocksPerCredential)}
+	s.votes = decisions{newBatches(s.leader.decide), ratelimit.NewSlots(votesPerCredential)}
+	s.updates = newRounds(func(ctx context.Context, _ *fsmpb.KeysOfPod) (answer, error) { return answer{}, s.leader.update(ctx) })
+	s.shareChecks = newRounds(s.leader.checkShares)
+	s.reporting = ratelimit.NewSlots(1)
+	s.changes = ratelimit.NewPods(changesPerSecond, changesBurst, changingPods)
+	return s, s.metrics.register(cfg.Registry, s.clock)
 }
 
-// Shares returns the component that divides the keys of shared pools among pods, or nil if s is nil. The leader must run
-// that component's controller.
+// Shares returns the component that divides the keys of shared pools among pods, or nil if s is nil.
 func (s *Signer) Shares() *shares.Shares {
 	if s == nil {
 		return nil
@@ -91,23 +103,31 @@ func (s *Signer) Shares() *shares.Shares {
 	return s.shares
 }
 
-// Run loads secret keys before they are needed, and sends requests for signing decisions to the leader, until the context
-// ends.
+// Run loads secret keys before they are needed, compares the members' clocks, and sends requests for signing decisions to the
+// leader, until the context ends.
 func (s *Signer) Run(ctx context.Context) error {
 	defer s.secrets.clear()
 	var sending sync.WaitGroup
 	sending.Go(func() { s.blocks.run(ctx) })
 	sending.Go(func() { s.votes.run(ctx) })
+	sending.Go(func() { s.clock.run(ctx) })
 	s.prepare(ctx)
 	sending.Wait()
 	return nil
 }
 
+// Requester says who asks for a signature.
+type Requester struct {
+	Pod *fsmpb.Pod
+	// Credential identifies the token or certificate, for the limits that apply to each credential.
+	Credential string
+}
+
 // Sign signs the message for the pod with one of its keys. Errors wrap [ErrUnknownKey],
 // [ErrRefused] or [ErrUnavailable]; the caller reports them with [Signer.Failed].
-func (s *Signer) Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
+func (s *Signer) Sign(ctx context.Context, by Requester, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
 	began := time.Now()
-	signature, err := s.sign(ctx, p, pubkey, m)
+	signature, err := s.sign(ctx, by, pubkey, m)
 	s.metrics.took.WithLabelValues(string(m.Type)).Observe(time.Since(began).Seconds())
 	if err == nil {
 		s.duties.signed(began, m.Type)
@@ -115,27 +135,26 @@ func (s *Signer) Sign(ctx context.Context, p *fsmpb.Pod, pubkey validator.Public
 	return signature, err
 }
 
-func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
+func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
 	ctx, cancel := context.WithTimeout(asked, s.timeout)
 	defer cancel()
 	if err := s.Ready(); err != nil {
 		return validator.Signature{}, err
 	}
-	if err := s.chain.check(m, failpoint.Now()); err != nil {
+	if err := s.clock.await(ctx); err != nil {
 		return validator.Signature{}, err
 	}
-	s.pauses.note(urgencyOf(m, s.chain.slot(failpoint.Now())), failpoint.Now())
-	if err := s.checkShare(ctx, p, pubkey, m); err != nil {
+	now := s.clock.now()
+	if err := s.chain.check(m, now); err != nil {
+		return validator.Signature{}, err
+	}
+	p := by.Pod
+	if err := s.checkAccess(ctx, p, pubkey, slotOf(m)); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
-	if err := s.permit(ctx, p, pubkey, m); err != nil {
+	s.pauses.note(urgencyOf(m, s.chain.slot(now)), now)
+	if err := s.permit(ctx, by, pubkey, m); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
-	}
-	// If the leader has allowed a key that this node does not know, this node's state is behind and must catch up.
-	if s.node.View().Key(pubkey[:]) == nil {
-		if err := s.retry(ctx, s.leader.update); err != nil {
-			return validator.Signature{}, err
-		}
 	}
 	if err := checkFeeRecipient(s.node.View(), pubkey, m); err != nil {
 		return validator.Signature{}, err
@@ -143,17 +162,17 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 	if signature, again := s.registered.get(pubkey, m.Root); again {
 		return signature, nil
 	}
-	slot := s.chain.slot(failpoint.Now())
+	slot := s.chain.slot(s.clock.now())
 	u := urgencyOf(m, slot)
 	if u == later {
 		ctx, cancel = context.WithTimeout(asked, laterWithin)
 		defer cancel()
 	}
-	leave, err := s.turns.enter(ctx, p.GetUid(), u, slot)
+	leave, err := s.turns.enter(ctx, nameOf(p), u, slot)
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
-	defer func() { leave(s.pauses.after(u, failpoint.Now())) }()
+	defer func() { leave(s.pauses.after(u, s.clock.now())) }()
 	// Check again whether a backup was restored, because the request may have waited for seconds.
 	if err := s.checkRestore(); err != nil {
 		return validator.Signature{}, err
@@ -170,7 +189,7 @@ func (s *Signer) sign(asked context.Context, p *fsmpb.Pod, pubkey validator.Publ
 func (s *Signer) Update(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	return s.retry(ctx, s.leader.update)
+	return s.retry(ctx, func(ctx context.Context) error { return s.updates.ask(ctx, nil, validator.PublicKey{}) })
 }
 
 // staleAfter is how long a node still trusts its own state after it has lost contact with the leader. It is longer than an
@@ -212,29 +231,6 @@ func (s *Signer) checkRestore() error {
 		return fmt.Errorf("%w: a backup was restored: confirm that with keysteward restore confirm", ErrUnavailable)
 	}
 	return nil
-}
-
-// permit returns nil once the pod may sign. A block or an attestation needs a committed decision. For other messages it is
-// enough that the pod holds the key.
-func (s *Signer) permit(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message) error {
-	request := requestOf(m)
-	if request == nil {
-		if s.node.View().RefuseSigner(p, pubkey[:]) == nil {
-			return nil
-		}
-		return s.retry(ctx, func(ctx context.Context) error { return s.leader.checkHolder(ctx, p, pubkey) })
-	}
-	if refusal, final := s.node.View().ForeseeSignature(p, pubkey[:], request); final {
-		if refusal == nil {
-			return nil
-		}
-		return refusedError(refusal)
-	}
-	batches := s.votes
-	if m.Block != nil {
-		batches = s.blocks
-	}
-	return s.retry(ctx, func(ctx context.Context) error { return batches.decide(ctx, p, pubkey, request) })
 }
 
 // retryPause is the time before a failed request to the leader is repeated. A leader change ends the wait early.
@@ -292,20 +288,6 @@ func (s *Signer) PublicKeys(p *fsmpb.Pod) []validator.PublicKey {
 		copy(list[i][:], pubkey)
 	}
 	return list
-}
-
-// requestOf returns the request that the state machine must decide about, or nil for a message that cannot be slashed.
-func requestOf(m *message.Message) *fsmpb.SigningRequest {
-	switch {
-	case m.Block != nil:
-		return &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: m.Block.Slot, SigningRoot: m.Root[:]}}
-	case m.Attestation != nil:
-		a := m.Attestation
-		return &fsmpb.SigningRequest{
-			AttestationSlot: a.Slot, Attestation: &fsmpb.SignedAttestation{Source: a.Source, Target: a.Target, SigningRoot: m.Root[:]},
-		}
-	}
-	return nil
 }
 
 // maxSilence is how long the leader may be silent before the signer counts as unhealthy.

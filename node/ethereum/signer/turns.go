@@ -53,7 +53,7 @@ type turns struct {
 	queues [urgencies]queue
 	// slot is the beacon chain slot in which the requests below were counted.
 	slot uint64
-	// used counts the requests of each pod that had to wait, by the pod's UID and by urgency.
+	// used counts the requests of each pod that had to wait, by the pod's name and by urgency.
 	used map[string]*[urgencies]int
 
 	// waiting is the number of waiting requests of each urgency. It is read without the mutex.
@@ -67,9 +67,9 @@ const throttleBudget = 500 * time.Millisecond
 
 // queue holds the waiting requests of one urgency.
 type queue struct {
-	// pods maps a pod's UID to its waiting requests, oldest first. Each is a chan struct{} that is closed to grant the turn.
+	// pods maps a pod's name to its waiting requests, oldest first. Each is a chan struct{} that is closed to grant the turn.
 	pods map[string]*list.List
-	// next lists the UIDs in pods, in the order in which the pods get their turns.
+	// next lists the names in pods, in the order in which the pods get their turns.
 	next list.List
 }
 
@@ -81,10 +81,10 @@ func newTurns() *turns {
 	return t
 }
 
-// enter waits for a turn for the pod with this UID. slot is the current beacon chain slot. After a success, the caller must
+// enter waits for a turn for the pod with this name. slot is the current beacon chain slot. After a success, the caller must
 // call leave exactly once. leave releases the processor immediately. For bulk work, it releases the bulk slot only after the
 // given throttle delay.
-func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (leave func(throttle time.Duration), err error) {
+func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (leave func(throttle time.Duration), err error) {
 	leave = func(throttle time.Duration) {
 		if throttle == 0 {
 			t.release(1, u.bulk())
@@ -101,13 +101,13 @@ func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (
 		return leave, nil
 	}
 	turn := make(chan struct{})
-	u = t.chargeQuota(uid, u, slot)
+	u = t.chargeQuota(pod, u, slot)
 	q := &t.queues[u]
-	waiting := q.pods[uid]
+	waiting := q.pods[pod]
 	if waiting == nil {
 		waiting = list.New()
-		q.pods[uid] = waiting
-		q.next.PushBack(uid)
+		q.pods[pod] = waiting
+		q.next.PushBack(pod)
 	}
 	place := waiting.PushBack(turn)
 	t.waiting[u].Add(1)
@@ -132,16 +132,16 @@ func (t *turns) enter(ctx context.Context, uid string, u urgency, slot uint64) (
 
 // chargeQuota counts a waiting request against the pod's quota for the slot. It returns u while the pod is within its quota,
 // and the lowest urgency once the pod exceeds it.
-func (t *turns) chargeQuota(uid string, u urgency, slot uint64) urgency {
+func (t *turns) chargeQuota(pod string, u urgency, slot uint64) urgency {
 	if slot != t.slot {
 		t.slot = slot
 		clear(t.used)
 	}
-	if t.used[uid] == nil {
-		t.used[uid] = new([urgencies]int)
+	if t.used[pod] == nil {
+		t.used[pod] = new([urgencies]int)
 	}
-	t.used[uid][u]++
-	if t.used[uid][u] > turnsPerSlot[u] {
+	t.used[pod][u]++
+	if t.used[pod][u] > turnsPerSlot[u] {
 		return later
 	}
 	return u
@@ -167,18 +167,18 @@ func (t *turns) release(free, bulk int) {
 // grantNext grants the turn to the oldest request of the next pod, and reports whether any request was waiting.
 func (q *queue) grantNext() bool {
 	for front := q.next.Front(); front != nil; front = q.next.Front() {
-		uid, _ := q.next.Remove(front).(string)
-		waiting := q.pods[uid]
+		pod, _ := q.next.Remove(front).(string)
+		waiting := q.pods[pod]
 		first := waiting.Front()
 		if first == nil {
-			delete(q.pods, uid)
+			delete(q.pods, pod)
 			continue
 		}
 		turn, _ := waiting.Remove(first).(chan struct{})
 		if waiting.Len() == 0 {
-			delete(q.pods, uid)
+			delete(q.pods, pod)
 		} else {
-			q.next.PushBack(uid)
+			q.next.PushBack(pod)
 		}
 		close(turn)
 		return true

@@ -172,6 +172,16 @@ func (c *Cache) Review(ctx context.Context, token string) (Pod, error) {
 	}
 }
 
+// ReviewAgain is like [Cache.Review], but does not rely on a cached acceptance. It shares a review that is still running.
+func (c *Cache) ReviewAgain(ctx context.Context, token string) (Pod, error) {
+	c.mu.Lock()
+	if r := c.results[sha256.Sum256([]byte(token))]; r != nil && r.err == nil && !r.until.IsZero() {
+		r.until = failpoint.Now()
+	}
+	c.mu.Unlock()
+	return c.Review(ctx, token)
+}
+
 // join returns the cached or pending result for a token. If there is none, it creates a pending result and sets mine. The
 // caller must then review the token.
 func (c *Cache) join(key [sha256.Size]byte) (r *result, mine bool) {

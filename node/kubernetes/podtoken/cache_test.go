@@ -72,6 +72,20 @@ func TestRecalledTokenIsReviewedInTheBackground(t *testing.T) {
 	})
 }
 
+func TestReviewAgainIgnoresACachedAcceptance(t *testing.T) {
+	t.Parallel()
+	r := always(testPod, nil)
+	cache := NewCache(r, "keysteward")
+	token := goodToken(1, time.Hour)
+	_, err := cache.Review(t.Context(), token)
+	require.NoError(t, err)
+	r.result = always(Pod{}, ErrUnavailable).result
+	_, err = cache.ReviewAgain(t.Context(), token)
+	require.ErrorIs(t, err, ErrUnavailable)
+	_, known := cache.Recall(token)
+	require.True(t, known, "the pod keeps signing")
+}
+
 func TestResultsAreCachedBriefly(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -302,8 +302,8 @@ spec:
           annotations:
             summary: Two validators use the same keys
             description: >-
-              The remote signer refuses the one that does not hold them, or conflicting messages. The audit log
-              (action key.sign) names the pod.
+              The remote signer refuses the one that does not hold them, or conflicting messages. The command
+              keysteward status names the pod.
         - alert: KeystewardSignaturesSlow
           expr: histogram_quantile(0.99, sum by (namespace, le) (rate(keysteward_signature_duration_seconds_bucket{ {{- $own -}} }[5m]))) > 1
           for: 5m

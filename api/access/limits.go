@@ -1,0 +1,117 @@
+package access
+
+import (
+	"errors"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ratelimit"
+)
+
+// These limits keep one credential from using up what all callers of a node share. None depends on a UID, because a caller can
+// choose it. Callers that work correctly stay below them.
+const (
+	// CredentialMemory is how many bytes the open requests of one credential may use on one node. It is enough for the
+	// largest block, together with the attestations of a slot.
+	CredentialMemory = 96 << 20
+	// RequestMemory is the estimate for a request without its body: headers, buffers and stack. It allows a credential fewer
+	// open requests than a server has connections by default.
+	RequestMemory = 32 << 10
+
+	// A signer-proxy reports once a second, and when its keys change. Each report is a request to the leader.
+	reportsPerSecond = 10
+	reportsBurst     = 30
+	reportingPods    = 200
+
+	// A change is a log entry. A pod makes a few when it starts and stops, and renews a lease ten times within its duration.
+	changesPerSecond = 1
+	changesBurst     = 100
+	changesPerLease  = 20
+	changingPods     = 200
+)
+
+// These are the reasons for exceeded limits, as metrics show them.
+const (
+	tooMuchAtOnce   = "too-much-at-once"
+	tooManyReports  = "too-many-reports"
+	tooManyChanges  = "too-many-changes"
+	tooManyRequests = "too-many-requests"
+)
+
+type limits struct {
+	memory           *ratelimit.Quota
+	reports, changes *ratelimit.Pods
+}
+
+func newLimits(lease time.Duration) limits {
+	changes := float64(changesPerSecond)
+	if lease > 0 {
+		changes += changesPerLease / lease.Seconds()
+	}
+	return limits{
+		memory:  ratelimit.NewQuota(CredentialMemory),
+		reports: ratelimit.NewPods(reportsPerSecond, reportsBurst, reportingPods),
+		changes: ratelimit.NewPods(changes, changesBurst, changingPods),
+	}
+}
+
+// BodyMemory is the estimate for a body of this length, which exists both as text and in parsed form.
+func BodyMemory(length int64) int64 { return 2 * length }
+
+// AnswerMemory is the estimate for an answer of this length, which stays in memory until the caller has read it. It is capped, so
+// that an answer of any length can be sent.
+func AnswerMemory(length int64) int64 { return min(BodyMemory(length), CredentialMemory/3) }
+
+// Reserve charges memory to the caller's credential, or denies the request if the credential has too little left. After a
+// success, the caller must call release exactly once.
+func (g *Gate) Reserve(c Caller, bytes int64) (release func(), err error) {
+	release, ok := g.limits.memory.Take(c.Key(), bytes)
+	if !ok {
+		return nil, g.denyTemporarily(c.Remote, tooMuchAtOnce, time.Second,
+			"the open requests of %s would need more than %d MiB: send fewer or smaller ones at a time", c.Name, CredentialMemory>>20)
+	}
+	return release, nil
+}
+
+// LimitChanges counts a command that a limited caller proposes for a pod, and denies it if there are too many.
+func (g *Gate) LimitChanges(c Caller, o Object) error {
+	if !c.Limited() || o.Pod == "" {
+		return nil
+	}
+	if wait := g.limits.changes.Take(c.Key(), o.Namespace, o.Pod, time.Now()); wait > 0 {
+		return g.denyTemporarily(c.Remote, tooManyChanges, wait,
+			"%s allocates, releases or renews too often for pod %s/%s: repeat the request later", c.Name, o.Namespace, o.Pod)
+	}
+	return nil
+}
+
+// Reserve is [Gate.Reserve] for a caller of the remote signer.
+func (h Holder) Reserve(bytes int64) (release func(), err error) {
+	return h.gate.Reserve(h.caller, bytes)
+}
+
+// LimitRate applies the API's rate limit to a request at the remote signer.
+func (h Holder) LimitRate() error { return h.gate.checkRateLimit(h.caller) }
+
+// LimitReports counts a status report for the pod, and denies it if there are too many.
+func (h Holder) LimitReports(p *fsmpb.Pod) error {
+	c := h.caller
+	if wait := h.gate.limits.reports.Take(c.Key(), p.GetNamespace(), p.GetName(), time.Now()); wait > 0 {
+		return h.gate.denyTemporarily(c.Remote, tooManyReports, wait,
+			"%s sends too many reports for pod %s/%s: send one a second", c.Name, p.GetNamespace(), p.GetName())
+	}
+	return nil
+}
+
+// LimitOf returns the reason if err says that a credential has exceeded a limit, and otherwise "".
+func LimitOf(err error) string {
+	var denied *deniedRequest
+	if !errors.As(err, &denied) {
+		return ""
+	}
+	switch denied.reason {
+	case tooMuchAtOnce, tooManyReports, tooManyChanges, tooManyRequests:
+		return denied.reason
+	}
+	return ""
+}

@@ -1,0 +1,177 @@
+package signer
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+const (
+	// clockTolerance is how far two clocks may differ and still agree. Readings are only exact to a second.
+	clockTolerance = 3 * time.Second
+	// acceptJumpAfter is how long a node distrusts its own wall clock after a jump. Other voters can overrule it at any time.
+	acceptJumpAfter = 5 * time.Minute
+	// The voters' clocks are read every readClocksEvery, and every readClocksAtStart until a majority has answered.
+	readClocksEvery   = time.Second
+	readClocksAtStart = 50 * time.Millisecond
+)
+
+// clock gives the time from which slots are computed. One wrong wall clock must neither stop the signing, nor allow a slot in
+// the far future, after which the key could not sign until then.
+//
+// The time is the median of the voters' wall clocks, and advances with this node's monotonic clock. These rules apply:
+//
+//  1. Of an even number of clocks, the earlier of the middle two counts, because a time that is too early only delays duties.
+//  2. A voter that stops answering keeps its last reading, so a jump while another node is down is still outvoted.
+//  3. This node's own vote ignores a jump for acceptJumpAfter. That protects a cluster with a single node.
+//  4. Nothing is signed before a majority has been read once, because a node can start with a wrong clock.
+//
+// A clock is stored as its origin: the time that it would have shown when this process started.
+type clock struct {
+	// wall reads this node's wall clock, and read those of the other voters.
+	wall    func() time.Time
+	read    func(context.Context) []reading
+	log     *slog.Logger
+	started time.Time
+	// origin is that of the agreed time, in Unix nanoseconds.
+	origin atomic.Int64
+	// known is closed once a majority has been read.
+	known chan struct{}
+
+	// Only run uses the following fields. steady is this node's vote, and steadyAt is when the wall clock last agreed with it.
+	steady, steadyAt time.Time
+	others           map[string]time.Time
+	wrong            bool
+}
+
+// reading is what the wall clock of a voter showed at a time of this node's monotonic clock. Both times are zero if the voter did
+// not answer.
+type reading struct {
+	voter      string
+	showed, at time.Time
+}
+
+func newClock(wall func() time.Time, read func(context.Context) []reading, log *slog.Logger) *clock {
+	c := &clock{wall: wall, read: read, log: log, started: time.Now(), known: make(chan struct{})}
+	c.steady = c.originOf(wall(), c.started)
+	c.steadyAt = c.started
+	c.origin.Store(c.steady.UnixNano())
+	return c
+}
+
+// originOf drops the monotonic part of showed, which would hide a jump from comparisons.
+func (c *clock) originOf(showed, at time.Time) time.Time {
+	return showed.Round(0).Add(-at.Sub(c.started))
+}
+
+func (c *clock) now() time.Time { return time.Unix(0, c.origin.Load()).Add(time.Since(c.started)) }
+
+// offset returns how far this node's wall clock is ahead of the agreed time. The agreed time is read before and after the wall
+// clock, so that a pause of the process in between does not look like an offset.
+func (c *clock) offset() time.Duration {
+	before := c.now()
+	wall := c.wall()
+	after := c.now()
+	return max(wall.Sub(after), min(0, wall.Sub(before)))
+}
+
+// await returns nil once now can be trusted.
+func (c *clock) await(ctx context.Context) error {
+	if c.isKnown() {
+		return nil
+	}
+	select {
+	case <-c.known:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("%w: this node has not yet compared its clock with a majority of the voters", ErrUnavailable)
+	}
+}
+
+func (c *clock) isKnown() bool {
+	select {
+	case <-c.known:
+		return true
+	default:
+		return false
+	}
+}
+
+// run compares the clocks until the context ends.
+func (c *clock) run(ctx context.Context) {
+	for pause := time.Duration(0); sleep.For(ctx, pause) == nil; {
+		if readings := c.read(ctx); readings != nil {
+			c.compare(readings)
+		}
+		c.logChange()
+		pause = readClocksAtStart
+		if c.isKnown() {
+			pause = readClocksEvery
+		}
+	}
+}
+
+// compare sets the agreed time from a reading for each of the other voters.
+func (c *clock) compare(readings []reading) {
+	wall := c.wall()
+	now := time.Now()
+	own := c.originOf(wall, now)
+	if agree(own, c.steady) || now.Sub(c.steadyAt) >= acceptJumpAfter {
+		c.steady = own
+		c.steadyAt = now
+	}
+	votes := []time.Time{c.steady}
+	others := make(map[string]time.Time, len(readings))
+	for _, r := range readings {
+		origin, known := c.others[r.voter]
+		if !r.at.IsZero() {
+			origin = c.originOf(r.showed, r.at)
+		} else if !known {
+			continue
+		}
+		others[r.voter] = origin
+		votes = append(votes, origin)
+	}
+	c.others = others
+	slices.SortFunc(votes, time.Time.Compare)
+	median := votes[(len(votes)-1)/2]
+	if agree(own, median) { // The own clock is more exact than a reading, and a jump that the majority confirms is a correction.
+		median = own
+		c.steady = own
+		c.steadyAt = now
+	}
+	c.origin.Store(median.UnixNano())
+	if 2*len(votes) > len(readings)+1 && !c.isKnown() {
+		close(c.known)
+	}
+}
+
+func agree(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
+
+// check returns an error while this node's wall clock differs from the agreed time.
+func (c *clock) check() error {
+	if offset := c.offset(); offset.Abs() > clockTolerance {
+		return fmt.Errorf("this node's clock differs by %v from the time of the cluster: correct the clock", offset.Round(time.Second))
+	}
+	return nil
+}
+
+func (c *clock) logChange() {
+	err := c.check()
+	switch {
+	case err != nil && !c.wrong:
+		c.log.Warn("wall clock is wrong", "error", err)
+	case err == nil && c.wrong:
+		c.log.Info("wall clock is correct again")
+	}
+	c.wrong = err != nil
+}
+
+// CheckClock returns an error while this node's wall clock differs from the time by which it computes slots. The node still signs,
+// but it cannot tell whether a credential has expired, and should not lead.
+func (s *Signer) CheckClock() error { return s.clock.check() }

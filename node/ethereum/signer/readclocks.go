@@ -1,0 +1,61 @@
+package signer
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/node/failpoint"
+)
+
+// ClockPath is the HTTP path at which a member reads the wall clock of another. The time is in the header Date, which members
+// of older versions and members without a signer also send with their 404.
+const ClockPath = "/peer/v1/clock"
+
+func serveClock(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Date", failpoint.Now().UTC().Format(http.TimeFormat))
+}
+
+// readClocks returns a reading for each of the other voters, or nil if this node is not in a cluster yet.
+func (s *Signer) readClocks(ctx context.Context) []reading {
+	status := s.node.Status()
+	if len(status.Peers) == 0 {
+		return nil
+	}
+	readings := make([]reading, 0, len(status.Peers))
+	var asked sync.WaitGroup
+	for _, peer := range status.Peers {
+		if peer.Voter && peer.ID != status.NodeID {
+			readings = append(readings, reading{voter: peer.ID})
+			r := &readings[len(readings)-1]
+			asked.Go(func() { r.showed, r.at = readClock(ctx, s.leader.http, peer.Raft) })
+		}
+	}
+	asked.Wait()
+	return readings
+}
+
+// readClock returns zero times unless the member answers so quickly that the reading is exact to a second.
+func readClock(ctx context.Context, client *http.Client, address string) (showed, at time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+ClockPath, http.NoBody)
+	if err != nil {
+		return time.Time{}, time.Time{}
+	}
+	began := time.Now()
+	response, err := client.Do(request)
+	if err != nil {
+		return time.Time{}, time.Time{}
+	}
+	took := time.Since(began)
+	defer response.Body.Close()
+	_, _ = io.Copy(io.Discard, response.Body) // The connection is reused only after its body has been read.
+	showed, err = http.ParseTime(response.Header.Get("Date"))
+	if err != nil || took > time.Second {
+		return time.Time{}, time.Time{}
+	}
+	return showed.Add(time.Second / 2), began.Add(took / 2) // The header is rounded down to a second.
+}

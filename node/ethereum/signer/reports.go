@@ -1,0 +1,105 @@
+package signer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/ratelimit"
+)
+
+// These constants limit how often a pod joins, leaves or changes its state. A client that crashes again and again stays below
+// the limit. A shared credential has the allowance of changingPods pods, so a pool of the largest size can start at once.
+const (
+	changesPerSecond = 0.2
+	changesBurst     = 20
+	changingPods     = 100
+)
+
+// shareAnswer is the leader's response to a pod's status report.
+type shareAnswer struct {
+	Share   shares.Share `json:"share"`
+	Refused *refused     `json:"refused,omitempty"`
+}
+
+// Share sends a pod's status report to the leader, and returns the keys that the pod should use (its share). The errors are
+// the same as for [Signer.Sign].
+func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	var got shareAnswer
+	err := s.retry(ctx, func(ctx context.Context) (err error) {
+		ctx, cancel := s.leader.attempt(ctx)
+		defer cancel()
+		if s.node.Leads() {
+			got, err = s.answerReport(ctx, r)
+			return err
+		}
+		return s.leader.ask(ctx, SharePath, r, &got)
+	})
+	if err == nil && got.Refused != nil {
+		err = refusedError(&fsm.Refusal{Code: got.Refused.Code, Detail: got.Refused.Detail})
+	}
+	return got.Share, err
+}
+
+func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareAnswer, err error) {
+	if err := s.leader.node.MissedRestore(); err != nil {
+		return got, err
+	}
+	// Without this order, concurrent reports with different UIDs could each find that no pod has the name, and all join.
+	leave, err := s.reporting.Enter(ctx, nameOf(r.Pod))
+	if err != nil {
+		return got, fmt.Errorf("waiting for an earlier report of pod %s: %w", nameOf(r.Pod), err)
+	}
+	defer leave()
+	if r.MustNotJoin && r.Joins() && s.node.View().PoolPod(r.Pod) == nil {
+		return shareAnswer{Refused: &refused{fsm.WrongState, "the pod has just left its pool: repeat the report to join again"}}, nil
+	}
+	// The next report must see the outcome of this one, even if the caller disconnects.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
+	defer cancel()
+	got.Share, err = s.shares.Report(ctx, r)
+	if refusal := finalRefusal(err); refusal != nil {
+		return shareAnswer{Refused: &refused{refusal.Code, refusal.Detail}}, nil
+	}
+	return got, err
+}
+
+// TrackPods records which pods of shared pools work, until the leadership session ends. The leader must run it.
+func (s *Signer) TrackPods(ctx context.Context, session shares.Session) error {
+	return s.shares.Run(ctx, limitedSession{session, s.changes})
+}
+
+// limitedSession limits the commands that the reports of pods cause. Each one is a log entry and an audit record, and makes
+// every node divide the pool's keys again. The leader's own commands have no caller, and are not limited.
+type limitedSession struct {
+	shares.Session
+
+	changes *ratelimit.Pods
+}
+
+// Propose implements [shares.Session].
+func (l limitedSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
+	by := cmd.GetCaller()
+	p := cmd.GetSetPoolPod().GetPod().GetPod()
+	if by != nil && l.changes.Take(by.GetMethod()+" "+by.GetCredential(), p.GetNamespace(), p.GetName(), time.Now()) > 0 {
+		return nil, &fsm.Refusal{
+			Code: TooManyChanges, Detail: fmt.Sprintf("pod %s joins, leaves or changes its state too often: check its client", nameOf(p)),
+		}
+	}
+	return l.Session.Propose(ctx, cmd)
+}
+
+// finalRefusal returns the refusal that err wraps, if any. It returns nil for fsm.StaleSession, because the next leader may
+// accept the request.
+func finalRefusal(err error) (refusal *fsm.Refusal) {
+	if errors.As(err, &refusal) && refusal.Code != fsm.StaleSession {
+		return refusal
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package ratelimit
+
+import (
+	"context"
+	"sync"
+)
+
+// Slots is a set of semaphores, one for each name. A name with much work therefore delays only itself.
+type Slots struct {
+	size int
+
+	mu   sync.Mutex
+	each map[string]*semaphore
+}
+
+type semaphore struct {
+	slots chan struct{}
+	users int // users counts the callers that hold a slot or wait for one.
+}
+
+// NewSlots creates a set of semaphores with size slots each.
+func NewSlots(size int) *Slots { return &Slots{size: size, each: make(map[string]*semaphore)} }
+
+// Enter waits for a slot of the name, and returns the context's error if the context ends first. After a success, the caller
+// must call leave exactly once.
+func (s *Slots) Enter(ctx context.Context, name string) (leave func(), err error) {
+	own := s.use(name)
+	select {
+	case own.slots <- struct{}{}:
+		return func() {
+			<-own.slots
+			s.drop(name, own)
+		}, nil
+	case <-ctx.Done():
+		s.drop(name, own)
+		return nil, ctx.Err()
+	}
+}
+
+func (s *Slots) use(name string) *semaphore {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := s.each[name]
+	if own == nil {
+		own = &semaphore{slots: make(chan struct{}, s.size)}
+		s.each[name] = own
+	}
+	own.users++
+	return own
+}
+
+func (s *Slots) drop(name string, own *semaphore) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own.users--
+	if own.users == 0 {
+		delete(s.each, name)
+	}
+}
