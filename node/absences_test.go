@@ -53,3 +53,17 @@ func TestFailedTransfersToAbsentMemberDoNotBlockLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestAbsentMemberIsLastCandidateForTransfer(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	leader := c.leader()
+	first := leader.transferCandidates()[0].ID
+	for _, m := range c.others(leader) {
+		if m.ID() == string(first) {
+			leader.RecordReport(m.ID(), MemberReport{})
+			m.down()
+		}
+	}
+	eventually(t, "the absent member is tried first", func() bool { return leader.transferCandidates()[1].ID == first })
+}

@@ -90,12 +90,9 @@ func (n *Node) checkLeader(ctx context.Context, gaveWayIn uint64) {
 	if i < 0 || string(leader) == n.ID() {
 		return
 	}
-	message := "leader gave way: starting an election"
-	if gaveWayIn != term {
-		if !n.link.Refuses(ctx, string(servers[i].Address)) {
-			return
-		}
-		message = "leader refuses connections: starting an election"
+	gaveWay := gaveWayIn == term
+	if !gaveWay && !n.link.Refuses(ctx, string(servers[i].Address)) {
+		return
 	}
 	r := n.trans.downTracker.record(n.ID(), term, n.lastEntry(), deadline, n.cfg.HeartbeatTimeout/4)
 	n.noteLeader()
@@ -105,7 +102,11 @@ func (n *Node) checkLeader(ctx context.Context, gaveWayIn uint64) {
 			if n.raft.State() != raft.Follower || n.raft.CurrentTerm() != term || !n.trans.downTracker.claimElection(r) {
 				return false
 			}
-			n.log.Warn(message, "leader", leader, "term", term)
+			if gaveWay {
+				n.log.Warn("leader gave way: starting an election", "leader", leader, "term", term)
+			} else {
+				n.log.Warn("leader refuses connections: starting an election", "leader", leader, "term", term)
+			}
 			return true
 		})
 	}

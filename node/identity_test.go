@@ -146,7 +146,8 @@ func TestConfig(t *testing.T) {
 	slow := good
 	slow.HeartbeatTimeout = 2 * time.Second
 	require.NoError(t, slow.complete())
-	require.Equal(t, []time.Duration{2 * time.Second, 2 * time.Second}, []time.Duration{slow.ElectionTimeout, slow.LeaseTimeout}, "they follow")
+	require.Equal(t, 2*time.Second, slow.ElectionTimeout)
+	require.Equal(t, 2*time.Second, slow.LeaseTimeout)
 	require.NotNil(t, c.Logger)
 	for name, spoil := range map[string]func(*Config){
 		"no name":             func(c *Config) { c.Name = "" },

@@ -45,6 +45,13 @@ func (l *lateness) answered(id raft.ServerID, term uint64, now time.Time) {
 	l.members[id] = times
 }
 
+// answers reports whether a member has answered a heartbeat within the heartbeat timeout.
+func (l *lateness) answers(id raft.ServerID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.members[id].last) < l.timeout
+}
+
 // lacksMajority reports whether late answers leave fewer than needed of these members that answer promptly. A member needs
 // two late answers to count as late, so that a single stall has no effect. A silent member does not count as prompt.
 func (l *lateness) lacksMajority(members []raft.Server, needed int, term uint64, now time.Time) bool {

@@ -99,22 +99,26 @@ func (n *Node) TransferLeadership(ctx context.Context, accept func(id string) bo
 }
 
 // transferCandidates returns the other voters in the order of the configuration, beginning after this node. Voters that
-// answered the leader's last poll are moved to the front.
+// answer heartbeats and the leader's last poll come first. Voters that answer no heartbeats come last, because a transfer to
+// them blocks all commands until it times out.
 func (n *Node) transferCandidates() []raft.Server {
 	servers := n.servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == n.ID() })
-	var answering, silent []raft.Server
+	var answering, notPolled, silent []raft.Server
 	for _, s := range slices.Concat(servers[i+1:], servers[:max(i, 0)]) {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
-		if h, ok := n.lastReportOf(string(s.ID)); ok && !h.silent {
-			answering = append(answering, s)
-		} else {
+		switch h, polled := n.lastReportOf(string(s.ID)); {
+		case !n.trans.lateness.answers(s.ID):
 			silent = append(silent, s)
+		case polled && !h.silent:
+			answering = append(answering, s)
+		default:
+			notPolled = append(notPolled, s)
 		}
 	}
-	return append(answering, silent...)
+	return slices.Concat(answering, notPolled, silent)
 }
 
 // StepDown stops accepting work and transfers leadership before the context ends. The node
