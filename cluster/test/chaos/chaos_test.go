@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 	"github.com/keysteward/keysteward/scripts/programs"
 )
 
@@ -23,7 +24,7 @@ const budget = 75 * time.Second
 // default seed is random and printed.
 func TestChaos(t *testing.T) {
 	t.Parallel()
-	for _, phase := range []string{phaseFaults, phaseRestores} {
+	for _, phase := range []string{phaseFaults, phaseDuties, phaseRestores} {
 		t.Run(phase, func(t *testing.T) {
 			t.Parallel()
 			runPhase(t, phase)
@@ -36,7 +37,7 @@ func runPhase(t *testing.T, phase string) {
 	p := program{
 		keysteward: programs.Path(t, "keysteward-failpoints"), geth: programs.Path(t, "geth"), nodes: 3, duration: budget,
 		seed: uint64(time.Now().UnixNano()), gap: 2 * time.Second, think: 50 * time.Millisecond,
-		keep: filepath.Join(t.TempDir(), "chaos"), disks: mayMount(), phase: phase,
+		keep: filepath.Join(t.TempDir(), "chaos"), disks: mayMount(), noLoops: faults.CheckLoopDisks(), phase: phase,
 	}
 	var err error
 	if text := os.Getenv("CHAOS_DURATION"); text != "" {
@@ -50,7 +51,9 @@ func runPhase(t *testing.T, phase string) {
 	dir := p.keep
 	if phase == phaseRestores {
 		p.duration /= restoreShare
-		dir = filepath.Join(dir, phaseRestores)
+	}
+	if phase != phaseFaults {
+		dir = filepath.Join(dir, phase)
 	}
 	var out bytes.Buffer
 	err = p.run(t.Context(), &out)

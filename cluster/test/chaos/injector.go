@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -18,6 +20,8 @@ const (
 	// diskTime limits the time until a member without its disk is a voter again. Other members have
 	// faults meanwhile, but must commit its addition.
 	diskTime = 4 * time.Minute
+	// drainTime lets delayed messages arrive after a fault was healed.
+	drainTime = 500 * time.Millisecond
 )
 
 type injector struct {
@@ -83,7 +87,7 @@ func (t *injector) execute(ctx context.Context, plan []plannedFault) {
 func (t *injector) log(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	fmt.Fprintf(t.out, "%s %7.3f  %s\n", time.Now().UTC().Format("15:04:05.000"), time.Since(t.began).Seconds(), fmt.Sprintf(format, args...))
+	fmt.Fprintf(t.out, "%s %7.3f  %s\n", time.Now().UTC().Format(clockFormat), time.Since(t.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
 func (t *injector) inject(ctx context.Context, s plannedFault) {
@@ -92,6 +96,28 @@ func (t *injector) inject(ctx context.Context, s plannedFault) {
 		t.log("#%d %s: skipped, the members have other faults", s.number, s.kind.name)
 		return
 	}
+	fault := s.kind.make(t.cluster, member, rand.New(rand.NewPCG(s.draw, 0))) //nolint:gosec // not a secret
+	began := time.Now()
+	t.injectAndHeal(ctx, s, member, fault)
+	if record := t.cluster.duties; record != nil {
+		members := s.kind.members(member, t.cluster.count)
+		t.awaitRecovery(ctx, s, members)
+		record.addImpairment(impairment{span{began, time.Now()}, fmt.Sprintf("#%d %s", s.number, fault.Name()), members})
+	}
+}
+
+// awaitRecovery waits until the members of a healed fault are healthy again.
+func (t *injector) awaitRecovery(ctx context.Context, s plannedFault, members []int) {
+	_ = sleep.For(ctx, max(s.kind.lingers, drainTime))
+	for _, member := range members {
+		err := await.For(ctx, healthTime, errUnhealthy, func() bool { return t.cluster.ready(ctx, member) })
+		if errors.Is(err, errUnhealthy) {
+			t.fail("#%d %s is not ready %s after the fault", s.number, faults.NodeName(member), healthTime)
+		}
+	}
+}
+
+func (t *injector) injectAndHeal(ctx context.Context, s plannedFault, member int, fault faults.Fault) {
 	healed := false
 	began := time.Now()
 	leaderKilled := s.kind.name == "kill" && member == int(t.seen.leader.Load())
@@ -101,7 +127,6 @@ func (t *injector) inject(ctx context.Context, s plannedFault) {
 		defer t.mu.Unlock()
 		t.done = append(t.done, injectedFault{leaderKilled, began, time.Now()})
 	}()
-	fault := s.kind.make(t.cluster, member, rand.New(rand.NewPCG(s.draw, 0))) //nolint:gosec // not a secret
 	t.log("#%d %s, for %s", s.number, fault.Name(), s.duration.Round(time.Millisecond))
 	// The end of ctx must not interrupt a fault.
 	whole := context.WithoutCancel(ctx)
@@ -155,12 +180,12 @@ func (t *injector) claim(s plannedFault) (member int, ok bool) {
 		t.injected++
 		return member, true
 	}
-	// Only one member at a time loses its disk, and none has faults during a rolling restart.
-	if s.kind.scope == disk && t.lost || s.kind.name == "rolling-restart" && len(t.busy) > 0 {
+	// Only one member at a time loses its disk, and a fault of all members needs all of them.
+	if s.kind.scope == disk && t.lost || s.kind.scope == everyone && len(t.busy) > 0 {
 		t.skipped++
 		return 0, false
 	}
-	if s.kind.name == "rolling-restart" {
+	if s.kind.scope == everyone {
 		for i := range t.cluster.count {
 			t.busy[i] = true
 		}
@@ -187,7 +212,7 @@ func (t *injector) release(s plannedFault, member int, healed bool) {
 	defer t.mu.Unlock()
 	switch {
 	case s.kind.needsNoProcess():
-	case s.kind.name == "rolling-restart":
+	case s.kind.scope == everyone:
 		clear(t.busy)
 	default:
 		delete(t.busy, member)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -15,11 +16,12 @@ import (
 type scope uint8
 
 const (
-	process scope = iota // one member
-	disk                 // one member loses its data; only one at a time
-	links                // connections between members
-	outside              // chain, Kubernetes or all members
-	place                // the member that reaches a failpoint
+	process  scope = iota // one member
+	disk                  // one member loses its data; only one at a time
+	links                 // connections between members
+	outside               // chain, Kubernetes or an operator's command
+	everyone              // all members
+	place                 // the member that reaches a failpoint
 )
 
 type kind struct {
@@ -31,6 +33,9 @@ type kind struct {
 	leaders           int  // tenths that affect the leader
 	clouds            bool // needs logical clouds
 	disks             bool // needs disks in memory
+	loops             bool // needs loop devices
+	// lingers is how long a node can still be affected after the fault was healed, even if it is ready.
+	lingers time.Duration
 	// make returns the fault for a member; r determines its details.
 	make func(s *testCluster, member int, r *rand.Rand) faults.Fault
 }
@@ -45,7 +50,7 @@ func random(fault func(s faults.Cluster, member int, r *rand.Rand) faults.Fault)
 	return func(s *testCluster, member int, r *rand.Rand) faults.Fault { return fault(s.Cluster, member, r) }
 }
 
-// kinds returns all faults. The weights let the test detect each of the broken builds soon: most bugs
+// kinds returns the faults of the phases faults and restores. The weights let the test detect each of the broken builds soon: most bugs
 // need a leader that was paused.
 func kinds() []kind {
 	const (
@@ -64,7 +69,7 @@ func kinds() []kind {
 			make: (*testCluster).fillDisk,
 		},
 		{name: "transfer", weight: 6, scope: outside, shortest: 0, longest: 0, make: (*testCluster).transferLeadership},
-		{name: "rolling-restart", weight: 2, scope: outside, shortest: 0, longest: 0, make: (*testCluster).rollingRestart},
+		{name: "rolling-restart", weight: 2, scope: everyone, shortest: 0, longest: 0, make: (*testCluster).rollingRestart},
 		{name: "isolate", weight: 8, scope: links, shortest: 500 * ms, longest: 6 * sec, leaders: 6, make: fixed(faults.Cluster.Isolate)},
 		{
 			name: "block-incoming", weight: 5, scope: links, shortest: 500 * ms, longest: 5 * sec, leaders: 6,
@@ -91,40 +96,109 @@ func kinds() []kind {
 		{name: "late-proposals", weight: 12, scope: place, shortest: 0, longest: 0, make: (*testCluster).proposeLate},
 		{
 			name: "expired-certificate", weight: 3, scope: process, shortest: 2 * sec, longest: 8 * sec, leaders: 6,
-			make: (*testCluster).expireCertificate,
+			lingers: 2 * sec, make: (*testCluster).expireCertificate,
 		},
 		{name: "slow-leader", weight: 14, scope: place, shortest: 0, longest: 0, make: (*testCluster).isolateSlowLeader},
 		{name: "wrong-clock", weight: 3, scope: process, shortest: 2 * sec, longest: 8 * sec, leaders: 6, make: (*testCluster).shiftClock},
 	}
 }
 
-func kindNames() string {
-	var names []string
-	for _, k := range kinds() {
-		names = append(names, k.name)
+// dutyKinds returns the faults of the phase duties. Those that make something hang last longer than a duty may take. Of the
+// other phases' faults it omits those that need the slow clock or another kind of disk, or that select their member themselves.
+func dutyKinds() []kind {
+	const sec = time.Second
+	list := []kind{
+		{name: "frozen-disk", weight: 10, scope: process, loops: true, make: (*testCluster).freezeDisk},
+		{name: "slow-disk", weight: 6, scope: process, loops: true, make: (*testCluster).slowDisk},
+		{name: "hung-log", weight: 6, scope: process, make: (*testCluster).hangLog},
+		{name: "frozen-process", weight: 6, scope: process, make: fixed(faults.Cluster.Pause)},
+		{name: "starve", weight: 6, scope: process, make: (*testCluster).starve},
+		{name: "lose-packets", weight: 6, scope: links, make: random(faults.Cluster.LosePackets)},
+		{name: "clock-jump", weight: 6, scope: process, make: (*testCluster).jumpClock},
 	}
-	return strings.Join(names, ",")
+	for i := range list {
+		list[i].shortest = 3 * sec
+		list[i].longest = 8 * sec
+		list[i].leaders = 7
+	}
+	list = append(list,
+		kind{name: "all-disks-slow", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, make: (*testCluster).slowAllDisks})
+	for _, k := range kinds() {
+		if k.scope != place && k.scope != everyone && !k.disks {
+			k.weight = min(k.weight, 3)
+			list = append(list, k)
+		}
+	}
+	return list
+}
+
+// kindNames returns the names of the faults of all phases.
+func kindNames() (names []string) {
+	for _, k := range slices.Concat(kinds(), dutyKinds()) {
+		if !slices.Contains(names, k.name) {
+			names = append(names, k.name)
+		}
+	}
+	return names
 }
 
 var errNoKind = errors.New("unknown fault")
 
-// kindsNamed returns all kinds for no names.
-func kindsNamed(names string) ([]kind, error) {
-	if names == "" {
-		return kinds(), nil
-	}
-	var some []kind
+// checkKinds checks the value of --only.
+func checkKinds(names string) error {
 	for name := range strings.SplitSeq(names, ",") {
-		at := slices.IndexFunc(kinds(), func(k kind) bool { return k.name == name })
-		if at < 0 {
-			return nil, fmt.Errorf("%w: %w %q: expected one of %s", errUsage, errNoKind, name, kindNames())
+		if names != "" && !slices.Contains(kindNames(), name) {
+			return fmt.Errorf("%w: %w %q: expected one of %s", errUsage, errNoKind, name, strings.Join(kindNames(), ","))
 		}
-		some = append(some, kinds()[at])
 	}
-	return some, nil
+	return nil
+}
+
+// kinds returns the faults of the current phase that --only selects.
+func (p program) kinds() []kind {
+	list := kinds()
+	if p.phase == phaseDuties {
+		list = dutyKinds()
+	}
+	return slices.DeleteFunc(list, func(k kind) bool { return p.only != "" && !slices.Contains(strings.Split(p.only, ","), k.name) })
+}
+
+// lacks returns what is missing for a fault, or an empty text.
+func (p program) lacks(k kind) string {
+	switch {
+	case k.clouds && p.kubernetes == "":
+		return "--kubernetes"
+	case (k.disks || k.loops) && !p.disks:
+		return "root on Linux"
+	case k.loops && p.noLoops != nil:
+		return p.noLoops.Error()
+	}
+	return ""
+}
+
+// leftOut describes the faults that cannot be injected here.
+func (p program) leftOut() string {
+	var list []string
+	for _, k := range p.kinds() {
+		if missing := p.lacks(k); missing != "" {
+			list = append(list, fmt.Sprintf("%s (needs %s)", k.name, missing))
+		}
+	}
+	return cmp.Or(strings.Join(list, ", "), "none")
 }
 
 // needsNoProcess reports whether the fault needs no exclusive process, or selects it later.
 func (k kind) needsNoProcess() bool {
-	return k.scope == links || k.scope == place || k.scope == outside && k.name != "rolling-restart"
+	return k.scope == links || k.scope == place || k.scope == outside
+}
+
+// members returns the members that a fault for this member makes unhealthy. A fault of the link between two members counts
+// against one of them, because the others still reach each other.
+func (k kind) members(member, count int) (list []int) {
+	for i := range count {
+		if k.scope == everyone || k.scope != outside && i == member {
+			list = append(list, i)
+		}
+	}
+	return list
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
@@ -42,6 +43,7 @@ func main() {
 // Values of --phase.
 const (
 	phaseFaults   = "faults"
+	phaseDuties   = "duties"
 	phaseRestores = "restores"
 )
 
@@ -52,12 +54,13 @@ type program struct {
 	duration         time.Duration
 	seed             uint64
 	only             string
-	phase            string // empty for both
+	phase            string // empty for all
 	gap              time.Duration
 	think            time.Duration
 	keep             string
 	kubernetes       string
 	disks            bool
+	noLoops          error // why there are no loop devices
 	// crash replaces random faults by each fault at each point.
 	crash  bool
 	runs   int
@@ -66,15 +69,16 @@ type program struct {
 }
 
 func parse(args []string) (program, error) {
-	p := program{disks: mayMount(), points: crashPoints(), faults: crashFaults()}
+	p := program{disks: mayMount(), noLoops: faults.CheckLoopDisks(), points: crashPoints(), faults: crashFaults()}
 	f := flag.NewFlagSet("chaos", flag.ExitOnError)
 	f.StringVar(&p.keysteward, "keysteward", "", "keysteward binary, built with the tag failpoints")
 	f.StringVar(&p.geth, "geth", "", "geth binary")
 	f.IntVar(&p.nodes, "nodes", 3, "number of nodes: 3 or 5")
 	f.DurationVar(&p.duration, "duration", 2*time.Minute, "time during which faults are injected")
 	f.Uint64Var(&p.seed, "seed", uint64(time.Now().UnixNano()), "seed of all random decisions")
-	f.StringVar(&p.only, "only", "", "comma-separated kinds of faults (default: all): "+kindNames())
-	f.StringVar(&p.phase, "phase", "", "run only this phase: faults or restores (default: faults, then restores for a sixth of --duration)")
+	f.StringVar(&p.only, "only", "", "comma-separated kinds of faults (default: all): "+strings.Join(kindNames(), ","))
+	f.StringVar(&p.phase, "phase", "",
+		"run only this phase: faults, duties or restores (default: the first two for half of --duration each, then restores for a sixth)")
 	f.DurationVar(&p.gap, "gap", 2*time.Second, "mean time between faults")
 	f.DurationVar(&p.think, "think", 20*time.Millisecond, "mean time between operations of a client")
 	f.StringVar(&p.kubernetes, "kubernetes", "",
@@ -106,12 +110,11 @@ func (p program) check() error {
 	if p.duration <= 0 || p.gap <= 0 || p.think <= 0 {
 		return fmt.Errorf("%w: --duration, --gap and --think must be positive", errUsage)
 	}
-	if p.phase != "" && p.phase != phaseFaults && p.phase != phaseRestores {
-		return fmt.Errorf("%w: --phase %q: expected %s or %s", errUsage, p.phase, phaseFaults, phaseRestores)
+	if !slices.Contains([]string{"", phaseFaults, phaseDuties, phaseRestores}, p.phase) {
+		return fmt.Errorf("%w: --phase %q: expected %s, %s or %s", errUsage, p.phase, phaseFaults, phaseDuties, phaseRestores)
 	}
 	if len(p.points) == 0 || len(p.faults) == 0 {
 		return fmt.Errorf("%w: unknown --point or --fault: expected one of %v and %v", errUsage, crashPoints(), crashFaults())
 	}
-	_, err := kindsNamed(p.only)
-	return err
+	return checkKinds(p.only)
 }

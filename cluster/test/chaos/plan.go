@@ -7,7 +7,11 @@ import (
 	"time"
 )
 
-const maxOverlap = 3 // faults at a time
+const (
+	maxOverlap = 3 // faults at a time
+	// recoveryTime is what the plan of the phase duties allows for a node to become healthy after a fault.
+	recoveryTime = 2 * time.Second
+)
 
 type plannedFault struct {
 	number   int // from 1
@@ -22,12 +26,13 @@ type plannedFault struct {
 // plan draws faults as a Poisson process, so that some overlap.
 func plan(p program, kinds []kind) []plannedFault {
 	r := rand.New(rand.NewPCG(p.seed, 1)) //nolint:gosec // not a secret
-	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool {
-		return k.clouds && p.kubernetes == "" || k.disks && !p.disks
-	})
+	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return p.lacks(k) != "" })
 	weight := 0
 	for _, k := range kinds {
 		weight += k.weight
+	}
+	if p.phase == phaseDuties && weight > 0 {
+		return planMinority(p, r, kinds, weight)
 	}
 	var list []plannedFault
 	var ends []time.Duration // of active faults
@@ -41,13 +46,50 @@ func plan(p program, kinds []kind) []plannedFault {
 		if at >= p.duration {
 			return list
 		}
-		s := plannedFault{number: len(list) + 1, kind: pick(kinds, r.IntN(weight)), at: at, member: r.IntN(p.nodes), draw: r.Uint64()}
-		s.duration = s.kind.shortest + time.Duration(r.Int64N(int64(s.kind.longest-s.kind.shortest)+1))
-		s.leader = r.IntN(10) < s.kind.leaders
+		s := drawFault(r, pick(kinds, r.IntN(weight)), p.nodes)
+		s.number = len(list) + 1
+		s.at = at
 		list = append(list, s)
 		ends = append(ends, at+s.duration)
 	}
 	return nil
+}
+
+// planMinority delays each fault until only a minority of the members has one, so that most duties can be judged. A fault of
+// all members overlaps with no other. No two faults begin within the window of one duty: no timeout is short enough to replace
+// one leader after another in that time.
+func planMinority(p program, r *rand.Rand, kinds []kind, weight int) (list []plannedFault) {
+	// Each member of the minority has an entry: the time at which it has recovered from its last fault.
+	free := make([]time.Duration, minority(p.nodes))
+	for earliest := time.Duration(0); ; {
+		s := drawFault(r, pick(kinds, r.IntN(weight)), p.nodes)
+		slices.Sort(free)
+		taken := free[:min(len(free), len(s.kind.members(s.member, p.nodes)))]
+		for _, end := range taken {
+			earliest = max(earliest, end)
+		}
+		s.number = len(list) + 1
+		s.at = earliest + time.Duration(r.ExpFloat64()*float64(p.gap/4))
+		if s.at >= p.duration {
+			return list
+		}
+		list = append(list, s)
+		end := s.at + s.duration + s.kind.lingers + recoveryTime
+		for i := range taken {
+			taken[i] = end
+		}
+		earliest = s.at + dutyWindow
+		if s.kind.scope == everyone {
+			earliest = end
+		}
+	}
+}
+
+func drawFault(r *rand.Rand, k kind, nodes int) plannedFault {
+	s := plannedFault{kind: k, member: r.IntN(nodes), draw: r.Uint64()}
+	s.duration = k.shortest + time.Duration(r.Int64N(int64(k.longest-k.shortest)+1))
+	s.leader = r.IntN(10) < k.leaders
+	return s
 }
 
 func pick(kinds []kind, at int) kind {

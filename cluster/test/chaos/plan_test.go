@@ -65,9 +65,7 @@ func TestParse(t *testing.T) {
 	p, err := parse([]string{"--nodes", "5", "--seed", "3", "--duration", "15m", "--only", "kill,pause"})
 	require.NoError(t, err)
 	require.Equal(t, 5, p.nodes)
-	some, err := kindsNamed(p.only)
-	require.NoError(t, err)
-	require.Len(t, some, 2)
+	require.Len(t, p.kinds(), 2)
 	for _, args := range [][]string{{"--nodes", "4"}, {"--duration", "0s"}, {"--gap", "-1s"}, {"--only", "flood"}} {
 		_, err := parse(args)
 		require.ErrorIs(t, err, errUsage, "%v", args)
@@ -91,9 +89,7 @@ func TestClaims(t *testing.T) {
 	x := newInjector(s, &observations{}, nil)
 	x.seen.leader.Store(1)
 	named := func(name string) plannedFault {
-		some, err := kindsNamed(name)
-		require.NoError(t, err)
-		return plannedFault{kind: some[0]}
+		return plannedFault{kind: program{only: name}.kinds()[0]}
 	}
 	kill := named("kill")
 	replace := named("empty-disk")

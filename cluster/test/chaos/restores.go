@@ -50,12 +50,8 @@ type restoreRound struct {
 // restoreBackups runs one round and returns the violations.
 func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testCluster) (found []string, err error) {
 	x := &restoreRound{program: p, cluster: s, r: rand.New(rand.NewPCG(p.seed, 2))} //nolint:gosec // not a secret
-	x.kinds, err = kindsNamed(p.only)
-	if err != nil {
-		return nil, err
-	}
 	// These wait for deposits and commands, which a restore stops.
-	x.kinds = slices.DeleteFunc(x.kinds, func(k kind) bool { return k.scope == place })
+	x.kinds = slices.DeleteFunc(p.kinds(), func(k kind) bool { return k.scope == place })
 	x.operator, err = s.newClient(0, callTime)
 	if err != nil {
 		return nil, err

@@ -30,6 +30,8 @@ const (
 	glanceTime = time.Second
 	// restoreShare divides --duration into the time for which new rounds of restores begin.
 	restoreShare = 6
+	// dutyThinkFactor slows the other clients in the phase duties, so that they leave processor time for the nodes.
+	dutyThinkFactor = 10
 )
 
 // run leaves no process behind. It keeps the folder with data, logs and results if there are
@@ -70,11 +72,10 @@ func (p program) inFolder(ctx context.Context, out io.Writer, dir string) (err e
 		found, err = p.withCluster(ctx, out, dir, p.crashAll)
 	case p.phase == phaseRestores:
 		found, err = p.restoreRounds(ctx, out, dir, p.duration)
+	case p.phase != "":
+		found, err = p.randomPhase(ctx, out, dir, p.phase, p.duration)
 	default:
-		found, err = p.withCluster(ctx, out, dir, p.injectRandomFaults)
-		if err == nil && len(found) == 0 && p.phase != phaseFaults {
-			found, err = p.restoreRounds(ctx, out, dir, p.duration/restoreShare)
-		}
+		found, err = p.allPhases(ctx, out, dir)
 	}
 	if len(found) > 0 {
 		fmt.Fprintf(out, "chaos: SEED=%d: %d VIOLATIONS\n    %s\n", p.seed, len(found), strings.Join(found, "\n    "))
@@ -85,6 +86,32 @@ func (p program) inFolder(ctx context.Context, out io.Writer, dir string) (err e
 	}
 	fmt.Fprintf(out, "chaos: SEED=%d: no violation\n", p.seed)
 	return nil
+}
+
+// allPhases ends after the first phase with violations. It skips faults or duties if --only names no fault of that phase.
+func (p program) allPhases(ctx context.Context, out io.Writer, dir string) ([]string, error) {
+	phases := slices.DeleteFunc([]string{phaseFaults, phaseDuties}, func(phase string) bool {
+		return len(program{phase: phase, only: p.only}.kinds()) == 0
+	})
+	for _, phase := range phases {
+		found, err := p.randomPhase(ctx, out, dir, phase, p.duration/time.Duration(len(phases)))
+		if err != nil || len(found) > 0 {
+			return found, err
+		}
+	}
+	return p.restoreRounds(ctx, out, dir, p.duration/restoreShare)
+}
+
+// randomPhase runs the phase faults or duties on a new cluster.
+func (p program) randomPhase(ctx context.Context, out io.Writer, dir, phase string, duration time.Duration) ([]string, error) {
+	p.phase = phase
+	p.duration = duration
+	if phase == phaseDuties {
+		dir = filepath.Join(dir, phaseDuties)
+		p.think *= dutyThinkFactor
+	}
+	fmt.Fprintf(out, "chaos: PHASE=%s DURATION=%s\n", phase, duration)
+	return p.withCluster(ctx, out, dir, p.injectRandomFaults)
 }
 
 // withCluster runs a test on a new cluster and returns its violations.
@@ -118,10 +145,6 @@ func (p program) restoreRounds(ctx context.Context, out io.Writer, dir string, d
 
 // injectRandomFaults runs clients and faults, heals all faults, and returns the violations.
 func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testCluster) ([]string, error) {
-	kinds, err := kindsNamed(p.only)
-	if err != nil {
-		return nil, err
-	}
 	w, err := startWorkload(ctx, s, p)
 	if err != nil {
 		return nil, err
@@ -130,7 +153,7 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 	t := newInjector(s, w.seen, out)
 	k := &supervisor{cluster: s, injector: t}
 	began := time.Now()
-	late := p.chaos(ctx, w, t, k, plan(p, kinds))
+	late := p.chaos(ctx, w, t, k, plan(p, p.kinds()))
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -145,7 +168,14 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 	}
 	more, err := p.audit(ctx, out, s, w, patience)
 	fmt.Fprintf(out, "chaos: %s\n", p.figures(w, t, k, took))
-	return append(found, more...), err
+	fmt.Fprintf(out, "chaos: faults left out: %s\n", p.leftOut())
+	found = append(found, more...)
+	if s.duties != nil {
+		verdict := s.duties.judge()
+		fmt.Fprintf(out, "chaos: %s\n", verdict.figures())
+		found = append(found, verdict.violations...)
+	}
+	return found, errors.Join(err, w.unmeasured)
 }
 
 // chaos executes the plan and returns what did not recover afterwards.

@@ -37,13 +37,17 @@ type testCluster struct {
 	faults.Cluster
 	apiClient
 
-	count int
-	down  bool // nodes are stopped
-	dir   string
+	keysteward string // path of the program
+	count      int
+	down       bool // nodes are stopped
+	dir        string
 	// disks contains the unmount functions.
-	disks  []func() error
-	chain  *ethclient.Client
-	ledger *ledger.Reader
+	disks []func() error
+	// loopDisks and duties are nil outside the phase duties.
+	loopDisks []*faults.LoopDisk
+	duties    *dutyRecord
+	chain     *ethclient.Client
+	ledger    *ledger.Reader
 	// kubernetes is nil without logical clouds.
 	kubernetes *local.Kubernetes
 	slow       int  // member with a slow clock
@@ -55,7 +59,10 @@ type testCluster struct {
 }
 
 func startCluster(ctx context.Context, p program, dir string) (s *testCluster, err error) {
-	s = &testCluster{count: p.nodes, dir: dir, slow: p.slowMember(), reserve: func(int) bool { return true }, unreserve: func(int) {}}
+	s = &testCluster{
+		keysteward: p.keysteward, count: p.nodes, dir: dir, slow: p.slowMember(),
+		reserve: func(int) bool { return true }, unreserve: func(int) {},
+	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close(ctx))
@@ -72,7 +79,7 @@ func startCluster(ctx context.Context, p program, dir string) (s *testCluster, e
 	if !p.crash {
 		flags = append(flags, "--spare-keys", strconv.Itoa(pods),
 			"--seconds-per-slot", strconv.Itoa(secondsPerSlot), "--slots-per-epoch", strconv.Itoa(slotsPerEpoch))
-		if err := s.setUp(p); err != nil {
+		if err := s.setUp(ctx, p); err != nil {
 			return s, err
 		}
 	}
@@ -126,20 +133,37 @@ func (s *testCluster) newClient(first int, retryFor time.Duration) (*client.Clie
 // mayMount reports whether this process can mount disks in memory.
 func mayMount() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }
 
-// setUp slows the clock of one member. In half of the runs, nodes create snapshots every few seconds, but
-// keep the whole log for the audit. Each member gets a separate disk that can be filled.
-func (s *testCluster) setUp(p program) error {
-	err := s.Points.SlowClock(faults.NodeName(s.slow), slowTimes)
+// setUp prepares clocks and disks. In half of the runs, nodes create snapshots every few seconds, but keep the whole log for
+// the audit. The clock of one member is slow, except in the phase duties, which needs the default Raft timeouts.
+func (s *testCluster) setUp(ctx context.Context, p program) (err error) {
+	if p.phase == phaseDuties {
+		s.duties = &dutyRecord{nodes: s.count}
+	} else {
+		err = s.Points.SlowClock(faults.NodeName(s.slow), slowTimes)
+	}
 	s.snapshots = p.seed/2%2 == 0
 	if s.snapshots {
 		err = errors.Join(err, s.Points.SnapshotOften(), s.Points.KeepLog())
 	}
 	for i := 0; p.disks && err == nil && i < s.count; i++ {
-		var unmount func() error
-		unmount, err = s.MountDisk(i, diskBytes)
-		if err == nil {
-			s.disks = append(s.disks, unmount)
-		}
+		err = s.mount(ctx, p, i)
+	}
+	return err
+}
+
+// mount gives a member a separate disk: one that can be frozen in the phase duties, and otherwise one that can be filled.
+func (s *testCluster) mount(ctx context.Context, p program, member int) (err error) {
+	var unmount func() error
+	switch {
+	case p.phase != phaseDuties:
+		unmount, err = s.MountDisk(member, diskBytes)
+	case p.noLoops == nil:
+		var loop *faults.LoopDisk
+		loop, unmount, err = s.MountLoopDisk(ctx, member, diskBytes)
+		s.loopDisks = append(s.loopDisks, loop)
+	}
+	if unmount != nil {
+		s.disks = append(s.disks, unmount)
 	}
 	return err
 }

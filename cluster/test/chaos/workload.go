@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"math/rand/v2"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -32,6 +33,8 @@ type workload struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	callers int
+	// unmeasured is the error that ended the measurement of the disk. Read it after stop.
+	unmeasured error
 }
 
 func newWorkload(ctx context.Context, s *testCluster, p program) (_ *workload, err error) {
@@ -51,6 +54,13 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 		return nil, err
 	}
 	ctx, w.cancel = context.WithCancel(ctx)
+	if s.duties != nil {
+		w.measureMachine(ctx)
+		if err := w.startProxiedPods(ctx); err != nil {
+			w.stop()
+			return nil, err
+		}
+	}
 	for i := range pods {
 		one := w.newPod(podName(i), uint64(100+i))
 		w.running.Go(func() { one.run(ctx) })
@@ -72,6 +82,15 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 		}
 	}
 	return w, nil
+}
+
+// measureMachine records when the machine itself stalls. Its disk matters only if the nodes use it.
+func (w *workload) measureMachine(ctx context.Context) {
+	s := w.cluster
+	w.running.Go(func() { s.duties.measureScheduling(ctx) })
+	if len(s.disks) == 0 {
+		w.running.Go(func() { w.unmeasured = s.duties.measureSyncs(ctx, filepath.Join(s.dir, "synced")) })
+	}
 }
 
 func (w *workload) startValidatorsAndDepositors(ctx context.Context) {

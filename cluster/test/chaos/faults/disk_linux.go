@@ -26,20 +26,25 @@ func (s Cluster) MountDisk(i int, bytes int64) (unmount func() error, err error)
 		return nil, fmt.Errorf("mount a disk for %s: %w", NodeName(i), err)
 	}
 	return func() error {
-		kept := data + ".kept"
-		err := os.CopyFS(kept, os.DirFS(data))
-		if err := unix.Unmount(data, unix.MNT_DETACH); err != nil {
-			return fmt.Errorf("unmount the disk of %s: %w", NodeName(i), err)
-		}
-		err = errors.Join(err, os.Remove(data))
-		if err == nil {
-			err = os.Rename(kept, data)
-		}
-		if err != nil {
-			return fmt.Errorf("copy the disk of %s: %w", NodeName(i), err)
-		}
-		return nil
+		return keepFiles(data, func() error { return unix.Unmount(data, unix.MNT_DETACH) })
 	}, nil
+}
+
+// keepFiles unmounts a folder, and leaves a copy of its files in its place.
+func keepFiles(folder string, unmount func() error) error {
+	kept := folder + ".kept"
+	err := os.CopyFS(kept, os.DirFS(folder))
+	if err := unmount(); err != nil {
+		return fmt.Errorf("unmount %s: %w", folder, err)
+	}
+	err = errors.Join(err, os.Remove(folder))
+	if err == nil {
+		err = os.Rename(kept, folder)
+	}
+	if err != nil {
+		return fmt.Errorf("copy the files of %s: %w", folder, err)
+	}
+	return nil
 }
 
 // DiskFull fills a disk of MountDisk except for the given number of bytes. With 0 the node must exit at

@@ -18,3 +18,18 @@ func (s Cluster) DiskFull(i int, _ uint64) Fault {
 		return nil, errors.ErrUnsupported
 	})
 }
+
+// LoopDisk needs Linux.
+type LoopDisk struct{ node string }
+
+// CheckLoopDisks reports that loop devices need Linux.
+func CheckLoopDisks() error { return errors.ErrUnsupported }
+
+// MountLoopDisk needs Linux.
+func (s Cluster) MountLoopDisk(context.Context, int, int64) (_ *LoopDisk, unmount func() error, err error) {
+	return nil, nil, errors.ErrUnsupported
+}
+
+func (*LoopDisk) freeze() error { return errors.ErrUnsupported }
+
+func (*LoopDisk) thaw() error { return errors.ErrUnsupported }

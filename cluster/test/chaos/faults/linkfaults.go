@@ -60,7 +60,7 @@ func (s Cluster) Refuse(i int, r *rand.Rand) Fault {
 // differently. r determines the details.
 func (s Cluster) Delay(i int, r *rand.Rand) Fault {
 	by := time.Duration(5+r.IntN(400)) * time.Millisecond
-	what := r.IntN(3)
+	what := drawWay(r)
 	how := s.Links.Delay
 	text := "by "
 	if r.IntN(2) == 0 {
@@ -68,14 +68,39 @@ func (s Cluster) Delay(i int, r *rand.Rand) Fault {
 		text = "each connection by up to "
 	}
 	delay := func(from, to int) func() { return how(from, to, by) }
-	name := []string{"to ", "from ", "to and from "}[what]
-	return linkFault(fmt.Sprintf("delay traffic %s%s, %s%s", name, NodeName(i), text, by), func() (all []func()) {
-		if what != 1 {
-			all = append(all, s.Links.to(i, delay)...)
-		}
-		if what != 0 {
-			all = append(all, s.Links.from(i, delay)...)
-		}
-		return all
+	return linkFault(fmt.Sprintf("delay traffic %s %s, %s%s", what, NodeName(i), text, by), func() []func() {
+		return s.Links.along(what, i, delay)
 	})
+}
+
+// LosePackets loses between 5 and 50 percent of the packets to a member, from it, or both. r determines the details.
+func (s Cluster) LosePackets(i int, r *rand.Rand) Fault {
+	percent := 5 + r.IntN(46)
+	what := drawWay(r)
+	lose := func(from, to int) func() { return s.Links.Lose(from, to, percent) }
+	return linkFault(fmt.Sprintf("lose %d%% of the packets %s %s", percent, what, NodeName(i)), func() []func() {
+		return s.Links.along(what, i, lose)
+	})
+}
+
+// way selects the traffic to a member, from it, or both.
+type way string
+
+const (
+	incoming way = "to"
+	outgoing way = "from"
+	bothWays way = "to and from"
+)
+
+func drawWay(r *rand.Rand) way { return []way{incoming, outgoing, bothWays}[r.IntN(3)] }
+
+// along calls do for this traffic of a member.
+func (l *Links) along(w way, i int, do func(from, to int) (undo func())) (all []func()) {
+	if w != outgoing {
+		all = append(all, l.to(i, do)...)
+	}
+	if w != incoming {
+		all = append(all, l.from(i, do)...)
+	}
+	return all
 }

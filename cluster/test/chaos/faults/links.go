@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Links are TCP proxies, one for each member. A member advertises the address of its proxy, and uses a
@@ -32,7 +34,8 @@ type Links struct {
 	conns    map[net.Conn]direction
 	late     map[direction]time.Duration
 	scatter  map[direction]time.Duration
-	changed  chan struct{} // closed when one of these changes
+	loss     map[direction]int // in percent
+	changed  chan struct{}     // closed when one of these changes
 }
 
 type direction struct{ from, to int }
@@ -46,6 +49,7 @@ func NewLinks(ctx context.Context, addresses []string) (*Links, error) {
 	l := &Links{
 		blocked: map[direction]int{}, late: map[direction]time.Duration{}, scatter: map[direction]time.Duration{},
 		refusing: map[direction]int{}, refused: map[direction][]time.Time{}, conns: map[net.Conn]direction{}, changed: make(chan struct{}),
+		loss: map[direction]int{},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	var listeners []net.Listener
@@ -135,6 +139,14 @@ func (l *Links) Delay(from, to int, by time.Duration) (undo func()) {
 // is called. So messages on different connections arrive in another order. It adds to [Links.Delay].
 func (l *Links) Scatter(from, to int, most time.Duration) (undo func()) {
 	return l.slow(l.scatter, direction{from, to}, most)
+}
+
+// Lose loses this percentage of the packets from one member to another until undo is called. The proxies see streams, so they
+// model what TCP makes of a loss: the data arrives after a retransmission timeout, and all later data waits for it.
+func (l *Links) Lose(from, to, percent int) (undo func()) {
+	d := direction{from, to}
+	l.change(func() { l.loss[d] += percent })
+	return sync.OnceFunc(func() { l.change(func() { l.loss[d] -= percent }) })
 }
 
 func (l *Links) slow(how map[direction]time.Duration, d direction, by time.Duration) (undo func()) {
@@ -313,9 +325,31 @@ func (l *Links) deliver(to net.Conn, p packet, d direction) bool {
 			return false
 		}
 	}
-	if l.await(d) != nil {
+	if l.retransmit(p, d) != nil || l.await(d) != nil {
 		return false
 	}
 	_, err := to.Write(p.text)
 	return err == nil
+}
+
+// firstRetransmission is the shortest retransmission timeout of Linux. It doubles with each loss of the same packet.
+const firstRetransmission = 200 * time.Millisecond
+
+// retransmit waits until a transmission of the packet is not lost, or until the link loses no packets anymore.
+func (l *Links) retransmit(p packet, d direction) error {
+	for timeout := firstRetransmission; rand.IntN(100) < l.lossOf(d); timeout *= 2 { //nolint:gosec // not a secret
+		p.due = p.due.Add(timeout)
+		for time.Now().Before(p.due) && l.lossOf(d) > 0 {
+			if err := sleep.For(l.ctx, min(time.Until(p.due), firstRetransmission)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (l *Links) lossOf(d direction) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.loss[d]
 }

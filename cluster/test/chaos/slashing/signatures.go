@@ -11,6 +11,9 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
 )
 
+// ViaProxy is the Node of a signature that came through a signer proxy, which does not name the node.
+const ViaProxy = -1
+
 // Signature is what a pod received for a request.
 type Signature struct {
 	Pubkey string
@@ -29,8 +32,12 @@ type Signature struct {
 }
 
 func (s *Signature) String() string {
-	return fmt.Sprintf("%s for %s, UID %s, by n%d at %s-%s",
-		s.duty, s.Pod, brief(s.UID), s.Node+1, s.Begin.Round(time.Millisecond), s.End.Round(time.Millisecond))
+	by := fmt.Sprintf("n%d", s.Node+1)
+	if s.Node == ViaProxy {
+		by = "its proxy"
+	}
+	return fmt.Sprintf("%s for %s, UID %s, by %s at %s-%s",
+		s.duty, s.Pod, brief(s.UID), by, s.Begin.Round(time.Millisecond), s.End.Round(time.Millisecond))
 }
 
 // Signatures are all that were received. They are safe for concurrent use.

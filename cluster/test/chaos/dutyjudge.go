@@ -1,0 +1,206 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+)
+
+const (
+	// dutyWindow is the time for which the signer proxy waits.
+	dutyWindow = 2500 * time.Millisecond
+	// stallLimit is the sum of delays from which the machine counts as stalled. Delays within stallEcho before a duty count too,
+	// because they can have begun an election.
+	stallLimit = 300 * time.Millisecond
+	stallEcho  = time.Second
+	// A run must judge at least one in leastJudged of its duties.
+	leastJudged = 4
+	// maxNewLeaders is how often leadership may move while all disks are slow. A leader cannot know that the other disks are slow
+	// too until they have had something to write.
+	maxNewLeaders = 2
+	// clockFormat is also that of faults.log. The nodes log the same clock.
+	clockFormat = "15:04:05.000"
+)
+
+type span struct{ since, until time.Time }
+
+// overlap returns the time that two spans share. It is negative if there is a gap between them.
+func (s span) overlap(other span) time.Duration {
+	since := slices.MaxFunc([]time.Time{s.since, other.since}, time.Time.Compare)
+	until := slices.MinFunc([]time.Time{s.until, other.until}, time.Time.Compare)
+	return until.Sub(since)
+}
+
+func (s span) String() string {
+	return s.since.UTC().Format(clockFormat) + " to " + s.until.UTC().Format(clockFormat)
+}
+
+// askedDuty is a request of a working pod to its proxy.
+type askedDuty struct {
+	name   string
+	began  time.Time
+	took   time.Duration
+	leader int   // the node that had answered the last change when the duty began
+	err    error // nil with a signature
+}
+
+// impairment lasts from the beginning of a fault until its members have recovered.
+type impairment struct {
+	span
+	name    string
+	members []int // none if the fault is outside the cluster
+}
+
+// slowSpell is a time in which all disks were slow.
+type slowSpell struct {
+	span
+	leaders []string // in the order of their terms
+}
+
+// dutyRecord has the evidence for the rule: while a majority of the nodes is healthy, every duty of a working pod is signed
+// within dutyWindow.
+type dutyRecord struct {
+	nodes int
+
+	mu          sync.Mutex
+	duties      []askedDuty
+	impairments []impairment
+	stalls      []span // of the machine, measured where the test injects no fault
+	spells      []slowSpell
+}
+
+func (r *dutyRecord) add(d askedDuty) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.duties = append(r.duties, d)
+}
+
+func (r *dutyRecord) addImpairment(i impairment) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.impairments = append(r.impairments, i)
+}
+
+func (r *dutyRecord) addStall(s span) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stalls = append(r.stalls, s)
+}
+
+func (r *dutyRecord) addSpell(s slowSpell) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.spells = append(r.spells, s)
+}
+
+// dutyVerdict is the result of a run.
+type dutyVerdict struct {
+	asked, judged int
+	duringFaults  int // of the judged duties
+	noMajority    int
+	// excused has the duties that were missed while the machine stalled. They are not judged.
+	excused    []string
+	slowest    askedDuty // of the judged duties that were signed
+	spells     int       // that were judged
+	violations []string
+}
+
+// judge must be called after all clients and faults have ended.
+func (r *dutyRecord) judge() dutyVerdict {
+	v := dutyVerdict{asked: len(r.duties)}
+	slices.SortFunc(r.duties, func(a, b askedDuty) int { return a.began.Compare(b.began) })
+	for _, d := range r.duties {
+		r.judgeDuty(d, &v)
+	}
+	if v.judged == 0 || v.judged*leastJudged < v.asked {
+		v.violations = append(v.violations, fmt.Sprintf("only %d of %d duties could be judged: run for longer, or on a quieter machine",
+			v.judged, v.asked))
+	}
+	for _, s := range r.spells {
+		// The spell itself is one of the active faults.
+		if active, _ := r.activeIn(s.span); len(active) > 1 || r.stalledIn(s.span) >= stallLimit {
+			continue
+		}
+		v.spells++
+		if len(s.leaders) > 1+maxNewLeaders {
+			v.violations = append(v.violations,
+				fmt.Sprintf("leadership went round while all disks were slow, from %s: %s", s.span, strings.Join(s.leaders, ", ")))
+		}
+	}
+	return v
+}
+
+func (r *dutyRecord) judgeDuty(d askedDuty, v *dutyVerdict) {
+	window := span{d.began, d.began.Add(dutyWindow)}
+	active, unhealthy := r.activeIn(window)
+	if unhealthy > minority(r.nodes) {
+		v.noMajority++
+		return
+	}
+	if d.err != nil || d.took > dutyWindow {
+		stalled := r.stalledIn(span{d.began.Add(-stallEcho), window.until})
+		if stalled >= stallLimit {
+			v.excused = append(v.excused, d.describe(active, stalled))
+			return
+		}
+		v.violations = append(v.violations, "missed duty at "+d.describe(active, stalled))
+	}
+	v.judged++
+	if len(active) > 0 {
+		v.duringFaults++
+	}
+	if d.err == nil && d.took > v.slowest.took {
+		v.slowest = d
+	}
+}
+
+// minority returns how many nodes may be unhealthy.
+func minority(nodes int) int { return (nodes - 1) / 2 }
+
+// activeIn returns the faults in a span, and the number of members that were unhealthy at any time in it.
+func (r *dutyRecord) activeIn(s span) (active []string, unhealthy int) {
+	members := map[int]bool{}
+	for _, i := range r.impairments {
+		if i.overlap(s) < 0 {
+			continue
+		}
+		active = append(active, fmt.Sprintf("%s (%s)", i.name, i.span))
+		for _, member := range i.members {
+			members[member] = true
+		}
+	}
+	return active, len(members)
+}
+
+func (r *dutyRecord) stalledIn(s span) (sum time.Duration) {
+	for _, stall := range r.stalls {
+		sum += max(0, stall.overlap(s))
+	}
+	return sum
+}
+
+func (d askedDuty) describe(active []string, stalled time.Duration) string {
+	answer := "a signature"
+	if d.err != nil {
+		answer = strings.Join(strings.Fields(d.err.Error()), " ")
+	}
+	if len(active) == 0 {
+		active = []string{"none"}
+	}
+	return fmt.Sprintf("%s: %s; last leader %s; faults: %s; machine stalled for %s; after %s the proxy answered: %s",
+		d.began.UTC().Format(clockFormat), d.name, faults.NodeName(d.leader), strings.Join(active, ", "), stalled.Round(time.Millisecond),
+		d.took.Round(time.Millisecond), answer)
+}
+
+func (v dutyVerdict) figures() string {
+	text := fmt.Sprintf("%d of %d duties judged, %d of them during faults; the slowest signature took %s, at %s\n"+
+		"  leadership judged in %d periods in which all disks were slow\n"+
+		"  not judged: %d duties without a healthy majority, %d that were missed while the machine stalled",
+		v.judged, v.asked, v.duringFaults, v.slowest.took.Round(time.Millisecond), v.slowest.began.UTC().Format(clockFormat),
+		v.spells, v.noMajority, len(v.excused))
+	return strings.Join(append([]string{text}, v.excused...), "\n    ")
+}

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+// milliseconds draws a time between two numbers of milliseconds.
+func milliseconds(r *rand.Rand, least, most int) time.Duration {
+	return time.Duration(least+r.IntN(most-least+1)) * time.Millisecond
+}
+
+func (s *testCluster) freezeDisk(member int, _ *rand.Rand) faults.Fault {
+	return s.loopDisks[member].Frozen()
+}
+
+func (s *testCluster) slowDisk(member int, r *rand.Rand) faults.Fault {
+	return s.loopDisks[member].Slow(milliseconds(r, 50, 1000))
+}
+
+// hangLog lets writes to the log wait until the fault is healed. Unlike a frozen disk, it needs no root.
+func (s *testCluster) hangLog(member int, _ *rand.Rand) faults.Fault {
+	return s.LogStalls(member, time.Hour)
+}
+
+func (s *testCluster) starve(member int, r *rand.Rand) faults.Fault {
+	return s.Starve(member, milliseconds(r, 40, 400))
+}
+
+// jumpClock sets the clock an hour forward or back. Healing it is a jump the other way.
+func (s *testCluster) jumpClock(member int, r *rand.Rand) faults.Fault {
+	return s.ClockOff(member, []time.Duration{time.Hour, -time.Hour}[r.IntN(2)])
+}
+
+// slowAllDisks delays the log writes of all members by more than a heartbeat timeout, and records who leads meanwhile.
+func (s *testCluster) slowAllDisks(_ int, r *rand.Rand) faults.Fault {
+	by := milliseconds(r, 600, 1200)
+	return faults.New("logs of all nodes stall by "+by.String(), func(ctx context.Context) (func(context.Context) error, error) {
+		spell := slowSpell{span: span{since: time.Now()}}
+		healAll := func() (err error) {
+			for i := range s.count {
+				err = errors.Join(err, s.Points.HealLog(faults.NodeName(i)))
+			}
+			return err
+		}
+		for i := range s.count {
+			if err := s.Points.StallLog(faults.NodeName(i), by); err != nil {
+				return nil, errors.Join(err, healAll())
+			}
+		}
+		watching, stop := context.WithCancel(context.WithoutCancel(ctx))
+		leaders := make(chan []string)
+		go func() { leaders <- s.watchLeaders(watching) }()
+		return func(context.Context) error {
+			stop()
+			spell.leaders = <-leaders
+			spell.until = time.Now()
+			s.duties.addSpell(spell)
+			return healAll()
+		}, nil
+	})
+}
+
+// watchLeaders returns the leader of each term that it sees until the context ends.
+func (s *testCluster) watchLeaders(ctx context.Context) (leaders []string) {
+	var term int64
+	for ctx.Err() == nil {
+		for i, api := range s.Nodes.APIs() {
+			if c, leads := s.clusterStatus(ctx, api); leads && c.Term > term {
+				term = c.Term
+				leaders = append(leaders, fmt.Sprintf("%s in term %d", faults.NodeName(i), term))
+			}
+		}
+		_ = sleep.For(ctx, watchGap)
+	}
+	return leaders
+}
