@@ -91,7 +91,7 @@ crash: setup ## kill, pause and isolate leaders during deposits; RUNS=1 SEED=n P
 	@scripts/chaos --crash $(foreach v,RUNS SEED POINT FAULT,$(if $($(v)),--$(shell echo $(v) | tr A-Z a-z) '$($(v))'))
 
 .PHONY: chaos
-chaos: setup ## random faults in a cluster of real processes; DURATION=2m SEED=n NODES=3 ONLY=kill,pause PHASE=restores
+chaos: setup ## random faults in a cluster of real processes; DURATION=2m SEED=n NODES=3 ONLY=kill,pause PHASE=duties
 	@scripts/chaos $(foreach v,DURATION SEED NODES ONLY PHASE,$(if $($(v)),--$(shell echo $(v) | tr A-Z a-z) '$($(v))'))
 
 .PHONY: chaos-broken

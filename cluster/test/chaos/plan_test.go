@@ -126,3 +126,46 @@ func TestClaims(t *testing.T) {
 	_, ok = x.claim(replace)
 	require.False(t, ok, "it does not vote again yet, so no other disk may be lost")
 }
+
+func TestPlanOfDutiesSparesMajority(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{3, 5} {
+		p := someProgram()
+		p.nodes = nodes
+		p.phase = phaseDuties
+		p.duration = 2 * time.Hour
+		list := plan(p, p.kinds())
+		seen := map[string]bool{}
+		most := 0
+		for i, s := range list {
+			seen[s.kind.name] = true
+			unhealthy := len(s.kind.members(s.member, nodes))
+			earlier := 0
+			for _, other := range list[:i] {
+				require.GreaterOrEqual(t, s.at-other.at, dutyWindow)
+				if other.at+other.duration+recoveryTime > s.at {
+					earlier += len(other.kind.members(other.member, nodes))
+				}
+			}
+			if s.kind.scope == everyone {
+				require.Zero(t, earlier, "%s", s)
+				continue
+			}
+			most = max(most, earlier+unhealthy)
+		}
+		require.Equal(t, minority(nodes), most)
+		require.Len(t, seen, len(dutyKinds()))
+	}
+}
+
+func TestFaultsThatNeedRootAreLeftOutAndNamed(t *testing.T) {
+	t.Parallel()
+	p := someProgram()
+	p.phase = phaseDuties
+	require.Equal(t, "none", p.leftOut())
+	p.disks = false
+	require.Equal(t, "frozen-disk (needs root on Linux), slow-disk (needs root on Linux)", p.leftOut())
+	for _, s := range plan(p, p.kinds()) {
+		require.False(t, s.kind.loops, "%s", s)
+	}
+}

@@ -228,3 +228,17 @@ func TestLinksScatter(t *testing.T) {
 	send(t, c, "then")
 	requireReceived(t, c, "firstthen")
 }
+
+func TestLostPacketsArriveLateAndInOrder(t *testing.T) {
+	t.Parallel()
+	links := newLinkedMembers(t, 2)
+	c := links.call(t, memberHost(0), 1)
+	requireReceived(t, c, "1")
+	undo := links.Lose(0, 1, 100)
+	send(t, c, "a")
+	requireSilence(t, c)
+	send(t, c, "b")
+	requireSilence(t, c)
+	undo()
+	requireReceived(t, c, "ab")
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+var errNoSigner = errors.New("500: no signer answered")
+
+// second returns the time of a run that began at noon.
+func second(n float64) time.Time {
+	return time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC).Add(time.Duration(n * float64(time.Second)))
+}
+
+func during(since, until float64, members ...int) impairment {
+	return impairment{span{second(since), second(until)}, "#1 a fault", members}
+}
+
+// quietRecord has one signed duty, long before all faults.
+func quietRecord(nodes int) *dutyRecord {
+	return &dutyRecord{nodes: nodes, duties: []askedDuty{{began: second(0), took: time.Millisecond}}}
+}
+
+func TestWhichMissedDutiesAreViolations(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		nodes                           int
+		faults                          []impairment
+		stalls                          []span
+		violations, noMajority, excused int
+	}{
+		"no fault":                        {nodes: 3, violations: 1},
+		"a fault begins in the window":    {nodes: 3, faults: []impairment{during(11, 20, 0)}, violations: 1},
+		"two faults of one member":        {nodes: 3, faults: []impairment{during(5, 20, 0), during(9, 11, 0)}, violations: 1},
+		"an outside service hangs too":    {nodes: 3, faults: []impairment{during(5, 20, 0), during(5, 20)}, violations: 1},
+		"two of five":                     {nodes: 5, faults: []impairment{during(5, 20, 0), during(5, 20, 1)}, violations: 1},
+		"a second fault after the window": {nodes: 3, faults: []impairment{during(5, 20, 0), during(12.6, 20, 1)}, violations: 1},
+		"a second fault in the window":    {nodes: 3, faults: []impairment{during(5, 20, 0), during(12.4, 20, 1)}, noMajority: 1},
+		"one member after another":        {nodes: 3, faults: []impairment{during(5, 10.5, 0), during(12, 20, 1)}, noMajority: 1},
+		"three of five":                   {nodes: 5, faults: []impairment{during(5, 20, 0, 1, 2)}, noMajority: 1},
+		"a short stall":                   {nodes: 3, stalls: []span{{second(11), second(11.2)}}, violations: 1},
+		"a stall long before":             {nodes: 3, stalls: []span{{second(5), second(8)}}, violations: 1},
+		"stalls add up":                   {nodes: 3, stalls: []span{{second(9.5), second(9.7)}, {second(11), second(11.2)}}, excused: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := quietRecord(c.nodes)
+			r.impairments = c.faults
+			r.stalls = c.stalls
+			r.add(askedDuty{began: second(10), took: dutyWindow, err: errNoSigner})
+			v := r.judge()
+			require.Len(t, v.violations, c.violations)
+			require.Len(t, v.excused, c.excused)
+			require.Equal(t, c.noMajority, v.noMajority)
+			require.Equal(t, 1+c.violations, v.judged)
+		})
+	}
+}
+
+func TestViolationNamesTimeNodeFaultAndAnswer(t *testing.T) {
+	t.Parallel()
+	r := quietRecord(3)
+	r.addImpairment(during(9, 15, 1))
+	r.add(askedDuty{name: "block of slot 7", began: second(10), took: dutyWindow, leader: 1, err: errNoSigner})
+	require.Equal(t, []string{"missed duty at 12:00:10.000: block of slot 7; last leader n2; faults: #1 a fault (12:00:09.000 to 12:00:15.000); " +
+		"machine stalled for 0s; after 2.5s the proxy answered: 500: no signer answered"}, r.judge().violations)
+}
+
+func TestLateSignatureIsViolation(t *testing.T) {
+	t.Parallel()
+	r := quietRecord(3)
+	r.add(askedDuty{began: second(10), took: dutyWindow})
+	require.Empty(t, r.judge().violations)
+	r.add(askedDuty{began: second(20), took: dutyWindow + time.Millisecond})
+	v := r.judge()
+	require.Len(t, v.violations, 1)
+	require.Contains(t, v.figures(), "3 of 3 duties judged, 0 of them during faults; the slowest signature took 2.501s, at 12:00:20.000")
+}
+
+func TestRunThatJudgesTooFewDutiesFails(t *testing.T) {
+	t.Parallel()
+	require.Len(t, (&dutyRecord{nodes: 3}).judge().violations, 1)
+	r := quietRecord(3)
+	r.addImpairment(during(5, 20, 0, 1))
+	for range leastJudged - 1 {
+		r.add(askedDuty{began: second(10)})
+	}
+	require.Empty(t, r.judge().violations)
+	r.add(askedDuty{began: second(10)})
+	require.Len(t, r.judge().violations, 1)
+	require.Contains(t, r.judge().violations[0], "only 1 of 5 duties")
+}
+
+func TestLeadershipMustNotGoRoundWhileAllDisksAreSlow(t *testing.T) {
+	t.Parallel()
+	r := quietRecord(3)
+	r.addImpairment(during(10, 21, 0, 1, 2))
+	r.addSpell(slowSpell{span{second(10), second(20)}, []string{"n1", "n2", "n3"}})
+	require.Empty(t, r.judge().violations)
+	r.spells[0].leaders = append(r.spells[0].leaders, "n1")
+	require.Len(t, r.judge().violations, 1)
+	r.addImpairment(during(5, 11, 0))
+	require.Empty(t, r.judge().violations, "another fault can explain it")
+}

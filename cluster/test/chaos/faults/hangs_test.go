@@ -1,0 +1,28 @@
+package faults
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestThrottleAlternatesUntilHealed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var stops, resumes atomic.Int32
+		f := throttle("slow", time.Second-runTime, func() error { stops.Add(1); return nil }, func() error { resumes.Add(1); return nil })
+		ctx, cancel := context.WithCancel(t.Context())
+		heal, err := f.Inject(ctx)
+		require.NoError(t, err)
+		cancel()
+		time.Sleep(3500 * time.Millisecond)
+		require.EqualValues(t, 4, stops.Load())
+		require.EqualValues(t, 3, resumes.Load())
+		require.NoError(t, heal(ctx))
+		require.EqualValues(t, 4, resumes.Load())
+	})
+}
