@@ -1,12 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
@@ -19,6 +22,8 @@ const (
 	stallEcho  = time.Second
 	// A run must judge at least one in leastJudged of its duties.
 	leastJudged = 4
+	// At most one in mostExcused may be missed while the machine stalls. Otherwise a busy machine would hide any outage.
+	mostExcused = 10
 	// maxNewLeaders is how often leadership may move while all disks are slow. A leader cannot know that the other disks are slow
 	// too until they have had something to write.
 	maxNewLeaders = 2
@@ -46,6 +51,12 @@ type askedDuty struct {
 	took   time.Duration
 	leader int   // the node that had answered the last change when the duty began
 	err    error // nil with a signature
+}
+
+// refused reports whether the answer was a refusal, which no stall explains.
+func (d askedDuty) refused() bool {
+	refusal, is := errors.AsType[*duties.Refused](d.err)
+	return is && refusal.Status < http.StatusInternalServerError
 }
 
 // impairment lasts from the beginning of a fault until its members have recovered.
@@ -120,6 +131,10 @@ func (r *dutyRecord) judge() dutyVerdict {
 		v.violations = append(v.violations, fmt.Sprintf("only %d of %d duties could be judged: run for longer, or on a quieter machine",
 			v.judged, v.asked))
 	}
+	if len(v.excused)*mostExcused > v.asked {
+		v.violations = append(v.violations, fmt.Sprintf("%d of %d duties were missed while the machine stalled: run on a quieter machine",
+			len(v.excused), v.asked))
+	}
 	for _, s := range r.spells {
 		// The spell itself is one of the active faults.
 		if active, _ := r.activeIn(s.span); len(active) > 1 || r.stalledIn(s.span) >= stallLimit {
@@ -143,7 +158,7 @@ func (r *dutyRecord) judgeDuty(d askedDuty, v *dutyVerdict) {
 	}
 	if d.err != nil || d.took > dutyWindow {
 		stalled := r.stalledIn(span{d.began.Add(-stallEcho), window.until})
-		if stalled >= stallLimit {
+		if stalled >= stallLimit && !d.refused() {
 			v.excused = append(v.excused, d.describe(active, stalled))
 			return
 		}

@@ -2,10 +2,14 @@ package main
 
 import (
 	"errors"
+	"net/http"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/cluster/duties"
 )
 
 var errNoSigner = errors.New("500: no signer answered")
@@ -19,9 +23,9 @@ func during(since, until float64, members ...int) impairment {
 	return impairment{span{second(since), second(until)}, "#1 a fault", members}
 }
 
-// quietRecord has one signed duty, long before all faults.
+// quietRecord has nine signed duties, long before all faults.
 func quietRecord(nodes int) *dutyRecord {
-	return &dutyRecord{nodes: nodes, duties: []askedDuty{{began: second(0), took: time.Millisecond}}}
+	return &dutyRecord{nodes: nodes, duties: slices.Repeat([]askedDuty{{began: second(0), took: time.Millisecond}}, 9)}
 }
 
 func TestWhichMissedDutiesAreViolations(t *testing.T) {
@@ -55,7 +59,7 @@ func TestWhichMissedDutiesAreViolations(t *testing.T) {
 			require.Len(t, v.violations, c.violations)
 			require.Len(t, v.excused, c.excused)
 			require.Equal(t, c.noMajority, v.noMajority)
-			require.Equal(t, 1+c.violations, v.judged)
+			require.Equal(t, 9+c.violations, v.judged)
 		})
 	}
 }
@@ -77,7 +81,7 @@ func TestLateSignatureIsViolation(t *testing.T) {
 	r.add(askedDuty{began: second(20), took: dutyWindow + time.Millisecond})
 	v := r.judge()
 	require.Len(t, v.violations, 1)
-	require.Contains(t, v.figures(), "3 of 3 duties judged, 0 of them during faults; the slowest signature took 2.501s, at 12:00:20.000")
+	require.Contains(t, v.figures(), "11 of 11 duties judged, 0 of them during faults; the slowest signature took 2.501s, at 12:00:20.000")
 }
 
 func TestRunThatJudgesTooFewDutiesFails(t *testing.T) {
@@ -85,13 +89,25 @@ func TestRunThatJudgesTooFewDutiesFails(t *testing.T) {
 	require.Len(t, (&dutyRecord{nodes: 3}).judge().violations, 1)
 	r := quietRecord(3)
 	r.addImpairment(during(5, 20, 0, 1))
-	for range leastJudged - 1 {
+	for range 9 * (leastJudged - 1) {
 		r.add(askedDuty{began: second(10)})
 	}
 	require.Empty(t, r.judge().violations)
 	r.add(askedDuty{began: second(10)})
 	require.Len(t, r.judge().violations, 1)
-	require.Contains(t, r.judge().violations[0], "only 1 of 5 duties")
+	require.Contains(t, r.judge().violations[0], "only 9 of 37 duties")
+}
+
+func TestStallsExcuseNoRefusalAndNoLongOutage(t *testing.T) {
+	t.Parallel()
+	r := quietRecord(3)
+	r.addStall(span{second(5), second(20)})
+	r.add(askedDuty{began: second(10), err: &duties.Refused{Status: http.StatusInternalServerError}})
+	require.Empty(t, r.judge().violations)
+	r.add(askedDuty{began: second(11), err: &duties.Refused{Status: http.StatusPreconditionFailed}})
+	require.Len(t, r.judge().violations, 1)
+	r.add(askedDuty{began: second(12), err: errNoSigner})
+	require.Contains(t, r.judge().violations, "2 of 12 duties were missed while the machine stalled: run on a quieter machine")
 }
 
 func TestLeadershipMustNotGoRoundWhileAllDisksAreSlow(t *testing.T) {
