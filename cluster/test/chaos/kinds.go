@@ -126,6 +126,9 @@ func dutyKinds() []kind {
 	for _, k := range kinds() {
 		if k.scope != place && k.scope != everyone && !k.disks {
 			k.weight = min(k.weight, 3)
+			if k.scope == disk { // Few other faults fit in while the member joins again.
+				k.weight = 1
+			}
 			list = append(list, k)
 		}
 	}

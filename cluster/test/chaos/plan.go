@@ -11,6 +11,8 @@ const (
 	maxOverlap = 3 // faults at a time
 	// recoveryTime is what the plan of the phase duties allows for a node to become healthy after a fault.
 	recoveryTime = 2 * time.Second
+	// rejoinTime is what it adds for a member that has lost its disk.
+	rejoinTime = 25 * time.Second
 )
 
 type plannedFault struct {
@@ -75,6 +77,9 @@ func planMinority(p program, r *rand.Rand, kinds []kind, weight int) (list []pla
 		}
 		list = append(list, s)
 		end := s.at + s.duration + s.kind.lingers + recoveryTime
+		if s.kind.scope == disk {
+			end += rejoinTime
+		}
 		for i := range taken {
 			taken[i] = end
 		}
