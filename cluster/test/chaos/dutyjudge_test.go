@@ -69,8 +69,9 @@ func TestViolationNamesTimeNodeFaultAndAnswer(t *testing.T) {
 	r := quietRecord(3)
 	r.addImpairment(during(9, 15, 1))
 	r.add(askedDuty{name: "block of slot 7", began: second(10), took: dutyWindow, leader: 1, err: errNoSigner})
-	require.Equal(t, []string{"missed duty at 12:00:10.000: block of slot 7; last leader n2; faults: #1 a fault (12:00:09.000 to 12:00:15.000); " +
-		"machine stalled for 0s; after 2.5s the proxy answered: 500: no signer answered"}, r.judge().violations)
+	require.Equal(t, []string{"missed duty at 12:00:10.000: block of slot 7; last leader n2; " +
+		"faults: #1 a fault (12:00:09.000 to 12:00:15.000); machine stalled for 0s; " +
+		"after 2.5s the proxy answered: 500: no signer answered"}, r.judge().violations)
 }
 
 func TestLateSignatureIsViolation(t *testing.T) {

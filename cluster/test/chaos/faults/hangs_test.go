@@ -19,7 +19,7 @@ func TestThrottleAlternatesUntilHealed(t *testing.T) {
 		heal, err := f.Inject(ctx)
 		require.NoError(t, err)
 		cancel()
-		time.Sleep(3500 * time.Millisecond)
+		<-time.After(3500 * time.Millisecond) // The clock is simulated.
 		require.EqualValues(t, 4, stops.Load())
 		require.EqualValues(t, 3, resumes.Load())
 		require.NoError(t, heal(ctx))
