@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/keysteward/keysteward/cluster/local"
@@ -19,6 +20,8 @@ type Cluster struct {
 	// Points is the value of failpoint.Variable for all nodes.
 	Points failpoint.Folder
 	Links  *Links
+	// PodLinks is nil without [Cluster.RelaySigners].
+	PodLinks *Links
 }
 
 // Open prepares a cluster in a new folder. Nothing runs yet.
@@ -46,7 +49,8 @@ func Open(ctx context.Context, dir, keysteward string, count int) (s Cluster, er
 // Start starts all nodes with additional flags and waits until they are ready.
 func (s Cluster) Start(ctx context.Context, chain local.ClusterChain, flags ...string) error {
 	all := func(i int) []string { // nodes advertise the address of their proxy
-		return append([]string{"--raft-addr", net.JoinHostPort(memberHost(i), strconv.Itoa(s.Nodes.RaftPort(i)))}, flags...)
+		own := []string{"--raft-addr", net.JoinHostPort(memberHost(i), strconv.Itoa(s.Nodes.RaftPort(i)))}
+		return slices.Concat(own, s.signerFlags(i), flags)
 	}
 	if err := s.Nodes.Start(ctx, chain, all, []string{failpoint.Variable + "=" + string(s.Points)}); err != nil {
 		return fmt.Errorf("start the nodes: %w", err)
@@ -62,6 +66,9 @@ func (s Cluster) Close() error {
 	}
 	if s.Links != nil {
 		s.Links.Close()
+	}
+	if s.PodLinks != nil {
+		s.PodLinks.Close()
 	}
 	return err
 }

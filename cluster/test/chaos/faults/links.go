@@ -25,6 +25,8 @@ type Links struct {
 	running sync.WaitGroup
 	// addresses of the proxies.
 	addresses []string
+	// forPods admits callers that are no members, as [Pods].
+	forPods bool
 
 	mu      sync.Mutex
 	blocked map[direction]int
@@ -46,7 +48,12 @@ func memberHost(i int) string { return fmt.Sprintf("127.0.0.%d", i+2) }
 // NewLinks listens at each address for connections to the member with that index, which listens at the
 // same port of its memberHost. Close them.
 func NewLinks(ctx context.Context, addresses []string) (*Links, error) {
+	return newLinks(ctx, addresses, false)
+}
+
+func newLinks(ctx context.Context, addresses []string, forPods bool) (*Links, error) {
 	l := &Links{
+		forPods: forPods,
 		blocked: map[direction]int{}, late: map[direction]time.Duration{}, scatter: map[direction]time.Duration{},
 		refusing: map[direction]int{}, refused: map[direction][]time.Time{}, conns: map[net.Conn]direction{}, changed: make(chan struct{}),
 		loss: map[direction]int{},
@@ -218,7 +225,7 @@ func (l *Links) accept(listener net.Listener, member int, to string) {
 			defer conn.Close()
 			defer l.closeAtEnd(conn)()
 			caller := l.callerOf(conn)
-			if caller >= 0 && l.await(direction{caller, member}, direction{member, caller}) == nil {
+			if (caller != Pods || l.forPods) && l.await(direction{caller, member}, direction{member, caller}) == nil {
 				l.join(conn, caller, member, to)
 			}
 		})
@@ -230,7 +237,7 @@ func (l *Links) closeAtEnd(c io.Closer) (stop func() bool) {
 	return context.AfterFunc(l.ctx, func() { _ = c.Close() })
 }
 
-// callerOf returns the calling member, or -1.
+// callerOf returns the calling member, or [Pods].
 func (l *Links) callerOf(conn net.Conn) int {
 	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	for i := range l.addresses {
@@ -238,7 +245,7 @@ func (l *Links) callerOf(conn net.Conn) int {
 			return i
 		}
 	}
-	return -1
+	return Pods
 }
 
 // join forwards data in both directions until one end is closed.

@@ -17,11 +17,16 @@ const patience = 10 * time.Second
 // newLinkedMembers returns links to fake members that echo received data after their index.
 func newLinkedMembers(t *testing.T, count int) *Links {
 	t.Helper()
+	return newEchoingMembers(t, count, false)
+}
+
+func newEchoingMembers(t *testing.T, count int, forPods bool) *Links {
+	t.Helper()
 	addresses := make([]string, count)
 	for i := range addresses {
 		addresses[i] = "127.0.0.1:0"
 	}
-	links, err := NewLinks(t.Context(), addresses)
+	links, err := newLinks(t.Context(), addresses, forPods)
 	require.NoError(t, err)
 	t.Cleanup(links.Close)
 	for i := range count {
@@ -29,7 +34,7 @@ func newLinkedMembers(t *testing.T, count int) *Links {
 		require.NoError(t, err)
 		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(memberHost(i), port))
 		if errors.Is(err, syscall.EADDRINUSE) { // by an outgoing connection of another test's member
-			return newLinkedMembers(t, count)
+			return newEchoingMembers(t, count, forPods)
 		}
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = l.Close() })

@@ -1,0 +1,36 @@
+package faults
+
+import (
+	"context"
+	"net"
+	"strings"
+)
+
+// Pods stands for all callers of the remote signers, in the place of a member's index in [Cluster.PodLinks].
+const Pods = -1
+
+// RelaySigners makes all traffic of the remote signers pass through PodLinks. Their URLs stay the same. Call it before Start.
+func (s *Cluster) RelaySigners(ctx context.Context) (err error) {
+	addresses := s.Nodes.Signers()
+	for i, url := range addresses {
+		addresses[i] = strings.TrimPrefix(url, "https://")
+	}
+	s.PodLinks, err = newLinks(ctx, addresses, true)
+	return err
+}
+
+// signerFlags makes a node listen behind its proxy of PodLinks.
+func (s Cluster) signerFlags(i int) []string {
+	if s.PodLinks == nil {
+		return nil
+	}
+	_, port, _ := net.SplitHostPort(s.PodLinks.addresses[i])
+	return []string{"--signer-addr", net.JoinHostPort(memberHost(i), port)}
+}
+
+// BlockPods blocks traffic between a node's signer and all pods. It needs [Cluster.RelaySigners].
+func (s Cluster) BlockPods(i int) Fault {
+	return linkFault("block traffic between pods and "+NodeName(i), func() []func() {
+		return []func(){s.PodLinks.Block(Pods, i), s.PodLinks.Block(i, Pods)}
+	})
+}
