@@ -136,6 +136,15 @@ func (f clusterFile) servers() []string {
 	return urls
 }
 
+// signers returns the URLs of the remote signers of all nodes.
+func (f clusterFile) signers() []string {
+	urls := make([]string, len(f.Nodes))
+	for i, n := range f.Nodes {
+		urls[i] = n.Signer
+	}
+	return urls
+}
+
 // keysteward runs a client command as an admin, and returns its output and how long it took.
 func (c *localCluster) keysteward(ctx context.Context, args ...string) (out []byte, took time.Duration, err error) {
 	f, err := c.file()

@@ -58,7 +58,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "folder with keysteward and keysteward-local")
 	flag.DurationVar(&o.duration, "duration", 5*time.Second, "duration of each load")
-	flag.IntVar(&o.failovers, "failovers", 20, "how often the leader is killed")
+	flag.IntVar(&o.failovers, "failovers", 20, "repetitions of each failure, such as a killed leader or a disk that hangs")
 	flag.IntVar(&o.poolKeys, "stock", 500, "deposited keys in the pool before measuring")
 	flag.IntVar(&o.imported, "imported", 1000, "keystores to import")
 	flag.StringVar(&o.only, "only", "", "comma-separated sections to measure: "+sectionNames())
@@ -79,7 +79,7 @@ func main() {
 	flag.IntVar(&o.pageKeys, "page-keys", 100_000, "keys on the web page, 50 per pod")
 	flag.StringVar(&o.postgresql, "postgresql", "scripts/postgresql", "script that prints the folder of PostgreSQL's programs")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	var err error
 	if args := flag.Args(); len(args) > 0 && args[0] == nodeProcessArg {
 		err = runNodeProcess(ctx, args[1:])
@@ -93,7 +93,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, o options, out io.Writer) error {
+func run(ctx context.Context, o options, out io.Writer) (err error) {
 	chosen, err := o.selectedSections()
 	if err != nil {
 		return err
@@ -104,7 +104,8 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	}
 	defer os.RemoveAll(dir)
 	b := &bench{options: o, dir: dir}
-	defer b.stop()
+	// The disks must be unmounted before the folder is removed, also after a panic.
+	defer func() { err = errors.Join(err, b.stop()) }()
 	for _, s := range chosen {
 		logProgress(s.what(o))
 		err = s.measure(ctx, b)
@@ -117,6 +118,9 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		printMarkdown(out, b.figures)
 	} else {
 		printTable(out, b.figures)
+	}
+	for _, text := range b.leftOut {
+		_, _ = fmt.Fprintln(out, "\nLeft out:", text)
 	}
 	return errors.Join(err, writeJSON(b.figures))
 }

@@ -8,14 +8,19 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
-// bench is one run: its options, its figures so far, and the cluster that sections share.
+// bench is one run: its options, its figures so far, and the clusters that sections share.
 type bench struct {
 	options
 	dir     string
 	figures []figure
+	// leftOut names the measurements that this machine cannot make, each with the reason.
+	leftOut []string
 	cluster *localCluster
+	linked  *linkedCluster
 }
 
 // section is a group of measurements that --only can select.
@@ -36,6 +41,9 @@ var sections = []section{
 	{"signing", func(o options) string {
 		return fmt.Sprintf("the remote signer with %d keys, beside one that uses PostgreSQL", o.signingKeys)
 	}, measureSigning},
+	{"sites", func(o options) string {
+		return fmt.Sprintf("three sites with a round trip of %s and %d keys: an epoch, and a lost site", siteRoundTrip, o.signingKeys)
+	}, measureSites},
 	{"page", func(o options) string { return fmt.Sprintf("the web page with %d keys", o.pageKeys) }, measurePage},
 	{"deposits", func(o options) string {
 		return fmt.Sprintf("depositing %d keys, with and without a cluster", o.poolKeys)
@@ -65,6 +73,9 @@ var sections = []section{
 	{"failover", fixedText("kill -9 of the leader"), func(ctx context.Context, b *bench) error {
 		return b.withPool(ctx, func(c *localCluster) ([]figure, error) { return c.measureFailover(ctx, b.failovers) })
 	}},
+	{"hanging-disk", fixedText("the leader's disk hangs"), measureHangingDisk},
+	{"lost-machine", fixedText("the leader's machine is lost"), measureLostMachine},
+	{"stalls", fixedText(fmt.Sprintf("stalls of %s of the leader, a follower and all nodes", stallTime)), measureStalls},
 }
 
 func logProgress(text string) { fmt.Fprintln(os.Stderr, "bench:", text) }
@@ -124,6 +135,21 @@ func (b *bench) withPool(ctx context.Context, measure func(*localCluster) ([]fig
 	})
 }
 
+// withLinked passes the shared cluster for failures to measure, and starts it first if necessary.
+func (b *bench) withLinked(ctx context.Context, measure func(*linkedCluster) ([]figure, error)) error {
+	if b.linked == nil {
+		b.linked = &linkedCluster{}
+		size := linkedSize{keys: min(b.signingKeys, failureKeys), pods: linkedNodes, loopDisks: faults.CheckLoopDisks() == nil}
+		if err := b.linked.start(ctx, b, "failures", size); err != nil {
+			return err
+		}
+		if err := b.linked.beginHistories(ctx); err != nil {
+			return err
+		}
+	}
+	return b.add(measure(b.linked))
+}
+
 func measureDeposits(ctx context.Context, b *bench) error {
 	return b.withCluster(ctx, func(c *localCluster) ([]figure, error) {
 		ours, err := c.fillPool(ctx, b.poolKeys)
@@ -139,8 +165,12 @@ func measureDeposits(ctx context.Context, b *bench) error {
 	})
 }
 
-func (b *bench) stop() {
+func (b *bench) stop() error {
 	if b.cluster != nil {
 		b.cluster.stop()
 	}
+	if b.linked != nil {
+		return b.linked.stop()
+	}
+	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,13 +35,10 @@ const (
 // signingBench measures the remote signer.
 type signingBench struct {
 	*bench
+	*validatorPods
 
 	cluster *localCluster
 	api     *client.Client
-	proxies []*exec.Cmd
-	request wire.AllocationRequest // of a pod that has its keys
-	conns   signerConns
-	votes   *attestations
 }
 
 // measureSigning measures the path that users have: TLS, a signer-proxy for each pod, and pod tokens. A signer that uses PostgreSQL
@@ -55,9 +51,7 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, k.Close(ctx)) }()
-	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, "signing"), true, "--kubernetes="+k.KubeconfigFile(), "--pods=*/*",
-		fmt.Sprintf("--max-keys-per-pod=%d", fsm.MaxKeysPerPod),
-		fmt.Sprintf("--seconds-per-slot=%d", secondsPerSlot), fmt.Sprintf("--slots-per-epoch=%d", slotsPerEpoch))
+	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, "signing"), true, signingFlags(k)...)
 	if err != nil {
 		return err
 	}
@@ -106,6 +100,14 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 	return b.add(s.votes.measureEpoch(ctx, "with PostgreSQL", direct), nil)
 }
 
+// signingFlags returns the flags of nodes that sign for the pods of this Kubernetes cluster.
+func signingFlags(k *local.Kubernetes) []string {
+	return []string{
+		"--kubernetes=" + k.KubeconfigFile(), "--pods=*/*", fmt.Sprintf("--max-keys-per-pod=%d", fsm.MaxKeysPerPod),
+		fmt.Sprintf("--seconds-per-slot=%d", secondsPerSlot), fmt.Sprintf("--slots-per-epoch=%d", slotsPerEpoch),
+	}
+}
+
 // prepare imports keys and gives them to pods, and measures the memory that this needs beyond that of free keys.
 func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets []*validator.SecretKey) error {
 	logProgress(fmt.Sprintf("  importing %d keys", s.signingKeys))
@@ -120,22 +122,8 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 	if err != nil {
 		return err
 	}
-	s.votes = &attestations{chain: f.Beacon}
-	s.votes.chain.SecondsPerSlot = secondsPerSlot
-	s.votes.chain.SlotsPerEpoch = slotsPerEpoch
-	// Imported keys sign from the epoch after their confirmation, which the signer dates two slots later. It counts back from the
-	// slot of the first request, which is an epoch ahead here, so these slots must have passed by then.
-	defer func(at time.Time) { time.Sleep(time.Until(at)) }(time.Now().Add(3 * secondsPerSlot * time.Second))
-	s.votes.epoch = (s.votes.chain.Slot(time.Now()) + 3) / slotsPerEpoch
-	s.votes.keys, err = s.startPods(ctx, k, s.api)
-	if err != nil {
-		return fmt.Errorf("start pods: %w", err)
-	}
-	list := make([]duty, len(s.votes.keys)) // until every node has loaded the secrets
-	for i, key := range s.votes.keys {
-		list[i] = duty{validatorKey: key, message: s.votes.chain.SyncMessage(1)}
-	}
-	first, err := s.conns.attestAll(ctx, list, signingWorkers, startTimeout)
+	s.validatorPods = &validatorPods{keysteward: filepath.Join(s.bin, "keysteward"), tokenDir: s.dir, signers: f.signers(), caFile: f.CAFile}
+	first, err := s.start(ctx, k, s.api, f.Beacon, s.signingKeys, signingPods)
 	if err != nil {
 		return err
 	}
@@ -340,7 +328,7 @@ func (s *signingBench) rates(
 		nodes = append(nodes, n.PID)
 	}
 	for _, p := range s.proxies {
-		nodes = append(nodes, p.Process.Pid)
+		nodes = append(nodes, p.process.Process.Pid)
 	}
 	for _, p := range peer.processes {
 		others = append(others, p.Process.Pid)

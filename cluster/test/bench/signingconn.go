@@ -86,3 +86,15 @@ func (p *signerConns) sign(ctx context.Context, d duty) (err error) {
 	p.idle[address] = append(p.idle[address], c)
 	return nil
 }
+
+// closeIdle closes the connections that are not in use.
+func (p *signerConns) closeIdle() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, list := range p.idle {
+		for _, c := range list {
+			_ = c.Close()
+		}
+	}
+	p.idle = nil
+}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -50,7 +51,9 @@ func (a *attestations) measureEpoch(ctx context.Context, who string, conns *sign
 		all.Go(func() { l.burst(ctx, begin, first, keys) })
 	}
 	for i := range int64(slotsPerEpoch) {
-		time.Sleep(time.Until(a.chain.Start(first + i)))
+		if sleep.For(ctx, time.Until(a.chain.Start(first+i))) != nil {
+			break
+		}
 		l.slot(ctx, &all, a.chain.Start(first+i), first+i, i)
 	}
 	all.Wait()
@@ -59,7 +62,8 @@ func (a *attestations) measureEpoch(ctx context.Context, who string, conns *sign
 	}
 	figures := []figure{{Name: who + ", an epoch: requests without a signature", Unit: "requests", Value: float64(l.failed)}}
 	for _, kind := range slices.Sorted(maps.Keys(l.took)) {
-		figures = append(figures, latency(who+", an epoch: "+kind, l.took[kind]))
+		name := who + ", an epoch: " + kind
+		figures = append(figures, latency(name, l.took[kind]), extreme(name+", slowest", l.took[kind], 1))
 	}
 	return figures
 }

@@ -88,11 +88,13 @@ func (c *localCluster) apiClient(ctx context.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	servers := make([]string, len(f.Nodes))
-	for i, n := range f.Nodes {
-		servers[i] = n.API
-	}
-	api, err := client.New(client.Config{Servers: servers, TokenFile: f.AdminTokenFile, CAFile: f.CAFile, UserAgent: "keysteward-bench"})
+	return awaitFeatureLevel(ctx, client.Config{Servers: f.servers(), TokenFile: f.AdminTokenFile, CAFile: f.CAFile})
+}
+
+// awaitFeatureLevel returns a client once the cluster has the feature level of this program.
+func awaitFeatureLevel(ctx context.Context, config client.Config) (*client.Client, error) {
+	config.UserAgent = "keysteward-bench"
+	api, err := client.New(config)
 	if err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}

@@ -8,27 +8,78 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	authentication "k8s.io/api/authentication/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// startPods creates pods in a real API server, gives them all free keys, and starts a signer-proxy with the token of each. Keys of
-// one pod do not follow each other in the list.
-func (s *signingBench) startPods(ctx context.Context, k *local.Kubernetes, api *client.Client) ([]validatorKey, error) {
+// validatorPods are pods that use the remote signer, each through its own signer-proxy process.
+type validatorPods struct {
+	keysteward string // the program
+	tokenDir   string
+	signers    []string
+	caFile     string
+
+	proxies []*signerProxy
+	request wire.AllocationRequest // of a pod that has its keys
+	conns   signerConns
+	votes   *attestations
+}
+
+// signerProxy is the signer-proxy of one pod.
+type signerProxy struct {
+	address   string
+	tokenFile string
+	// node is the index of the node that the proxy asks first after its start.
+	node    int
+	process *exec.Cmd
+}
+
+// start divides the free keys among pods, and returns when each key has signed once. The figure is the rate of those
+// signatures. The proxies end with the context.
+func (v *validatorPods) start(
+	ctx context.Context, k *local.Kubernetes, api *client.Client, chain duties.Chain, keys, pods int,
+) (first figure, err error) {
+	chain.SecondsPerSlot = secondsPerSlot
+	chain.SlotsPerEpoch = slotsPerEpoch
+	// Imported keys sign from the epoch after their confirmation, which the signer dates two slots later. It counts back from the
+	// slot of the first request, which is an epoch ahead here, so these slots must have passed by then. One more slot is a margin,
+	// because cluster time advances in steps.
+	defer func(at time.Time) { _ = sleep.For(ctx, time.Until(at)) }(time.Now().Add(4 * secondsPerSlot * time.Second))
+	v.votes = &attestations{chain: chain, epoch: (chain.Slot(time.Now()) + 3) / slotsPerEpoch, used: keys}
+	v.votes.keys, err = v.createPods(ctx, k, api, keys, max(min(pods, keys), (keys+fsm.MaxKeysPerPod-1)/fsm.MaxKeysPerPod))
+	if err != nil {
+		return figure{}, fmt.Errorf("create pods: %w", err)
+	}
+	if err := v.startProxies(ctx); err != nil {
+		return figure{}, err
+	}
+	list := make([]duty, keys) // until every node has loaded the secrets
+	for i, key := range v.votes.keys {
+		list[i] = duty{validatorKey: key, message: chain.SyncMessage(1)}
+	}
+	return v.conns.attestAll(ctx, list, signingWorkers, startTimeout)
+}
+
+// createPods creates pods in a real API server, allocates their keys, and writes their tokens. Consecutive keys of the list
+// belong to different pods.
+func (v *validatorPods) createPods(ctx context.Context, k *local.Kubernetes, api *client.Client, keys, pods int) ([]validatorKey, error) {
 	kube, err := kubernetesClient(k.Kubeconfig)
 	if err != nil {
 		return nil, err
 	}
-	pods := max(min(signingPods, s.signingKeys), (s.signingKeys+fsm.MaxKeysPerPod-1)/fsm.MaxKeysPerPod)
 	uids, err := (&podBench{kubernetes: kube}).createPods(ctx, pods)
 	if err != nil {
 		return nil, err
@@ -37,12 +88,12 @@ func (s *signingBench) startPods(ctx context.Context, k *local.Kubernetes, api *
 	if err != nil {
 		return nil, err
 	}
-	list := make([]validatorKey, s.signingKeys)
+	list := make([]validatorKey, keys)
 	for i, uid := range uids {
-		s.request = wire.AllocationRequest{
-			Namespace: benchNamespace, Pod: podName(i), PodUID: uid, Keys: int64((s.signingKeys - i + pods - 1) / pods), RemoteSigner: true,
+		v.request = wire.AllocationRequest{
+			Namespace: benchNamespace, Pod: podName(i), PodUID: uid, Keys: int64((keys - i + pods - 1) / pods), RemoteSigner: true,
 		}
-		a, _, err := api.Allocate(ctx, s.request, time.Second)
+		a, _, err := api.Allocate(ctx, v.request, time.Second)
 		if err != nil || a == nil {
 			return nil, errors.Join(err, errors.New("too few free keys"))
 		}
@@ -58,35 +109,50 @@ func (s *signingBench) startPods(ctx context.Context, k *local.Kubernetes, api *
 		if err != nil {
 			return nil, fmt.Errorf("token of %s: %w", podName(i), err)
 		}
-		if err := s.startProxy(ctx, i, addresses[i], token.Status.Token); err != nil {
-			return nil, err
+		proxy := &signerProxy{address: addresses[i], tokenFile: filepath.Join(v.tokenDir, podName(i)+".token"), node: i % len(v.signers)}
+		if err := os.WriteFile(proxy.tokenFile, []byte(token.Status.Token), 0o600); err != nil {
+			return nil, fmt.Errorf("token of %s: %w", podName(i), err)
 		}
+		v.proxies = append(v.proxies, proxy)
 	}
 	return list, nil
 }
 
-// startProxy starts a process that ends with the context. The proxies divide themselves among the nodes.
-func (s *signingBench) startProxy(ctx context.Context, i int, address, token string) error {
-	f, err := s.cluster.file()
-	if err != nil {
-		return err
+// startProxies returns when each proxy has an answer from a node. The proxies end with the context.
+func (v *validatorPods) startProxies(ctx context.Context) error {
+	for _, p := range v.proxies {
+		signers := slices.Concat(v.signers[p.node:], v.signers[:p.node])
+		process := exec.CommandContext(ctx, v.keysteward, "signer-proxy", //nolint:gosec // our own program
+			"--listen", p.address, "--signer", strings.Join(signers, ","), "--token-file", p.tokenFile, "--ca-file", v.caFile)
+		if err := process.Start(); err != nil {
+			return fmt.Errorf("start a proxy: %w", err)
+		}
+		p.process = process
 	}
-	var signers []string
-	for j := range f.Nodes {
-		signers = append(signers, f.Nodes[(i+j)%len(f.Nodes)].Signer)
+	checks := jsonClient{http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	all, ctx := errgroup.WithContext(ctx)
+	for _, p := range v.proxies {
+		all.Go(func() error {
+			return poll(ctx, startTimeout, func() bool {
+				code, _ := checks.call(ctx, http.MethodGet, "http://"+p.address+"/upcheck", nil, nil)
+				return code == http.StatusOK
+			})
+		})
 	}
-	tokenFile := filepath.Join(s.dir, podName(i)+".token")
-	if err := os.WriteFile(tokenFile, []byte(token), 0o600); err != nil {
-		return fmt.Errorf("token of %s: %w", podName(i), err)
+	if err := all.Wait(); err != nil {
+		return fmt.Errorf("wait for the proxies: %w", err)
 	}
-	proxy := exec.CommandContext(ctx, filepath.Join(s.bin, "keysteward"), "signer-proxy", //nolint:gosec // our own program
-		"--listen", address, "--signer", strings.Join(signers, ","), "--token-file", tokenFile, "--ca-file", f.CAFile)
-	if err := proxy.Start(); err != nil {
-		return fmt.Errorf("start a proxy: %w", err)
+	return nil
+}
+
+// stopProxies returns when all proxies have ended.
+func (v *validatorPods) stopProxies() {
+	v.conns.closeIdle()
+	for _, p := range v.proxies {
+		if p.process != nil {
+			_ = p.process.Process.Kill()
+			_ = p.process.Wait()
+			p.process = nil
+		}
 	}
-	s.proxies = append(s.proxies, proxy)
-	return poll(ctx, startTimeout, func() bool {
-		code, _ := s.cluster.call(ctx, http.MethodGet, "http://"+address+"/upcheck", nil, nil)
-		return code == http.StatusOK
-	})
 }
