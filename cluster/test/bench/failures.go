@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+	"github.com/keysteward/keysteward/node"
 )
 
 const (
@@ -15,7 +16,9 @@ const (
 	// outageLoad covers the replacement of a leader, and stallLoad a stall and what follows it.
 	outageLoad = 2 * time.Second
 	stallLoad  = 600 * time.Millisecond
-	stallTime  = 300 * time.Millisecond
+	// leaderStallLoad keeps the stalls apart. A leader that stalls twice within four heartbeat timeouts gives way on purpose.
+	leaderStallLoad = 4 * node.DefaultHeartbeatTimeout
+	stallTime       = 300 * time.Millisecond
 )
 
 func measureHangingDisk(ctx context.Context, b *bench) error {
@@ -38,7 +41,7 @@ func measureLostMachine(ctx context.Context, b *bench) error {
 func measureStalls(ctx context.Context, b *bench) error {
 	return b.withLinked(ctx, func(c *linkedCluster) ([]figure, error) {
 		return c.measure(ctx, b.failovers,
-			failure{"stall of the leader", func(leader int) faults.Fault { return c.stall(leader) }, stallLoad},
+			failure{"stall of the leader", func(leader int) faults.Fault { return c.stall(leader) }, leaderStallLoad},
 			failure{"stall of a follower", func(leader int) faults.Fault { return c.stall(followerOf(leader)) }, stallLoad},
 			failure{"stall of all nodes", func(int) faults.Fault { return c.stall(0, 1, 2) }, stallLoad},
 		)
@@ -61,15 +64,15 @@ func (c *linkedCluster) measure(ctx context.Context, runs int, failures ...failu
 
 // lose makes a node silent for members and proxies, without refusing or resetting any connection. Its process is paused too, so
 // that it uses no processor time and does not reach Kubernetes.
-func (c *linkedCluster) lose(node int) faults.Fault {
-	return together("lose the machine of "+faults.NodeName(node), c.Isolate(node), c.BlockPods(node), c.Pause(node))
+func (c *linkedCluster) lose(i int) faults.Fault {
+	return together("lose the machine of "+faults.NodeName(i), c.Isolate(i), c.BlockPods(i), c.Pause(i))
 }
 
 // stall pauses these nodes for stallTime.
 func (c *linkedCluster) stall(nodes ...int) faults.Fault {
-	pauses := make([]faults.Fault, len(nodes))
-	for i, node := range nodes {
-		pauses[i] = c.Pause(node)
+	var pauses []faults.Fault
+	for _, i := range nodes {
+		pauses = append(pauses, c.Pause(i))
 	}
 	return faults.New("stall", func(ctx context.Context) (func(context.Context) error, error) {
 		resume, err := together("pause", pauses...).Inject(ctx)
