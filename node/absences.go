@@ -27,16 +27,29 @@ type absences struct {
 	mu sync.Mutex
 	// back has a channel for each absent member. It is closed when the member answers a heartbeat.
 	back map[raft.ServerID]chan struct{}
+	// heard has the time at which each member last answered a heartbeat.
+	heard map[raft.ServerID]time.Time
 }
 
 // answered records that a member has answered a heartbeat.
 func (a *absences) answered(id raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.heard == nil {
+		a.heard = make(map[raft.ServerID]time.Time)
+	}
+	a.heard[id] = time.Now()
 	if back, absent := a.back[id]; absent {
 		close(back)
 		delete(a.back, id)
 	}
+}
+
+// answeredWithin reports whether a member has answered a heartbeat within the given time.
+func (a *absences) answeredWithin(id raft.ServerID, d time.Duration) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return time.Since(a.heard[id]) < d
 }
 
 // await returns when the member answers a heartbeat, or when this node stops replicating to it in this term.

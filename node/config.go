@@ -77,8 +77,8 @@ type Sealer interface {
 }
 
 const (
-	// DefaultHeartbeatTimeout outlasts a stall of 300 ms, plus the 100 ms that can pass between two heartbeats. A follower
-	// notices a silent leader after at most three timeouts, which leaves a second of the 2.5 s that a duty may take.
+	// DefaultHeartbeatTimeout outlasts a stall of 300 ms, plus the 100 ms that can pass between two heartbeats. Raft notices
+	// a silent leader after at most three timeouts, which leaves a second of the 2.5 s that a duty may take.
 	DefaultHeartbeatTimeout = 500 * time.Millisecond
 	defaultTickInterval     = 5 * time.Second
 	defaultCommitTimeout    = 20 * time.Second

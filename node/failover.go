@@ -27,8 +27,8 @@ import (
 // The transitions are:
 //
 //	following → leader down    An incoming Raft connection closes, and the leader's port then refuses a connection
-//	                           (checkLeader). A timeout is not a refusal. Or the leader announces that it has given way
-//	                           (giveway.go), which counts as a refusal.
+//	                           (checkLeader). A timeout is not a refusal. Or the followers abandon a late leader
+//	                           (lateleader.go), which counts as a refusal.
 //	leader down → yielding     The node grants a pre-vote (grant).
 //	yielding → leader down     T/4 passes without a further grant.
 //	leader down → finished     A majority of all voters, counting this node, grants its pre-vote (gatherMajority). The
@@ -56,13 +56,15 @@ const (
 	// rankDelay keeps the voters from asking for pre-votes at the same time. The voter with the lowest ID asks at once, the
 	// next one waits for one rankDelay, the third for two, and so on.
 	rankDelay = 10 * time.Millisecond
+	// suspectRanks is added to the rank of a node that may be unhealthy itself, so that it asks only if no other node succeeds.
+	suspectRanks = 12
 	// preVoteInterval is the time between two rounds of pre-votes. Several rounds can be necessary, because other voters may
 	// notice a moment later that the leader is down.
 	preVoteInterval = 2 * time.Millisecond
 )
 
-// watchLeader checks whether the leader is down each time that an incoming Raft connection closes, or that a leader gives
-// way.
+// watchLeader checks whether the leader is down each time that an incoming Raft connection closes, or that a late leader
+// is abandoned.
 func (n *Node) watchLeader(ctx context.Context) {
 	for {
 		select {
@@ -70,15 +72,15 @@ func (n *Node) watchLeader(ctx context.Context) {
 			return
 		case <-n.link.RaftEnded():
 			n.checkLeader(ctx, 0)
-		case term := <-n.trans.gaveWay:
+		case term := <-n.trans.abandoned:
 			n.checkLeader(ctx, term)
 		}
 	}
 }
 
 // checkLeader starts an election if the leader is down and a majority of the voters confirms that. The leader is down if it
-// refuses connections, or if its term is gaveWayIn.
-func (n *Node) checkLeader(ctx context.Context, gaveWayIn uint64) {
+// refuses connections, or if its term is abandonedIn.
+func (n *Node) checkLeader(ctx context.Context, abandonedIn uint64) {
 	// The early election must begin before the heartbeat timeout makes Raft begin its own.
 	deadline := n.raft.LastContact().Add(n.cfg.HeartbeatTimeout * 3 / 4)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
@@ -90,8 +92,8 @@ func (n *Node) checkLeader(ctx context.Context, gaveWayIn uint64) {
 	if i < 0 || string(leader) == n.ID() {
 		return
 	}
-	gaveWay := gaveWayIn == term
-	if !gaveWay && !n.link.Refuses(ctx, string(servers[i].Address)) {
+	late := abandonedIn == term
+	if !late && !n.link.Refuses(ctx, string(servers[i].Address)) {
 		return
 	}
 	r := n.trans.downTracker.record(n.ID(), term, n.lastEntry(), deadline, n.cfg.HeartbeatTimeout/4)
@@ -102,8 +104,9 @@ func (n *Node) checkLeader(ctx context.Context, gaveWayIn uint64) {
 			if n.raft.State() != raft.Follower || n.raft.CurrentTerm() != term || !n.trans.downTracker.claimElection(r) {
 				return false
 			}
-			if gaveWay {
-				n.log.Warn("leader gave way: starting an election", "leader", leader, "term", term)
+			if late {
+				n.metrics.lateLeaders.Inc()
+				n.log.Warn("leader is silent or late: starting an election", "leader", leader, "term", term)
 			} else {
 				n.log.Warn("leader refuses connections: starting an election", "leader", leader, "term", term)
 			}
@@ -128,6 +131,9 @@ func (n *Node) gatherMajority(ctx context.Context, r *leaderDown, voters []raft.
 		return false
 	}
 	others := slices.Delete(voters, rank, rank+1)
+	if n.suspectsSelf() {
+		rank += suspectRanks
+	}
 	for delay := time.Duration(rank) * rankDelay; sleep.For(ctx, delay) == nil; delay = preVoteInterval {
 		switch valid, may := n.trans.downTracker.mayAsk(r); {
 		case !valid:

@@ -11,106 +11,59 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// This file replaces a leader that keeps its lease but cannot commit in time. T stands for the heartbeat timeout below. There
-// are two such troubles:
-//
-//	disk   An operation on the leader's disk has waited for T. The library sends heartbeats from goroutines that never
-//	       touch the disk, so no follower would begin an election.
-//	late   The leader lacks processor time, or its network loses packets. Enough heartbeats get through to prevent an
-//	       election, but no majority answers them promptly (lateness.go), and a commit takes several such delays.
-//
-// A leadership transfer does not help, because it needs Raft's main loop, which may be waiting for the disk.
+// This file makes a leader whose disk hangs give way. Such a leader commits nothing, but the library sends its heartbeats
+// from goroutines that never touch the disk, so no follower would begin an election. The leader cannot transfer leadership
+// either, because that needs Raft's main loop, which may be waiting for the disk. T stands for the heartbeat timeout below.
 //
 // Within one term, a leader is in one of these states:
 //
-//	leading    It has neither trouble.
-//	asking     It has a trouble, and asks the other voters whether they would do better (selfcheck.go), round after round.
-//	gave way   Its transport sends no more entries or heartbeats of this term, and its session has ended.
+//	leading    No operation on its disk has waited for T.
+//	asking     An operation has waited for T. The leader asks the other voters to make a test write, round after round.
+//	gave way   Its transport sends no more entries or heartbeats of this term, and its session has ended. The followers
+//	           replace it like any leader that is silent (lateleader.go).
 //
 // The transitions are:
 //
-//	leading → asking    A trouble begins.
-//	asking → leading    The trouble ends.
-//	asking → gave way   Enough voters for a majority without the leader confirm, and the trouble lasts. The leader
-//	                    announces this, and the followers begin an early election (failover.go). If the announcement is
-//	                    lost, their heartbeat timeouts begin the election.
+//	leading → asking    An operation has waited for T.
+//	asking → leading    The operation ends.
+//	asking → gave way   Enough voters for a majority without the leader confirm that their disks are fast, and the
+//	                    operation still waits.
 //
 // These invariants hold:
 //
-//  1. A leader gives way only to a majority that does not have its trouble. So leadership stays where it is if all disks,
-//     all processors or all links are slow.
+//  1. A leader gives way only to a majority that can write. A voter confirms only if none of its operations, including the
+//     test write, took T/2 during the last 2T. So leadership stays where it is if all disks are slow.
 //  2. Giving way is final for the term. Raft's lease makes the node a follower as soon as its main loop runs again.
 //
-// Raft's safety depends on none of this: to the other members, the leader looks like one that has crashed.
+// Raft's safety depends on none of this: to the other members, the leader looks like one whose machine is lost.
 
-// These markers take the place of the sender's address in a pre-vote request, like leaderDownAddress. A member that runs an
-// older version passes such a request to Raft, which denies it.
-const (
-	// diskQuestionAddress marks the leader's question "is your disk fast?".
-	diskQuestionAddress = "asks-about-disk"
-	// lateQuestionAddress marks the leader's question "are your disk, your process and your links to the others fast?".
-	lateQuestionAddress = "asks-about-delays"
-	// pingAddress marks a request that is granted at once.
-	pingAddress = "measures-the-round-trip"
-	// gaveWayAddress marks the leader's announcement that it has given way.
-	gaveWayAddress = "leader-gave-way"
-)
+// testWriteAddress marks the leader's question "is your disk fast?", in the same way as leaderDownAddress.
+const testWriteAddress = "asks-for-a-test-write"
 
-// announcements is how often a leader announces that it has given way. A heartbeat that arrives after one announcement
-// cancels it, so one would not be enough.
-const announcements = 4
+var errGaveWay = errors.New("this node has given up leadership because its disk hangs")
 
-var errGaveWay = errors.New("this node has given up leadership")
-
-// trouble is a reason why a leader cannot commit in time.
-type trouble struct {
-	// cause is the label of the metric.
-	cause string
-	// reason is the text for the log.
-	reason string
-	// question marks the request that asks other voters whether they have the same trouble.
-	question string
-}
-
-var (
-	diskTrouble = &trouble{"disk", "the disk of the data folder is slow or hangs", diskQuestionAddress}
-	lateTrouble = &trouble{"late", "heartbeats are late: this node lacks processor time, or its network loses packets", lateQuestionAddress}
-)
-
-// giveWayInTrouble returns when this leader has given way, or when the context ends.
-func (n *Node) giveWayInTrouble(ctx context.Context) {
-	for sleep.For(ctx, n.cfg.HeartbeatTimeout/10) == nil {
+// giveWayIfDiskHangs returns when this leader has given way, or when the context ends.
+func (n *Node) giveWayIfDiskHangs(ctx context.Context) {
+	limit := n.cfg.HeartbeatTimeout
+	for sleep.For(ctx, limit/10) == nil {
 		term := n.raft.CurrentTerm()
-		found := n.troubleIn(term)
-		if found == nil || !n.othersDoBetter(ctx, found, term) {
+		if n.waits.longest() < limit || !n.othersCanWrite(ctx, term) {
 			continue
 		}
-		if n.troubleIn(term) != found || n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
+		waited := n.waits.longest()
+		if waited < limit || n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {
 			continue
 		}
 		n.trans.silenceTerm(term)
-		n.spawn(func() { n.announceGaveWay(n.ctx, term) })
-		n.metrics.gaveWay.WithLabelValues(found.cause).Inc()
-		n.log.Error("giving up leadership", "reason", found.reason, "term", term)
+		n.metrics.gaveWay.Inc()
+		n.log.Error("disk hangs: giving up leadership", "folder", n.cfg.DataDir, "waited", waited.Round(time.Millisecond), "term", term)
 		return
 	}
 }
 
-// troubleIn returns the trouble that the leader of the term has now, or nil.
-func (n *Node) troubleIn(term uint64) *trouble {
-	if n.waits.longest() >= n.cfg.HeartbeatTimeout {
-		return diskTrouble
-	}
-	others, quorum := n.votersWithout(raft.ServerID(n.ID()))
-	if n.trans.lateness.lacksMajority(others, quorum-1, term, time.Now()) {
-		return lateTrouble
-	}
-	return nil
-}
-
-// othersDoBetter reports whether the other voters include a majority of all voters that does not have the trouble. It is
-// false if all others are sealed, because none of them could lead.
-func (n *Node) othersDoBetter(ctx context.Context, t *trouble, term uint64) bool {
+// othersCanWrite reports whether the other voters include a majority of all voters whose disks are fast. It is false if all
+// others are sealed, because none of them could lead.
+func (n *Node) othersCanWrite(ctx context.Context, term uint64) bool {
 	others, quorum := n.votersWithout(raft.ServerID(n.ID()))
 	unsealed := slices.ContainsFunc(others, func(s raft.Server) bool {
 		report, _ := n.lastReportOf(string(s.ID))
@@ -119,18 +72,30 @@ func (n *Node) othersDoBetter(ctx context.Context, t *trouble, term uint64) bool
 	if !unsealed {
 		return false
 	}
-	// The answers pass through the same delays as the heartbeats.
-	ctx, cancel := context.WithTimeout(ctx, 2*n.cfg.HeartbeatTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout/2)
 	defer cancel()
-	return n.countGrants(ctx, n.markedRequest(t.question, term), others, quorum) >= quorum
+	return n.countGrants(ctx, n.markedRequest(testWriteAddress, term), others, quorum) >= quorum
 }
 
-func (n *Node) announceGaveWay(ctx context.Context, term uint64) {
-	others, _ := n.votersWithout(raft.ServerID(n.ID()))
-	for range announcements {
-		round, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout/10)
-		n.countGrants(round, n.markedRequest(gaveWayAddress, term), others, len(others))
-		<-round.Done()
-		cancel()
+// answerTestWrites answers the leader's questions about this node's disk, one at a time, until the context ends.
+func (n *Node) answerTestWrites(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case rpc := <-n.trans.testWrites:
+			respondToPreVote(rpc, n.diskIsFast())
+		}
 	}
+}
+
+// diskIsFast makes a test write, and reports whether no operation on the disk was slow during the last two heartbeat
+// timeouts. Earlier operations count because a large entry can be slow on every disk, while the test write is small.
+func (n *Node) diskIsFast() bool {
+	recently := 2 * n.cfg.HeartbeatTimeout
+	if n.waits.wasSlow(recently) {
+		return false
+	}
+	err := n.timedLog.TestWrite()
+	return err == nil && !n.waits.wasSlow(recently)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -33,16 +32,16 @@ func (f *freezableLog) TestWrite() error {
 }
 
 // freezableCluster returns a cluster of three, and a function that freezes a member's log until thaw is called.
-func freezableCluster(t *testing.T, options ...func(*member)) (c *testCluster, freeze func(*member) (thaw func())) {
+func freezableCluster(t *testing.T) (c *testCluster, freeze func(*member) (thaw func())) {
 	t.Helper()
 	logs := map[*member]*freezableLog{}
-	c = newCluster(t, 3, append(options, func(m *member) {
+	c = newCluster(t, 3, func(m *member) {
 		m.cfg.rpcTimeout = patience
 		m.cfg.wrapLog = func(l diskLog) diskLog {
 			logs[m] = &freezableLog{diskLog: l}
 			return logs[m]
 		}
-	})...)
+	})
 	c.done("first")
 	c.agree()
 	return c, func(m *member) func() {
@@ -85,7 +84,7 @@ func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
 			require.True(t, old.Status().Unfit)
 			require.False(t, old.diskCheck().OK)
 			require.Contains(t, old.diskCheck().Detail, "hangs")
-			require.InDelta(t, 1, testutil.ToFloat64(old.metrics.gaveWay.WithLabelValues("disk")), 0)
+			require.InDelta(t, 1, testutil.ToFloat64(old.metrics.gaveWay), 0)
 
 			thaw()
 			c.done("third")
@@ -93,21 +92,6 @@ func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
 			eventually(t, "the disk still counts as hanging", func() bool { return old.diskCheck().OK })
 		})
 	}
-}
-
-// The followers' own timeouts are too long here, so only the announcement can start the election.
-func TestFollowersDoNotWaitForTimeoutAfterLeaderGaveWay(t *testing.T) {
-	t.Parallel()
-	c, freeze := freezableCluster(t, func(m *member) {
-		if m.cfg.Name != "n1" {
-			m.cfg.HeartbeatTimeout = 2 * patience
-			m.cfg.ElectionTimeout = 2 * patience
-		}
-	})
-	old := c.leader()
-	freeze(old)
-	proposeLater(t.Context(), old, "hangs")
-	require.Contains(t, c.leader(old).journal.String(), "leader gave way")
 }
 
 func TestLeadershipStaysIfNoMajorityCanWrite(t *testing.T) {
@@ -161,43 +145,10 @@ func TestLeaderKeepsOfficeIfOthersAreSealed(t *testing.T) {
 	t.Parallel()
 	c, _ := freezableCluster(t)
 	leader := c.leader()
-	canWrite := func() bool { return leader.othersDoBetter(t.Context(), diskTrouble, leader.raft.CurrentTerm()) }
+	canWrite := func() bool { return leader.othersCanWrite(t.Context(), leader.raft.CurrentTerm()) }
 	eventually(t, "healthy followers do not confirm", canWrite)
 	for _, m := range c.others(leader) {
 		leader.RecordReport(m.ID(), MemberReport{Sealed: true})
 	}
 	require.False(t, canWrite())
-}
-
-// makeLate records two late answers of each other member, as if the leader had been stalled twice.
-func (c *testCluster) makeLate(leader *member) {
-	l := &leader.trans.lateness
-	for _, m := range c.others(leader) {
-		for _, ago := range []time.Duration{2 * l.timeout, l.timeout, 0} {
-			l.answered(raft.ServerID(m.ID()), leader.raft.CurrentTerm(), time.Now().Add(-ago))
-		}
-	}
-}
-
-func TestLateLeaderGivesWay(t *testing.T) {
-	t.Parallel()
-	c, _ := freezableCluster(t)
-	old := c.leader()
-	eventually(t, "the leader stays", func() bool {
-		c.makeLate(old)
-		return testutil.ToFloat64(old.metrics.gaveWay.WithLabelValues("late")) > 0
-	})
-	c.done("second")
-	c.agree()
-}
-
-func TestLateLeaderStaysIfOthersCannotReachEachOther(t *testing.T) {
-	t.Parallel()
-	c, _ := freezableCluster(t)
-	leader := c.leader()
-	term := leader.raft.CurrentTerm()
-	eventually(t, "healthy followers do not confirm", func() bool { return leader.othersDoBetter(t.Context(), lateTrouble, term) })
-	followers := c.others(leader)
-	c.wires.set(followers[0].address, followers[1].address, true)
-	require.False(t, leader.othersDoBetter(t.Context(), lateTrouble, term))
 }

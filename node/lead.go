@@ -52,8 +52,9 @@ func (n *Node) startLeadership(ctx context.Context) (end func()) {
 		}
 	})
 	n.running.Go(func() {
-		n.giveWayInTrouble(ctx)
+		n.giveWayIfDiskHangs(ctx)
 		cancel()
+		n.suspectSelf()
 	})
 	return func() {
 		cancel()

@@ -24,7 +24,8 @@ type metrics struct {
 	snapshotTook  *prometheus.HistogramVec
 	candidacies   prometheus.Counter
 	leaderChanges prometheus.Counter
-	gaveWay       *prometheus.CounterVec
+	gaveWay       prometheus.Counter
+	lateLeaders   prometheus.Counter
 	commits       commitTimes
 }
 
@@ -35,13 +36,6 @@ func newMetrics() *metrics {
 	}
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "keysteward", Name: name, Help: help})
-	}
-	gaveWay := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: "keysteward", Name: "leadership_given_up_total",
-		Help: "Times that this node gave up leadership because it could not commit in time, by cause: disk, late.",
-	}, []string{"cause"})
-	for _, t := range []*trouble{diskTrouble, lateTrouble} {
-		gaveWay.WithLabelValues(t.cause)
 	}
 	return &metrics{
 		commands: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -60,14 +54,15 @@ func newMetrics() *metrics {
 		}, []string{"result"}),
 		candidacies:   counter("candidacies_total", "Elections in which this node was a candidate."),
 		leaderChanges: counter("leader_changes_total", "Leader changes that this node observed."),
-		gaveWay:       gaveWay,
+		gaveWay:       counter("leadership_given_up_total", "Times that this node gave up leadership because its disk was slow or hung."),
+		lateLeaders:   counter("late_leaders_total", "Elections that this node began because a majority found the leader silent or late."),
 	}
 }
 
 func (m *metrics) all() []prometheus.Collector {
 	return []prometheus.Collector{
 		m.commands, m.commandTook, m.entryCommands, m.commitTook, m.applyTook, m.barrierTook, m.snapshotTook, m.candidacies, m.leaderChanges,
-		m.gaveWay,
+		m.gaveWay, m.lateLeaders,
 	}
 }
 

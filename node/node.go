@@ -46,6 +46,8 @@ type Node struct {
 	leader  leaderSignal
 	caught  atomic.Bool
 	leaving atomic.Bool
+	// suspected is when this node last had a reason to think that it is unhealthy itself, or nil; see lateleader.go.
+	suspected atomic.Pointer[time.Time]
 	// transfers counts how many times in a row this node has tried to transfer leadership because it was not eligible to lead.
 	// lastTransfer is the time of the latest attempt.
 	transfers    int
@@ -137,7 +139,8 @@ func (n *Node) Start(controllers ...Controller) {
 	n.controllers = controllers
 	n.running.Go(func() { followLeadership(n.ctx, n.raft.LeaderCh(), n.startLeadership) })
 	n.running.Go(func() { n.watchLeader(n.ctx) })
-	n.running.Go(func() { n.answerLeader(n.ctx) })
+	n.running.Go(func() { n.answerTestWrites(n.ctx) })
+	n.running.Go(func() { n.watchHeartbeats(n.ctx) })
 	n.running.Go(func() { n.watchSeal(n.ctx) })
 	n.running.Go(func() { n.watchDisk(n.ctx) })
 }
@@ -162,10 +165,9 @@ func (n *Node) startRaft() error {
 	}
 	n.waits = &diskWaits{slow: n.cfg.HeartbeatTimeout / 2}
 	n.timedLog = timedLog{n.cfg.wrapLog(n.store), n.waits}
-	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, n.waits, logger, n.log)
+	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, n.cfg.HeartbeatTimeout, n.waits, logger, n.log)
 	n.entries = n.newBackgroundLog()
 	n.cache = newLogCache(n.entries)
-	n.trans.lateness.timeout = n.cfg.HeartbeatTimeout
 	n.trans.awaitDisk = n.entries.await
 	n.trans.absences.replicates = n.replicates
 	c := n.raftConfig()

@@ -110,7 +110,7 @@ func (n *Node) transferCandidates() []raft.Server {
 			continue
 		}
 		switch h, polled := n.lastReportOf(string(s.ID)); {
-		case !n.trans.lateness.answers(s.ID):
+		case !n.trans.absences.answeredWithin(s.ID, n.cfg.HeartbeatTimeout):
 			silent = append(silent, s)
 		case polled && !h.silent:
 			answering = append(answering, s)

@@ -30,7 +30,8 @@ const (
 //     Otherwise a member that took over the address of another could get a second vote in the same term.
 //   - It records the first commit index that a leader sends.
 //   - It answers the pre-votes for an early election, and can start such an election: see failover.go.
-//   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader in trouble: see giveway.go.
+//   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose disk hangs: see giveway.go.
+//   - It times heartbeats, and can reject a leader that is late: see lateleader.go.
 //   - It resumes replication as soon as an absent member answers again: see [absences].
 //   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
 type transport struct {
@@ -41,13 +42,16 @@ type transport struct {
 	running     sync.WaitGroup
 	moves       moves
 	downTracker downTracker
-	lateness    lateness
+	heartbeats  heartbeats
 	absences    absences
 	// campaigns passes requests for an early election from [transport.campaign] to the goroutine that runs [transport.forward].
 	campaigns chan func() bool
-	// questions passes on the questions of a leader in trouble. gaveWay passes on the term of a leader that has given way.
-	questions chan raft.RPC
-	gaveWay   chan uint64
+	// testWrites passes on the leader's requests for a test write.
+	testWrites chan raft.RPC
+	// abandon asks [transport.forward] to abandon the leader of a term, and abandoned reports that it has. Only that goroutine
+	// uses abandoning.
+	abandon, abandoned chan uint64
+	abandoning         abandonment
 	// silenced is the last term in which this node has given way, or 0.
 	silenced atomic.Uint64
 	waits    *diskWaits
@@ -70,7 +74,7 @@ var (
 
 // newTransportWithin returns a transport whose requests have the given timeout.
 func newTransportWithin(
-	k *link.Link, nodeID string, timeout time.Duration, waits *diskWaits, logger hclog.Logger, log *slog.Logger,
+	k *link.Link, nodeID string, timeout, heartbeatTimeout time.Duration, waits *diskWaits, logger hclog.Logger, log *slog.Logger,
 ) *transport {
 	t := &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -79,7 +83,8 @@ func newTransportWithin(
 		}),
 		rpcs: make(chan raft.RPC), closed: make(chan struct{}), pipelines: make(map[*pipeline]bool),
 		awaitDisk: func(uint64) error { return nil }, campaigns: make(chan func() bool),
-		questions: make(chan raft.RPC), gaveWay: make(chan uint64, 1), waits: waits, timeout: timeout,
+		testWrites: make(chan raft.RPC), abandon: make(chan uint64), abandoned: make(chan uint64, 1),
+		waits: waits, timeout: timeout, heartbeats: heartbeats{timeout: heartbeatTimeout},
 	}
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.running.Go(t.forward)
@@ -99,8 +104,11 @@ func (t *transport) forward() {
 			}
 			rpc.Command = &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 			rpc.RespChan = make(chan raft.RPCResponse, 1)
+		case term := <-t.abandon:
+			t.startAbandoning(term)
+			continue
 		case rpc = <-t.NetworkTransport.Consumer():
-			if t.interceptGiveWay(rpc) || t.downTracker.intercept(rpc) {
+			if t.interceptMarked(rpc) || t.interceptLeader(rpc) || t.downTracker.intercept(rpc) {
 				continue
 			}
 			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
@@ -150,31 +158,41 @@ func isHeartbeat(request any) bool {
 	return ok && len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
 }
 
-// interceptGiveWay takes the requests of giveway.go, which Raft must not get, and reports whether rpc is one of them. It
-// never waits.
-func (t *transport) interceptGiveWay(rpc raft.RPC) (taken bool) {
+// interceptMarked takes the requests of giveway.go and lateleader.go, which Raft must not get, and reports whether rpc is
+// one of them.
+func (t *transport) interceptMarked(rpc raft.RPC) (taken bool) {
 	q, ok := rpc.Command.(*raft.RequestPreVoteRequest)
 	if !ok {
 		return false
 	}
 	switch string(q.Addr) {
-	case diskQuestionAddress, lateQuestionAddress:
+	case testWriteAddress:
 		select {
-		case t.questions <- rpc:
-		default: // The previous question has not been answered.
+		case t.testWrites <- rpc:
+		default: // The previous test write has not ended.
 			respondToPreVote(rpc, false)
 		}
-		return true
-	case pingAddress:
+	case doubtAddress:
+		respondToPreVote(rpc, t.doubts(q.Term) != "")
+	case abandonAddress:
 		respondToPreVote(rpc, true)
+		t.startAbandoning(q.Term)
+	default:
+		return false
+	}
+	return true
+}
+
+// interceptLeader rejects the entries and heartbeats of a leader that was abandoned, and reports whether it did. It records
+// the heartbeats of any other leader.
+func (t *transport) interceptLeader(rpc raft.RPC) (rejected bool) {
+	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	if ok && t.abandoning.covers(q.Term) {
+		rpc.Respond(nil, errAbandoned)
 		return true
-	case gaveWayAddress:
-		select {
-		case t.gaveWay <- q.Term:
-		default: // The leader repeats its announcement.
-		}
-		respondToPreVote(rpc, true)
-		return true
+	}
+	if isHeartbeat(rpc.Command) {
+		t.heartbeats.received(q, time.Now())
 	}
 	return false
 }
@@ -247,7 +265,6 @@ func (t *transport) AppendEntries(
 	switch {
 	case isHeartbeat(q) && err == nil:
 		t.absences.answered(id)
-		t.lateness.answered(id, q.Term, time.Now())
 	case isHeartbeat(q):
 	case err == nil:
 		return t.awaitOwnCopy(q)

@@ -103,5 +103,5 @@ func TestRequestsForAnotherNode(t *testing.T) {
 }
 
 func newTransport(k *link.Link, nodeID string, logger hclog.Logger, log *slog.Logger) *transport {
-	return newTransportWithin(k, nodeID, transportTimeout, &diskWaits{}, logger, log)
+	return newTransportWithin(k, nodeID, transportTimeout, DefaultHeartbeatTimeout, &diskWaits{}, logger, log)
 }

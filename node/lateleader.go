@@ -1,0 +1,173 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+// This file lets the followers replace a leader that is silent or late (heartbeats.go). T stands for the heartbeat timeout.
+// Raft alone notices a silent leader only after up to 3T. It never replaces one that lacks processor time or loses packets,
+// as long as a heartbeat gets through now and then, although each commit takes several such delays. The followers decide,
+// because such a leader cannot be relied on to do anything in time.
+//
+// With respect to the leader of its term, a follower is in one of these states:
+//
+//	content      The leader's heartbeats come in time.
+//	doubting     The leader is late. A voter in this state asks the other voters whether they doubt too. It still follows.
+//	abandoning   Its transport rejects the leader's requests, and it takes part in an early election (failover.go).
+//
+// The transitions are:
+//
+//	content → doubting       The leader is late.
+//	doubting → content       The leader has been in time for 4T, or this process was stalled itself.
+//	doubting → abandoning    A majority of all voters doubts, in several quick rounds in a row. The voter tells the others.
+//	content → abandoning     Another voter tells it that.
+//	abandoning → content     4T has passed, or a later term begins.
+//
+// These invariants hold:
+//
+//  1. A leader is abandoned only by a majority whose members reach each other quickly, and whose processes and disks were not
+//     stalled. So leadership stays where it is if all links, processors or disks are slow.
+//  2. A follower with a bad link of its own gets no majority, and keeps following. It waits before it asks for pre-votes
+//     in the next early election, and so does a node that has just lost its leadership.
+//
+// Raft's safety depends on none of this: rejected requests are like lost ones, and a repeated heartbeat like a duplicate.
+
+// These markers take the place of the sender's address in a pre-vote request, in the same way as leaderDownAddress.
+const (
+	// doubtAddress marks the question "is the leader of this term late for you too?".
+	doubtAddress = "doubts-the-leader"
+	// abandonAddress marks the message that a majority has found the leader of this term late.
+	abandonAddress = "abandons-the-leader"
+)
+
+const (
+	// doubtRounds is how often in a row a majority must answer. One round could succeed by chance on links that lose packets.
+	doubtRounds = 4
+	// suspectFor is the number of heartbeat timeouts for which a node that may be unhealthy lets others stand for election first.
+	suspectFor = 20
+)
+
+var errAbandoned = errors.New("a majority has found this leader late and elects another")
+
+// watchHeartbeats abandons a late leader if a majority agrees, until the context ends.
+func (n *Node) watchHeartbeats(ctx context.Context) {
+	// The rounds below can take long, so another goroutine shows that the process runs.
+	interval := n.cfg.HeartbeatTimeout / 10
+	n.running.Go(func() {
+		for sleep.For(ctx, interval) == nil {
+			n.trans.heartbeats.running(time.Now())
+		}
+	})
+	var doubtingSince time.Time
+	for sleep.For(ctx, interval) == nil {
+		term := n.raft.CurrentTerm()
+		leader := n.trans.doubts(term)
+		if leader == "" || n.trans.downTracker.isDown(term) {
+			doubtingSince = time.Time{}
+			continue
+		}
+		if doubtingSince.IsZero() {
+			doubtingSince = time.Now()
+		}
+		if n.majorityDoubts(ctx, leader, term) {
+			n.abandonLeader(ctx, leader, term)
+		} else if time.Since(doubtingSince) > n.cfg.HeartbeatTimeout {
+			n.suspectSelf()
+		}
+	}
+}
+
+// otherVoters returns the voters other than the leader and this node, and how many of them make a majority with this node. If
+// this node does not vote, they are never enough.
+func (n *Node) otherVoters(leader raft.ServerID) (others []raft.Server, enough int) {
+	voters, quorum := n.votersWithout(leader)
+	i := slices.IndexFunc(voters, func(s raft.Server) bool { return string(s.ID) == n.ID() })
+	if i < 0 {
+		return nil, quorum
+	}
+	return slices.Delete(voters, i, i+1), quorum - 1
+}
+
+func (n *Node) majorityDoubts(ctx context.Context, leader raft.ServerID, term uint64) bool {
+	others, enough := n.otherVoters(leader)
+	for range doubtRounds {
+		round, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout/5)
+		doubting := n.countGrants(round, n.markedRequest(doubtAddress, term), others, enough)
+		cancel()
+		if doubting < enough {
+			return false
+		}
+	}
+	return true
+}
+
+// abandonLeader makes this node and the other followers abandon the leader.
+func (n *Node) abandonLeader(ctx context.Context, leader raft.ServerID, term uint64) {
+	select {
+	case n.trans.abandon <- term:
+	case <-ctx.Done():
+	}
+	others, _ := n.otherVoters(leader)
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout/5)
+	defer cancel()
+	n.countGrants(ctx, n.markedRequest(abandonAddress, term), others, len(others))
+}
+
+// suspectSelf records that this node may be the one with the bad link or the slow process.
+func (n *Node) suspectSelf() {
+	now := time.Now()
+	n.suspected.Store(&now)
+}
+
+func (n *Node) suspectsSelf() bool {
+	at := n.suspected.Load()
+	return at != nil && time.Since(*at) < suspectFor*n.cfg.HeartbeatTimeout
+}
+
+// doubts returns the leader of the term if it is late, and otherwise "". A node whose own disk is slow has no doubts.
+func (t *transport) doubts(term uint64) raft.ServerID {
+	if t.waits.longest() >= t.waits.slow {
+		return ""
+	}
+	return t.heartbeats.lateLeader(term, time.Now())
+}
+
+// abandonment is the term whose leader a transport rejects, and until when.
+type abandonment struct {
+	term  uint64
+	until time.Time
+}
+
+func (a abandonment) covers(term uint64) bool { return a.term == term && time.Now().Before(a.until) }
+
+// startAbandoning makes the transport reject the leader of the term, and starts the early election. It runs in
+// [transport.forward].
+//
+// It first repeats the leader's last heartbeat to Raft. That keeps Raft's own timeout from interfering with the early
+// election, and calls back a Raft that has already timed out and waits for its next attempt.
+func (t *transport) startAbandoning(term uint64) {
+	heartbeat := t.heartbeats.lastOf(term)
+	if heartbeat == nil || t.abandoning.covers(term) {
+		return
+	}
+	t.abandoning = abandonment{term, time.Now().Add(lateWindow * t.heartbeats.timeout)}
+	handled := make(chan raft.RPCResponse, 1)
+	repeated := raft.RPC{Command: heartbeat, RespChan: handled}
+	t.downTracker.intercept(repeated)
+	t.deliver(repeated)
+	select {
+	case <-handled:
+	case <-t.closed:
+	}
+	select {
+	case t.abandoned <- term:
+	default:
+	}
+}
