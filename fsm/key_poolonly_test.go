@@ -85,7 +85,8 @@ func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, afte
 	joins := asked.GetPod().GetUid() == uid && asked.GetKeys() >= c.GetKeys()
 	free := map[string]bool{}
 	for pubkey, k := range before.keys {
-		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" {
+		// A paused key counts as due instead.
+		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetReservedBy() == "" && !before.isSetAside(k) {
 			free[pubkey] = true
 		}
 	}

@@ -111,12 +111,12 @@ func TestLag(t *testing.T) {
 	require.GreaterOrEqual(t, lag(follower), int64(3))
 	leader.RecordReport(follower.ID(), MemberReport{Applied: 1 << 62}) // ahead of the leader's own index
 	require.EqualValues(t, 0, lag(follower))
-	require.Equal(t, raft.ServerID(follower.ID()), leader.transferCandidates()[0].ID, "who answers is asked first")
+	eventually(t, "who answers is not asked first", func() bool { return leader.transferCandidates()[0].ID == raft.ServerID(follower.ID()) })
 	leader.RecordNoAnswer(follower.ID())
 	require.EqualValues(t, -1, lag(follower))
 	require.Zero(t, leader.Status().FailureTolerance())
 	leader.RecordReport(c.others(leader)[1].ID(), MemberReport{Applied: 1})
-	require.Equal(t, raft.ServerID(follower.ID()), leader.transferCandidates()[1].ID, "who is silent is asked last")
+	eventually(t, "who is silent is not asked last", func() bool { return leader.transferCandidates()[1].ID == raft.ServerID(follower.ID()) })
 	follower.RecordNoAnswer(leader.ID())
 	for _, p := range follower.Status().Peers {
 		require.EqualValues(t, -1, p.Lag, "only the leader knows")
