@@ -2,81 +2,71 @@ package node
 
 import (
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// lateWindow is the number of heartbeat timeouts for which a late heartbeat counts.
-const lateWindow = 4
+const (
+	// ticksPerTimeout is the number of ticks in a heartbeat timeout.
+	ticksPerTimeout = 10
+	// lateWindow is the number of heartbeat timeouts for which a late heartbeat counts.
+	lateWindow = 4
+)
 
 // heartbeats tells from the heartbeats that a follower receives whether its leader is late. A healthy leader sends them at
 // most a fifth of the heartbeat timeout apart, so a heartbeat is late if it comes half a timeout after the previous one.
 //
 // A leader is late after two late heartbeats within lateWindow, so that a single stall has no effect. It is also late when it
 // has been silent for the timeout.
+//
+// Time is counted in ticks of a goroutine that sleeps between them. If this process is stalled or slow, it makes fewer ticks,
+// and so does not blame the leader for its own delays.
 type heartbeats struct {
-	// timeout is the heartbeat timeout.
-	timeout time.Duration
-
 	mu sync.Mutex
 	// newest is the last heartbeat of the highest term, or nil.
 	newest *raft.AppendEntriesRequest
-	// last is when that heartbeat came. lastLate and previousLate are when the last two late ones came.
-	last, lastLate, previousLate time.Time
-	// awake is the time of the last call of running.
-	awake time.Time
+	// silent counts the ticks since that heartbeat.
+	silent int
+	// lastLate and previousLate are the ticks for which the last two late heartbeats still count.
+	lastLate, previousLate int
+}
+
+// tick must be called ticksPerTimeout times per timeout. Calls that were missed must not be made up for.
+func (h *heartbeats) tick() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.silent++
+	h.lastLate = max(0, h.lastLate-1)
+	h.previousLate = max(0, h.previousLate-1)
 }
 
 // received records a heartbeat.
-func (h *heartbeats) received(q *raft.AppendEntriesRequest, now time.Time) {
+func (h *heartbeats) received(q *raft.AppendEntriesRequest) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
 	case h.newest == nil || q.Term > h.newest.Term:
-		h.restart(now)
+		h.lastLate = 0
+		h.previousLate = 0
 	case q.Term < h.newest.Term:
 		return
-	case now.Sub(h.last) >= h.timeout/2:
+	case h.silent >= ticksPerTimeout/2:
 		h.previousLate = h.lastLate
-		h.lastLate = now
+		h.lastLate = lateWindow * ticksPerTimeout
 	}
 	h.newest = q
-	h.last = now
+	h.silent = 0
 }
-
-// restart forgets all delays. The caller holds the mutex.
-func (h *heartbeats) restart(now time.Time) {
-	h.last = now
-	h.lastLate = time.Time{}
-	h.previousLate = time.Time{}
-}
-
-// running must be called ten times per timeout. If a call comes much later, this process was stalled itself, and the delays
-// that it has seen say nothing about the leader.
-func (h *heartbeats) running(now time.Time) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.stalled(now) {
-		h.restart(now)
-	}
-	h.awake = now
-}
-
-// stalled reports whether this process may have made a heartbeat late. The caller holds the mutex.
-func (h *heartbeats) stalled(now time.Time) bool { return now.Sub(h.awake) >= h.timeout*4/10 }
 
 // lateLeader returns the leader of the term if it is late, and otherwise "". A long silence does not count, because Raft's
 // own election has begun by then.
-func (h *heartbeats) lateLeader(term uint64, now time.Time) raft.ServerID {
+func (h *heartbeats) lateLeader(term uint64) raft.ServerID {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	silent := now.Sub(h.last)
-	window := lateWindow * h.timeout
-	if h.newest == nil || h.newest.Term != term || h.stalled(now) || silent >= window {
+	if h.newest == nil || h.newest.Term != term || h.silent >= lateWindow*ticksPerTimeout {
 		return ""
 	}
-	if silent >= h.timeout || now.Sub(h.previousLate) < window {
+	if h.silent > ticksPerTimeout || h.previousLate > 0 {
 		return raft.ServerID(h.newest.ID)
 	}
 	return ""

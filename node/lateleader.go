@@ -25,7 +25,7 @@ import (
 // The transitions are:
 //
 //	content → doubting       The leader is late.
-//	doubting → content       The leader has been in time for 4T, or this process was stalled itself.
+//	doubting → content       The leader has been in time for 4T.
 //	doubting → abandoning    A majority of all voters doubts, in several quick rounds in a row. The voter tells the others.
 //	content → abandoning     Another voter tells it that.
 //	abandoning → content     4T has passed, or a later term begins.
@@ -58,11 +58,11 @@ var errAbandoned = errors.New("a majority has found this leader late and elects 
 
 // watchHeartbeats abandons a late leader if a majority agrees, until the context ends.
 func (n *Node) watchHeartbeats(ctx context.Context) {
-	// The rounds below can take long, so another goroutine shows that the process runs.
-	interval := n.cfg.HeartbeatTimeout / 10
+	// The rounds below can take long, so another goroutine makes the ticks.
+	interval := n.cfg.HeartbeatTimeout / ticksPerTimeout
 	n.running.Go(func() {
 		for sleep.For(ctx, interval) == nil {
-			n.trans.heartbeats.running(time.Now())
+			n.trans.heartbeats.tick()
 		}
 	})
 	var doubtingSince time.Time
@@ -136,7 +136,7 @@ func (t *transport) doubts(term uint64) raft.ServerID {
 	if t.waits.longest() >= t.waits.slow {
 		return ""
 	}
-	return t.heartbeats.lateLeader(term, time.Now())
+	return t.heartbeats.lateLeader(term)
 }
 
 // abandonment is the term whose leader a transport rejects, and until when.
@@ -157,7 +157,7 @@ func (t *transport) startAbandoning(term uint64) {
 	if heartbeat == nil || t.abandoning.covers(term) {
 		return
 	}
-	t.abandoning = abandonment{term, time.Now().Add(lateWindow * t.heartbeats.timeout)}
+	t.abandoning = abandonment{term, time.Now().Add(lateWindow * t.heartbeatTimeout)}
 	handled := make(chan raft.RPCResponse, 1)
 	repeated := raft.RPC{Command: heartbeat, RespChan: handled}
 	t.downTracker.intercept(repeated)

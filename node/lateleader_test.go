@@ -2,7 +2,6 @@ package node
 
 import (
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
@@ -13,7 +12,7 @@ func (m *member) findsLate() {
 	h := &m.trans.heartbeats
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.lastLate = time.Now()
+	h.lastLate = lateWindow * ticksPerTimeout
 	h.previousLate = h.lastLate
 }
 

@@ -56,7 +56,8 @@ type transport struct {
 	silenced atomic.Uint64
 	waits    *diskWaits
 	// timeout limits the wait for another member's response.
-	timeout time.Duration
+	timeout          time.Duration
+	heartbeatTimeout time.Duration
 	// committed is the first commit index that a leader has sent to this node, or 0 if none has arrived.
 	committed atomic.Uint64
 	// awaitDisk waits until the log is on disk up to an index, and returns the error of that write.
@@ -84,7 +85,7 @@ func newTransportWithin(
 		rpcs: make(chan raft.RPC), closed: make(chan struct{}), pipelines: make(map[*pipeline]bool),
 		awaitDisk: func(uint64) error { return nil }, campaigns: make(chan func() bool),
 		testWrites: make(chan raft.RPC), abandon: make(chan uint64), abandoned: make(chan uint64, 1),
-		waits: waits, timeout: timeout, heartbeats: heartbeats{timeout: heartbeatTimeout},
+		waits: waits, timeout: timeout, heartbeatTimeout: heartbeatTimeout,
 	}
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.running.Go(t.forward)
@@ -192,7 +193,7 @@ func (t *transport) interceptLeader(rpc raft.RPC) (rejected bool) {
 		return true
 	}
 	if isHeartbeat(rpc.Command) {
-		t.heartbeats.received(q, time.Now())
+		t.heartbeats.received(q)
 	}
 	return false
 }
