@@ -72,6 +72,13 @@ func (h *heartbeats) lateLeader(term uint64) raft.ServerID {
 	return ""
 }
 
+// overdue reports whether the next heartbeat is late already.
+func (h *heartbeats) overdue() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.newest != nil && h.silent >= ticksPerTimeout/2
+}
+
 // lastOf returns the last heartbeat of the term, or nil if there was none or a later term has begun.
 func (h *heartbeats) lastOf(term uint64) *raft.AppendEntriesRequest {
 	h.mu.Lock()

@@ -2,6 +2,7 @@ package node
 
 import (
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
@@ -91,4 +92,34 @@ func TestAbandonedLeaderIsReplacedWithoutTimeout(t *testing.T) {
 	}
 	c.others(old)[0].abandonLeader(t.Context(), raft.ServerID(old.ID()), term)
 	require.Contains(t, c.leader(old).journal.String(), "leader is silent or late")
+}
+
+func TestVoteIsNotDeniedForLeaderThatIsOverdue(t *testing.T) {
+	t.Parallel()
+	from, to, address := twoTransports(t)
+	passesAsTransfer := func() bool {
+		go func() {
+			_ = from.RequestVote("b-1", address, &raft.RequestVoteRequest{RPCHeader: stranger(), Term: 3}, &raft.RequestVoteResponse{})
+		}()
+		rpc := <-to.Consumer()
+		rpc.Respond(&raft.RequestVoteResponse{}, nil)
+		return rpc.Command.(*raft.RequestVoteRequest).LeadershipTransfer
+	}
+	to.heartbeats.received(&raft.AppendEntriesRequest{Term: 2})
+	require.False(t, passesAsTransfer())
+	for range ticksPerTimeout / 2 {
+		to.heartbeats.tick()
+	}
+	require.True(t, passesAsTransfer())
+}
+
+func TestNodeWhoseDiskHangsDeniesPreVotes(t *testing.T) {
+	t.Parallel()
+	from, to, address := twoTransports(t)
+	to.waits.mu.Lock()
+	to.waits.pending = []time.Time{time.Now().Add(-to.heartbeatTimeout)}
+	to.waits.mu.Unlock()
+	var answer raft.RequestPreVoteResponse
+	require.NoError(t, from.RequestPreVote("b-1", address, &raft.RequestPreVoteRequest{RPCHeader: stranger(), Term: 3}, &answer))
+	require.False(t, answer.Granted)
 }

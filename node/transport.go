@@ -109,7 +109,7 @@ func (t *transport) forward() {
 			t.startAbandoning(term)
 			continue
 		case rpc = <-t.NetworkTransport.Consumer():
-			if t.interceptMarked(rpc) || t.interceptLeader(rpc) || t.downTracker.intercept(rpc) {
+			if t.interceptPreVote(rpc) || t.interceptLeader(rpc) || t.downTracker.intercept(rpc) {
 				continue
 			}
 			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
@@ -117,6 +117,9 @@ func (t *transport) forward() {
 			}
 			if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
 				r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
+				// Raft denies every vote until its own timer has found the leader silent, except for a leadership transfer. The
+				// candidate already has a majority of pre-votes, so waiting for that timer would only waste its election.
+				r.LeadershipTransfer = r.LeadershipTransfer || t.heartbeats.overdue()
 			}
 		}
 		t.deliver(rpc)
@@ -159,9 +162,9 @@ func isHeartbeat(request any) bool {
 	return ok && len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
 }
 
-// interceptMarked takes the requests of giveway.go and lateleader.go, which Raft must not get, and reports whether rpc is
-// one of them.
-func (t *transport) interceptMarked(rpc raft.RPC) (taken bool) {
+// interceptPreVote answers the marked requests of giveway.go and lateleader.go, and all pre-votes while the disk hangs. It
+// reports whether it has taken the request.
+func (t *transport) interceptPreVote(rpc raft.RPC) (taken bool) {
 	q, ok := rpc.Command.(*raft.RequestPreVoteRequest)
 	if !ok {
 		return false
@@ -179,7 +182,11 @@ func (t *transport) interceptMarked(rpc raft.RPC) (taken bool) {
 		respondToPreVote(rpc, true)
 		t.startAbandoning(q.Term)
 	default:
-		return false
+		// With a pre-vote from a node that cannot store its vote, a candidate would begin an election that it cannot win.
+		if t.waits.longest() < t.heartbeatTimeout {
+			return false
+		}
+		respondToPreVote(rpc, false)
 	}
 	return true
 }
