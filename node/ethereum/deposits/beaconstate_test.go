@@ -252,7 +252,6 @@ func TestDepositBeforeTheAnchorIsNotLost(t *testing.T) {
 	s.Ask("a", 1)
 	require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
 	s.useBeacon(0, 0).Finalize()
-	s.awaitTransactionIndex()
 	s.Front.Changing(instead("eth_getTransactionReceipt", "null"))
 	d := s.controller()
 	leader := s.Begin()

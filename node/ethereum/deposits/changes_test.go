@@ -151,7 +151,7 @@ func topUpWithFault(t *testing.T, c *chaintest.Chain, fault string, step int) (r
 	s.completeChange("x", fsmpb.StakeChange_STATE_FINAL)
 	wake()
 	<-ended
-	s.Backend.Commit()
+	s.mine()
 	require.Equal(t, []uint64{64, 5}, s.paidETH(key), "step %d", step)
 	require.Empty(t, s.Status(), "an own top-up is no third-party deposit")
 	return x.isSprung()
@@ -167,7 +167,7 @@ func TestTopUpSharesNoncesWithDepositsAndSurvivesAReorg(t *testing.T) {
 	leader := s.Begin()
 	start := s.Head().Hash()
 	require.NoError(t, d.pass(t.Context(), leader))
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.EqualValues(t, 3, s.Count())
 	s.reorg(start, 2)
@@ -269,7 +269,7 @@ func TestIgnoredRequestFailsOnceItHasLeftTheQueue(t *testing.T) {
 	leader := s.Begin()
 	for range 8 {
 		require.NoError(t, d.pass(t.Context(), leader))
-		s.Backend.Commit()
+		s.mine()
 	}
 	require.Equal(t, []bool{false, false, false, false, true}, passed)
 	change := s.completeChange("a", fsmpb.StakeChange_STATE_FAILED)

@@ -314,7 +314,7 @@ func TestDepositIsNotLostIfAnotherClientHasIt(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
-	s.Backend.Commit()
+	s.mine()
 	s.a.Changing(func(call chaintest.Call, was json.RawMessage) json.RawMessage {
 		switch call.Method {
 		case "eth_getTransactionReceipt", "eth_getTransactionByHash":
@@ -327,7 +327,7 @@ func TestDepositIsNotLostIfAnotherClientHasIt(t *testing.T) {
 		return was
 	})
 	for range 3 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 	}
 	require.Empty(t, s.only().GetLosses(), "lost although the clients disagree")

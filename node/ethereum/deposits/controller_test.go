@@ -96,7 +96,7 @@ func TestRun(t *testing.T) {
 	for n, pod := range []string{"a", "b"} {
 		s.Ask(pod, 2)
 		require.Eventually(t, func() bool {
-			s.Backend.Commit()
+			s.mine()
 			return s.States()[fsmpb.DepositState_DEPOSIT_STATE_FINAL] == 2*(n+1)
 		}, patience, time.Millisecond)
 	}
@@ -123,7 +123,7 @@ func TestStatusUpdatesAreLimited(t *testing.T) {
 	require.NoError(t, d.pass(t.Context(), leader))
 	before := s.Detail()
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), s.address(), chaintest.Ether(1), nil)
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, before, s.Detail())
 	now = now.Add(detailInterval)

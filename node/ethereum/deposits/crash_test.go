@@ -71,7 +71,7 @@ func (x *trap) run(ctx context.Context, s *scene, d *Controller, in *fsmtest.Ses
 		if ctx.Err() != nil || err == nil && s.Machine.View().Meta().GetAppliedIndex() == before {
 			return
 		}
-		s.Backend.Commit()
+		s.mine() //nolint:contextcheck // The chain goes on when the leader's context has ended.
 	}
 }
 
@@ -109,7 +109,7 @@ func (s *scene) trouble() {
 	s.Resume()
 	input, wei := s.depositOf(0)
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), chaintest.ContractAddress, wei, input)
-	s.Backend.Commit()
+	s.mine()
 	s.existing++
 	s.Front.Refusing(s.cheap)
 }
@@ -219,7 +219,7 @@ func TestLeaderIsPausedAtAnyStep(t *testing.T) { //nolint:tparallel // the steps
 
 		wake()
 		<-ended
-		s.Backend.Commit()
+		s.mine()
 	})
 }
 
@@ -236,7 +236,7 @@ func TestTwoLeadersAtOnce(t *testing.T) {
 	for range 8 {
 		require.NoError(t, controller.pass(t.Context(), current))
 		_ = former.pass(t.Context(), old) // its proposals are rejected
-		s.Backend.Commit()
+		s.mine()
 		_ = former.pass(t.Context(), old)
 	}
 	s.runUntilStable(controller, current)

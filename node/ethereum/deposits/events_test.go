@@ -168,7 +168,7 @@ func TestStartBlockAfterAnOpenDeposit(t *testing.T) {
 	leader := s.Begin()
 	require.NoError(t, s.controller().pass(t.Context(), leader))
 	for range 3 {
-		s.Backend.Commit()
+		s.mine()
 	}
 	s.Front.Changing(func(call chaintest.Call, result json.RawMessage) json.RawMessage {
 		if call.Method == "eth_getTransactionReceipt" {

@@ -19,8 +19,7 @@ func racingScene(t *testing.T, level uint32, before func(*scene)) *scene {
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Withdrawal = Withdrawal{Kind: Address, To: [20]byte{0xaa}} })
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: level}}})
 	s.Ask("a", 1)
-	s.Backend.Commit()
-	s.awaitTransactionIndex()
+	s.mine()
 	s.Front.Refusing(func(c chaintest.Call) bool { return c.Method == "eth_sendRawTransaction" })
 	_ = s.controller().pass(t.Context(), s.Begin())
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, s.only().GetState())
@@ -51,7 +50,7 @@ func TestFrontRunKeyIsRetiredAndStopsDeposits(t *testing.T) {
 	crashing := &failingSession{Session: s.Begin()}
 	for i := 0; !crashing.failed; i++ {
 		require.Less(t, i, 20, "no key was retired")
-		s.Backend.Commit()
+		s.mine()
 		_ = d.pass(t.Context(), crashing)
 	}
 	require.Nil(t, s.Machine.View().Allocation("default", "a"))
@@ -93,7 +92,7 @@ func TestOnlyAValidEarlierDepositRetiresAKey(t *testing.T) {
 			leader := s.Begin()
 			key := s.pubkey(0)
 			require.NoError(t, d.pass(t.Context(), leader))
-			s.Backend.Commit()
+			s.mine()
 			c.after(s)
 			s.runUntilStable(d, leader)
 			require.Equal(t, c.reason, s.Machine.View().Key(key[:]).GetRetiredReason())
@@ -111,7 +110,7 @@ func TestFrontRunKeyOfAPodIsRetired(t *testing.T) {
 	key := s.pubkey(0)
 	for range 2 {
 		require.NoError(t, d.pass(t.Context(), leader))
-		s.Backend.Commit()
+		s.mine()
 	}
 	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ObserveDeposits{ObserveDeposits: &fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{
 		{Pubkey: key[:], Kind: fsmpb.Observation_KIND_FINAL, BlockHash: s.only().GetBlockHash()},

@@ -25,7 +25,7 @@ func TestFundsAreExact(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), chaintest.PoorAccount, func(cfg *Config) { cfg.InFlight = 2 })
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), s.address(), chaintest.Ether(70), nil)
-	s.Backend.Commit()
+	s.mine()
 	s.Ask("a", 5)
 	d := s.controller()
 	leader := s.Begin()
@@ -65,7 +65,7 @@ func TestFundsUpdatesAreLimited(t *testing.T) {
 	logged := func() bool {
 		t.Helper()
 		before := s.Machine.View().Meta().GetAppliedIndex()
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 		return s.Machine.View().Meta().GetAppliedIndex() > before
 	}

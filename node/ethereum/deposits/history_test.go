@@ -29,7 +29,7 @@ func TestNothingIsSentOrLostAfterAChainReset(t *testing.T) {
 		"sent": func(s *scene, d *Controller, in *fsmtest.Session) { require.NoError(s.t, d.pass(s.t.Context(), in)) },
 		"mined": func(s *scene, d *Controller, in *fsmtest.Session) {
 			require.NoError(s.t, d.pass(s.t.Context(), in))
-			s.Backend.Commit()
+			s.mine()
 			require.NoError(s.t, d.pass(s.t.Context(), in))
 		},
 		"final": func(s *scene, d *Controller, in *fsmtest.Session) { s.confirm(d, in) },
@@ -52,7 +52,7 @@ func TestNothingIsSentOrLostAfterAChainReset(t *testing.T) {
 					s.reset(blocks)
 					// On the new chain another transaction uses the nonce.
 					s.PayAt(s.account, 0, common.Address{1}, big.NewInt(1), nil)
-					s.Backend.Commit()
+					s.mine()
 					if !sameNode {
 						d = s.controller()
 						leader = s.Begin()
@@ -86,7 +86,7 @@ func TestFinalBlockIsRecorded(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 3 })
 	for range 5 {
-		s.Backend.Commit()
+		s.mine()
 	}
 	d := s.controller()
 	leader := s.Begin()
@@ -106,7 +106,7 @@ func TestFinalBlockIsRecorded(t *testing.T) {
 	s.confirm(d, leader)
 	require.Equal(t, uint64(3), s.Machine.View().Meta().GetFinalBlock().GetNumber())
 	for range finalInterval {
-		s.Backend.Commit()
+		s.mine()
 	}
 	s.Ask("b", 1)
 	s.confirm(d, leader)

@@ -81,7 +81,7 @@ func TestReplacementsDoNotCountForTheDailyLimit(t *testing.T) {
 	s.Front.Refusing(s.cheap)
 	for range 3 {
 		require.NoError(t, d.pass(t.Context(), leader))
-		s.Backend.Commit()
+		s.mine()
 	}
 	require.Len(t, s.only().GetAttempts(), 2)
 	s.Front.Refusing(nil)

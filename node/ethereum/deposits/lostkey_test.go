@@ -18,7 +18,7 @@ import (
 func (s *scene) passes(d *Controller, in Session, until waiting.Code) {
 	s.t.Helper()
 	for range 20 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(s.t, d.pass(s.t.Context(), in))
 		if s.Status() == string(until) {
 			return
@@ -60,7 +60,7 @@ func TestNonceUsedForTheSameKey(t *testing.T) {
 				s.PayAt(s.account, 0, chaintest.ContractAddress, wei, input)
 			}
 			s.existing++
-			s.Backend.Commit()
+			s.mine()
 			s.Front.Hook(nil, nil)
 			require.NoError(t, d.pass(t.Context(), leader))
 			require.Equal(t, string(waiting.ForeignTransaction), s.Status(), s.Detail())
@@ -95,17 +95,17 @@ func TestNonceUsedAfterAReorg(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	for range 3 {
-		s.Backend.Commit()
+		s.mine()
 	}
 	start := s.Head().Hash()
 	require.NoError(t, d.pass(t.Context(), leader))
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_MINED])
 
 	s.reorg(start, 0)
 	s.PayAt(s.account, 0, common.Address{1}, big.NewInt(1), nil)
-	s.Backend.Commit()
+	s.mine()
 	s.passes(d, leader, waiting.Stopped)
 	s.Resume()
 	s.confirm(s.controller(), s.Begin())
@@ -132,7 +132,7 @@ func TestMissingReceiptDoesNotProveALoss(t *testing.T) {
 	d := s.controller()
 	leader := s.Begin()
 	for range 3 {
-		s.Backend.Commit()
+		s.mine()
 	}
 	require.NoError(t, d.pass(t.Context(), leader))
 	s.Front.Changing(hidingReceipts)

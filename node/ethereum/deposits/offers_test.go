@@ -42,7 +42,7 @@ func (s *scene) payOffered(position uint64, owner [20]byte, gwei uint64, version
 	input, wei, err := chain.DepositCall(d)
 	require.NoError(s.t, err)
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), chaintest.ContractAddress, wei, input)
-	s.Backend.Commit()
+	s.mine()
 }
 
 func watchOnly(cfg *Config) {

@@ -23,7 +23,7 @@ func (s *scene) reorg(parent common.Hash, blocks int) {
 	require.NoError(s.t, s.Backend.Fork(parent))
 	s.Backend.Rollback()
 	for range blocks {
-		s.Backend.Commit()
+		s.mine()
 	}
 }
 
@@ -31,7 +31,7 @@ func (s *scene) reorg(parent common.Hash, blocks int) {
 func (s *scene) confirm(d *Controller, in Session) {
 	s.t.Helper()
 	for range 100 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(s.t, d.pass(s.t.Context(), in))
 		if n := s.States(); len(n) == 1 && n[fsmpb.DepositState_DEPOSIT_STATE_FINAL] > 0 {
 			require.NoError(s.t, d.pass(s.t.Context(), in))
@@ -53,7 +53,7 @@ func TestDepositIsSentAgainAfterAReorg(t *testing.T) {
 	leader := s.Begin()
 	start := s.Head().Hash()
 	require.NoError(t, d.pass(t.Context(), leader))
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_MINED])
 
@@ -82,13 +82,13 @@ func TestReorgMovesADepositToAnotherBlock(t *testing.T) {
 	leader := s.Begin()
 	start := s.Head().Hash()
 	require.NoError(t, d.pass(t.Context(), leader))
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	was := s.only()
 
 	s.reorg(start, 1)
 	require.NoError(t, s.Client.SendTransaction(t.Context(), decodedTx(t, was)))
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	is := s.only()
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_MINED, is.GetState())
@@ -124,7 +124,7 @@ func TestDepositIsFinalWhenItsBlockIsFinalized(t *testing.T) {
 	leader := s.Begin()
 	require.NoError(t, d.pass(t.Context(), leader))
 	for range 30 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 		require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_MINED])
 	}
@@ -149,14 +149,14 @@ func TestForeignTransactionWithTheNonceOfADeposit(t *testing.T) {
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SIGNED])
 
 	s.PayAt(s.account, 0, common.Address{1}, big.NewInt(1), nil)
-	s.Backend.Commit()
+	s.mine()
 	s.Front.Hook(nil, nil)
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.ForeignTransaction), s.Status())
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SIGNED], "it is not final that it is lost")
 
 	for range 4 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 	}
 	require.Equal(t, string(waiting.Stopped), s.Status())
@@ -186,7 +186,7 @@ func TestForeignTransactionWithTheNextNonceStopsDeposits(t *testing.T) {
 			s.runUntilStable(d, leader)
 			s.Pay(s.account, common.Address{1}, big.NewInt(1), nil)
 			if mined {
-				s.Backend.Commit()
+				s.mine()
 			}
 			s.Ask("b", 1)
 			require.NoError(t, d.pass(t.Context(), leader))
@@ -233,7 +233,7 @@ func TestEventsAreReadAgainAfterAReorg(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Confirmations = 4 })
 	start := s.Head().Hash()
 	for range 3 {
-		s.Backend.Commit()
+		s.mine()
 	}
 	d := s.controller()
 	leader := s.Begin()
@@ -244,7 +244,7 @@ func TestEventsAreReadAgainAfterAReorg(t *testing.T) {
 	input, wei := s.depositOf(0)
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), chaintest.ContractAddress, wei, input)
 	for range 5 {
-		s.Backend.Commit()
+		s.mine()
 	}
 	s.Ask("a", 1)
 	require.NoError(t, d.pass(t.Context(), leader))

@@ -47,10 +47,10 @@ func (s *scene) attempts() []*types.Transaction {
 func TestStuckDepositIsReplaced(t *testing.T) {
 	t.Parallel()
 	s, d, leader := stuckScene(t)
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Len(t, s.only().GetAttempts(), 1, "not so soon")
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	attempts := s.attempts()
 	require.Len(t, attempts, 2)
@@ -78,7 +78,7 @@ func TestReplacedTransactionIsIncluded(t *testing.T) {
 	t.Parallel()
 	s, d, leader := stuckScene(t)
 	for range 4 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 	}
 	attempts := s.attempts()
@@ -94,7 +94,7 @@ func TestReplacedTransactionIsIncluded(t *testing.T) {
 func TestReplacementInTheClientsPool(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, chaintest.NewChain(t), 1)
-	s.Backend.Commit()
+	s.mine()
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
@@ -106,7 +106,7 @@ func TestReplacementInTheClientsPool(t *testing.T) {
 	attempts := s.attempts()
 	require.Len(t, attempts, 2)
 	require.Error(t, s.Client.SendTransaction(t.Context(), attempts[0]))
-	s.Backend.Commit()
+	s.mine()
 	d.cfg.ReplaceAfter = DefaultReplaceAfter
 	s.runUntilStable(d, leader)
 	require.Equal(t, attempts[1].Hash().Bytes(), s.only().GetTxHash())
@@ -118,7 +118,7 @@ func TestReplacementsRespectTheMaximumFee(t *testing.T) {
 	const most = 4 * params.GWei
 	s, d, leader := stuckScene(t, func(cfg *Config) { cfg.MaxFeeWei = most })
 	for range 40 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 	}
 	attempts := s.attempts()
@@ -144,7 +144,7 @@ func TestReplacementExceedsTheBalance(t *testing.T) {
 	s := newScene(t, chaintest.NewChain(t), chaintest.PoorAccount, func(cfg *Config) { cfg.ReplaceAfter = 1 })
 	money := new(big.Int).Add(chaintest.Ether(32), big.NewInt(2e15))
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), s.address(), money, nil)
-	s.Backend.Commit()
+	s.mine()
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()
@@ -153,7 +153,7 @@ func TestReplacementExceedsTheBalance(t *testing.T) {
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, s.only().GetState(), s.Detail())
 	seen := map[string]bool{}
 	for range 20 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 		last := s.attempts()[len(s.attempts())-1]
 		require.LessOrEqual(t, last.Cost().Cmp(money), 0, "more than the account has")
@@ -173,13 +173,13 @@ func TestAllAttemptsAreLost(t *testing.T) {
 	t.Parallel()
 	s, d, leader := stuckScene(t)
 	for range 6 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 	}
 	n := len(s.only().GetAttempts())
 	require.GreaterOrEqual(t, n, maxLosses)
 	s.PayAt(s.account, 0, chaintest.ContractAddress, new(big.Int), []byte{1}) // reverts
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, string(waiting.Stopped), s.Status())
@@ -220,7 +220,7 @@ func TestReplacementWithoutTheSigner(t *testing.T) {
 	s.Front.Hook(noSending, nil)
 	d := s.controller()
 	for range 3 {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 	}
 	require.Len(t, s.only().GetAttempts(), 1)

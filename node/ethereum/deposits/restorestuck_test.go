@@ -27,7 +27,7 @@ func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *
 	require.NoError(t, d.pass(t.Context(), leader))
 	data, index := s.backup()
 	for range 2 * replaced {
-		s.Backend.Commit()
+		s.mine()
 		require.NoError(t, d.pass(t.Context(), leader))
 	}
 	lost = s.attempts()[1:]

@@ -34,7 +34,7 @@ func used(t *testing.T, transactions int, changes ...func(*Config)) (*scene, *Co
 func (s *scene) steal() {
 	s.t.Helper()
 	s.Pay(s.account, common.Address{1}, big.NewInt(1), nil)
-	s.Backend.Commit()
+	s.mine()
 }
 
 func (s *scene) record() *fsmpb.Account {
@@ -134,7 +134,7 @@ func TestForeignTransactionOfAFormerFundingAccount(t *testing.T) {
 	require.NoError(t, s.controller().pass(t.Context(), leader))
 	first := s.record().GetAddress()
 	s.PayAt(s.account, 0, common.Address{1}, big.NewInt(1), nil)
-	s.Backend.Commit()
+	s.mine()
 	s.Front.Hook(nil, nil)
 	s.cfg.Funding = wallet{chaintest.AccountKey(2)}
 	s.confirm(s.controller(), leader)

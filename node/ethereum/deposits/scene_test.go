@@ -104,8 +104,7 @@ func (s *scene) controller() *Controller {
 func (s *scene) runUntilStable(d *Controller, in Session) {
 	s.t.Helper()
 	for range 100 {
-		s.Backend.Commit()
-		s.awaitTransactionIndex()
+		s.mine()
 		before := s.Machine.View().Meta().GetAppliedIndex()
 		require.NoError(s.t, d.pass(s.t.Context(), in))
 		if s.Machine.View().Meta().GetAppliedIndex() == before {
@@ -115,10 +114,11 @@ func (s *scene) runUntilStable(d *Controller, in Session) {
 	s.t.Fatalf("not stable after 100 passes: %v, %s", s.States(), s.Detail())
 }
 
-// awaitTransactionIndex waits until the client can read receipts. go-ethereum begins to index
-// transactions with the first block, and returns errors meanwhile, which would look stable.
-func (s *scene) awaitTransactionIndex() {
+// mine adds a block, and waits until the client can read receipts. go-ethereum begins to index
+// transactions with the first block, and returns errors meanwhile, so that a pass would do nothing.
+func (s *scene) mine() {
 	s.t.Helper()
+	s.Backend.Commit()
 	require.Eventually(s.t, func() bool {
 		_, err := s.Client.TransactionReceipt(s.t.Context(), common.Hash{1})
 		return errors.Is(err, ethereum.NotFound)

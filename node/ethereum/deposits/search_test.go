@@ -20,7 +20,7 @@ func (s *scene) deposited(indexes ...uint64) {
 	for _, index := range indexes {
 		input, wei := s.depositOf(index)
 		s.Pay(chaintest.AccountKey(chaintest.Stranger), chaintest.ContractAddress, wei, input)
-		s.Backend.Commit()
+		s.mine()
 		s.existing++
 	}
 }
@@ -250,7 +250,7 @@ func TestNothingIsSignedBeforeTheSearch(t *testing.T) {
 	s.cfg = cfg
 	s.deposited(3)
 	for range 3 {
-		s.Backend.Commit()
+		s.mine()
 	}
 	s.deposited(1) // not final
 	d := s.controller()

@@ -118,7 +118,7 @@ func TestRunReplacesSpareKeys(t *testing.T) {
 	go func() { ended <- d.Run(ctx, leader) }()
 	for _, pod := range []string{"a", "b"} {
 		require.Eventually(t, func() bool {
-			s.Backend.Commit()
+			s.mine()
 			return s.Machine.View().Spares() == fsm.Spares{Wanted: 2, Free: 2}
 		}, patience, time.Millisecond)
 		s.Ask(pod, 2)

@@ -28,7 +28,7 @@ func TestStartBlockAfterDepositsOfTheSeed(t *testing.T) {
 	s.deposited(0, 1, 2)
 	leader := s.Begin()
 	s.Ask("a", 2)
-	s.Backend.Commit()
+	s.mine()
 	s.passFrom(s.Head().Number.Uint64(), false, leader)
 	require.Equal(t, string(waiting.EarlierUnknown), s.Status(), s.Detail())
 	require.Contains(t, s.Detail(), "has 3 deposits before --deposit-start-block 4")
@@ -47,7 +47,7 @@ func TestStartBlockAfterDepositsOfTheSeed(t *testing.T) {
 	d := s.passFrom(s.Head().Number.Uint64(), false, leader)
 	require.Equal(t, string(waiting.EarlierUnknown), s.Status(), "a search that is done does not know keys that it did not come to")
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_PLANNED])
-	s.Backend.Commit()
+	s.mine()
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_PLANNED])
 }
@@ -87,8 +87,8 @@ func TestEarlierStartBlockRepeatsTheSearch(t *testing.T) {
 func TestStartBlockBeforeTheFirstDeposit(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
-	s.Backend.Commit()
-	s.Backend.Commit()
+	s.mine()
+	s.mine()
 	s.deposited(0) // in block 3
 	leader := s.Begin()
 	s.Ask("a", 1)

@@ -31,7 +31,7 @@ func (s *scene) topUp(key validator.PublicKey) {
 	})
 	require.NoError(s.t, err)
 	s.Pay(chaintest.AccountKey(chaintest.Stranger), chaintest.ContractAddress, wei, input)
-	s.Backend.Commit()
+	s.mine()
 	s.existing++
 }
 
