@@ -2,49 +2,44 @@ package signerproxy
 
 import (
 	"context"
-	"fmt"
-	"strconv"
 	"testing"
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestBulkRequestsWaitAndTheEarliestSlotGoesFirst(t *testing.T) {
+func TestBulkRequestsWaitOnlyForTheirOwnKind(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := &Proxy{}
+		limits := newBulkLimits()
 		passed := make(chan string, 100)
 		var leaves []func()
-		ask := func(ctx context.Context, name, body string) {
+		ask := func(ctx context.Context, name, messageType string) {
 			go func() {
-				if leave, err := p.admit(ctx, p.peek([]byte(body))); err == nil {
+				if leave, err := limits.admit(ctx, messageType); err == nil {
 					leaves = append(leaves, leave)
 					passed <- name
 				}
 			}()
 			synctest.Wait()
 		}
-		selection := func(ctx context.Context, slot int) {
-			ask(ctx, strconv.Itoa(slot), fmt.Sprintf(`{"type":"AGGREGATION_SLOT","aggregation_slot":{"slot":"%d"}}`, slot))
-		}
 		for range bulkAtOnce {
-			selection(t.Context(), 50)
+			ask(t.Context(), "early", "AGGREGATION_SLOT")
 			<-passed
 		}
 		canceled, cancel := context.WithCancel(t.Context())
-		selection(t.Context(), 40)
-		selection(canceled, 6)
-		selection(t.Context(), 7)
+		ask(t.Context(), "first", "AGGREGATION_SLOT")
+		ask(canceled, "canceled", "AGGREGATION_SLOT")
+		ask(t.Context(), "second", "aggregation_slot")
 		cancel()
 		synctest.Wait()
 		require.Empty(t, passed)
-		ask(t.Context(), "block", `{"type":"BLOCK_V2"}`)
-		ask(t.Context(), "registration", `{"type":"VALIDATOR_REGISTRATION","validator_registration":{}}`)
+		ask(t.Context(), "block", "BLOCK_V2")
+		ask(t.Context(), "registration", "VALIDATOR_REGISTRATION")
 		for i := range 2 {
 			leaves[i]()
 			synctest.Wait()
 		}
-		require.Equal(t, []string{"block", "registration", "7", "40"}, []string{<-passed, <-passed, <-passed, <-passed})
+		require.Equal(t, []string{"block", "registration", "first", "second"}, []string{<-passed, <-passed, <-passed, <-passed})
 	})
 }

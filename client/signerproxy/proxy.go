@@ -89,8 +89,8 @@ type Proxy struct {
 	// sharer is nil if Config.Share is nil.
 	sharer *sharer
 
-	selections, registrations lane
-	peeked                    atomic.Pointer[summary]
+	bulk   bulkLimits
+	peeked atomic.Pointer[summary]
 
 	// These fields hold the constants of the same names, so that tests can shorten them.
 	totalTime, tryTime time.Duration
@@ -105,6 +105,7 @@ func New(cfg Config) (*Proxy, error) {
 	}
 	p := &Proxy{cfg: cfg, nodes: nodes, transport: transport, mux: http.NewServeMux(), totalTime: totalTime, tryTime: tryTime}
 	p.metrics = newMetrics(func() bool { return p.sharer.notReady() == "" })
+	p.bulk = newBulkLimits()
 	p.batchers = make([]batcher, len(nodes))
 	for i, node := range nodes {
 		p.batchers[i].proxy = p
@@ -188,9 +189,9 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	result = resultUnanswered
 	m := p.peek(body)
 	attestation := r.Method == http.MethodPost && strings.EqualFold(m.Type, attestationType)
-	leave, err := p.admit(r.Context(), m)
+	leave, err := p.bulk.admit(r.Context(), m.Type)
 	if err != nil {
-		p.fail(w, r, http.StatusInternalServerError, fmt.Errorf("too many selection proofs or registrations are waiting: %w", err))
+		p.fail(w, r, http.StatusInternalServerError, err)
 		return
 	}
 	defer leave()

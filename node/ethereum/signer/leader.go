@@ -45,7 +45,6 @@ type leader struct {
 	chain  Chain
 	http   *http.Client
 	shares *shares.Shares
-	pauses *pauses
 	clock  *clock
 
 	maxExitsPerDay uint32
@@ -108,11 +107,6 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 		return nil, err
 	}
 	now := l.clock.now()
-	// The leader throttles its own low-priority signing even if another node signs the block, so that the commit for the
-	// block is not delayed.
-	if r := c.GetRequests(); len(r) > 0 && r[0].GetBlock() != nil {
-		l.pauses.note(proposal, now)
-	}
 	c.PresentSlot = l.chain.slot(now)
 	c.SlotsPerEpoch = uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
 	early := make(map[int]*fsm.Refusal)

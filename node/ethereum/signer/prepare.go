@@ -32,11 +32,11 @@ func (s *Signer) prepare(ctx context.Context) {
 }
 
 func (s *Signer) loadAll(ctx context.Context, view *fsm.View) {
-	for a := range s.shares.Holdings(view) {
-		if !a.GetRemote() {
+	for h := range s.shares.Holdings(view) {
+		if !h.Remote {
 			continue
 		}
-		for _, key := range a.GetKeys() {
+		for _, key := range h.Keys {
 			if ctx.Err() != nil {
 				return
 			}

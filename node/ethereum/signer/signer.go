@@ -64,7 +64,6 @@ type Signer struct {
 	// Blocks have their own queue, so that a block does not wait for a command that is full of attestations.
 	blocks, votes decisions
 	turns         *turns
-	pauses        *pauses
 	registered    registrations
 	timeout       time.Duration
 	metrics       *metrics
@@ -75,7 +74,7 @@ type Signer struct {
 // New returns a signer for an open node. It signs for pods only while [Signer.Run] runs.
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
-		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), pauses: &pauses{chain: cfg.Chain}, confirmer: cfg.Confirmer,
+		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), confirmer: cfg.Confirmer,
 		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout), maxExitsPerDay: cfg.MaxExitsPerDay},
 		turns:  newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
@@ -86,7 +85,6 @@ func New(cfg Config) (*Signer, error) {
 	})
 	s.duties.byPod = s.metrics.byPod
 	s.leader.shares = s.shares
-	s.leader.pauses = s.pauses
 	s.leader.clock = s.clock
 	if s.timeout == 0 {
 		s.timeout = answerWithin
@@ -166,7 +164,6 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if err := s.confirm(ctx, m.Attestation, now); err != nil {
 		return validator.Signature{}, err
 	}
-	s.pauses.note(urgencyOf(m, s.chain.slot(now)), now)
 	if err := s.decideAndRecord(access, func() error { return s.permit(ctx, by, pubkey, m) }); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
@@ -186,7 +183,7 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}
-	defer func() { leave(s.pauses.after(u, s.clock.now())) }()
+	defer leave()
 	// Check again whether a backup was restored, because the request may have waited for seconds.
 	if err := s.checkRestore(); err != nil {
 		return validator.Signature{}, err

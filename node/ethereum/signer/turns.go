@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
-	"sync/atomic"
-	"time"
 )
 
 // turns decides which signing request gets a processor next. A turn is the right to compute one signature.
@@ -20,7 +18,6 @@ import (
 //
 //	waiting    It is in the queue of its urgency, and holds nothing.
 //	running    It holds a processor, and a bulk slot if it is bulk work.
-//	throttled  It is bulk work that has been signed. It still holds its bulk slot, which delays the next bulk work.
 //	done       It holds nothing.
 //
 // The transitions are:
@@ -30,14 +27,12 @@ import (
 //	                     urgency, and is bulk work from then on.
 //	waiting → running    Resources are released, and the request is the next one that can use them (release).
 //	waiting → done       The request's context ends.
-//	running → done       The caller calls leave, and no throttle delay applies.
-//	running → throttled  The caller calls leave for bulk work, with a delay. The type pauses chooses that delay.
-//	throttled → done     The delay has passed.
+//	running → done       The caller calls leave.
 //
 // These invariants hold whenever the mutex is not held:
 //
 //  1. free plus the number of running requests is the number of processors.
-//  2. bulk plus the number of running and throttled bulk requests is the number of bulk slots.
+//  2. bulk plus the number of running bulk requests is the number of bulk slots.
 //  3. No request waits while the resources that it needs are free. So a new request that runs immediately overtakes no
 //     request that could have run.
 //
@@ -55,15 +50,7 @@ type turns struct {
 	slot uint64
 	// used counts the requests of each pod that had to wait, by the pod's name and by urgency.
 	used map[string]*[urgencies]int
-
-	// waiting is the number of waiting requests of each urgency. It is read without the mutex.
-	waiting [urgencies]atomic.Int64
 }
-
-// throttleBudget is roughly the longest total time that throttling may delay a request of the lowest urgency, as long as the
-// length of its queue stays the same. To achieve that, each single delay is capped at this budget divided by the length of
-// that queue. For comparison, signer-proxy waits one second for a node.
-const throttleBudget = 500 * time.Millisecond
 
 // queue holds the waiting requests of one urgency.
 type queue struct {
@@ -82,17 +69,10 @@ func newTurns() *turns {
 }
 
 // enter waits for a turn for the pod with this name. slot is the current beacon chain slot. After a success, the caller must
-// call leave exactly once. leave releases the processor immediately. For bulk work, it releases the bulk slot only after the
-// given throttle delay.
-func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (leave func(throttle time.Duration), err error) {
-	leave = func(throttle time.Duration) {
-		if throttle == 0 {
-			t.release(1, u.bulk())
-			return
-		}
-		t.release(1, 0)
-		time.AfterFunc(min(throttle, throttleBudget/time.Duration(1+t.waiting[later].Load())), func() { t.release(0, u.bulk()) })
-	}
+// call leave exactly once.
+func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (leave func(), err error) {
+	// chargeQuota can change u below, and leave must release what that urgency holds.
+	leave = func() { t.release(u) }
 	t.mu.Lock()
 	if t.available(u) {
 		t.bulk -= u.bulk()
@@ -110,8 +90,6 @@ func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (
 		q.next.PushBack(pod)
 	}
 	place := waiting.PushBack(turn)
-	t.waiting[u].Add(1)
-	defer t.waiting[u].Add(-1)
 	t.mu.Unlock()
 	select {
 	case <-turn:
@@ -122,7 +100,7 @@ func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (
 	select {
 	case <-turn: // The turn was granted while the context ended.
 		t.mu.Unlock()
-		leave(0)
+		leave()
 	default:
 		waiting.Remove(place) // If the pod's list is now empty, grantNext drops it.
 		t.mu.Unlock()
@@ -150,12 +128,12 @@ func (t *turns) chargeQuota(pod string, u urgency, slot uint64) urgency {
 // available reports whether the resources for a turn of this urgency are free.
 func (t *turns) available(u urgency) bool { return t.free > 0 && t.bulk >= u.bulk() }
 
-// release gives back processors and bulk slots. It then starts as many waiting requests as possible, the most urgent first.
-func (t *turns) release(free, bulk int) {
+// release gives back what a turn of this urgency holds. It then starts as many waiting requests as possible, the most urgent first.
+func (t *turns) release(ended urgency) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.free += free
-	t.bulk += bulk
+	t.free++
+	t.bulk += ended.bulk()
 	for u := range urgencies {
 		for t.available(u) && t.queues[u].grantNext() {
 			t.bulk -= u.bulk()

@@ -4,12 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -32,7 +28,7 @@ func TestPodsTakeTurns(t *testing.T) {
 		}
 		go sign(t, turns, order, "other", vote, 0)
 		synctest.Wait()
-		leave(0)
+		leave()
 		synctest.Wait()
 		require.Len(t, order, 51)
 		var list []string
@@ -50,7 +46,7 @@ func sign(t *testing.T, turns *turns, order chan<- string, uid string, u urgency
 	leave, err := turns.enter(t.Context(), uid, u, 0)
 	if err == nil {
 		order <- fmt.Sprint(uid, " ", i)
-		leave(0)
+		leave()
 	}
 }
 
@@ -74,7 +70,7 @@ func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 		for range 3 {
 			require.ErrorIs(t, <-done, context.Canceled)
 		}
-		leave(0)
+		leave()
 		require.Equal(t, 1, turns.free)
 		require.Empty(t, turns.queues[vote].pods)
 	})
@@ -100,7 +96,7 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 			wait("flood", proposal, i)
 		}
 		wait("a", proposal, 3)
-		leave(0)
+		leave()
 		synctest.Wait()
 		var list []string
 		for len(order) > 0 {
@@ -111,7 +107,7 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 	})
 }
 
-func TestBulkWorkLeavesAProcessorAndPauses(t *testing.T) {
+func TestBulkWorkLeavesAProcessor(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
@@ -125,80 +121,11 @@ func TestBulkWorkLeavesAProcessorAndPauses(t *testing.T) {
 			synctest.Wait()
 		}
 		require.Equal(t, "a 2", <-order)
-		left := time.Now()
-		leave(shortPause)
+		leave()
 		require.Equal(t, []string{"a 1", "a 0"}, []string{<-order, <-order})
-		require.Equal(t, shortPause, time.Since(left))
 		synctest.Wait()
 		require.Equal(t, []int{2, 1}, []int{turns.free, turns.bulk})
 	})
-}
-
-func TestPausesDoNotAddUpToATimeout(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const pods = 1000
-		turns := newTurns()
-		longest := make([]time.Duration, pods)
-		turns.free = 2
-		turns.bulk = 1
-		var all sync.WaitGroup
-		var answered atomic.Int64
-		for pod := range pods {
-			all.Go(func() {
-				for answered.Load() < 3*pods {
-					asked := time.Now()
-					steady := answered.Load() < 2*pods
-					if leave, err := turns.enter(t.Context(), strconv.Itoa(pod), later, 0); err == nil {
-						answered.Add(1)
-						leave(longPause)
-					}
-					if steady {
-						longest[pod] = max(longest[pod], time.Since(asked))
-					}
-				}
-			})
-		}
-		all.Wait()
-		require.Less(t, slices.Max(longest), time.Second)
-		<-time.After(longPause)
-	})
-}
-
-func TestWhenBulkWorkPauses(t *testing.T) {
-	t.Parallel()
-	slot := time.Unix(1000, 0)
-	p := &pauses{chain: Chain{GenesisTime: slot.Add(-time.Hour), SecondsPerSlot: 12}}
-	check := func(at, ofSelection, ofLater time.Duration) {
-		t.Helper()
-		for u, want := range []time.Duration{proposal: 0, selection: ofSelection, vote: 0, later: ofLater} {
-			require.Equal(t, want, p.after(urgency(u), slot.Add(at)), "urgency %d", u)
-		}
-	}
-	check(0, 0, shortPause)
-	p.note(proposal, slot)
-	check(longPause/2, longPause/2, longPause/2)
-	check(longPause, 0, shortPause)
-	p.note(vote, slot.Add(4*time.Second))
-	check(4*time.Second+longPause, 0, longPause)
-	check(4*time.Second+5*longPause, 0, shortPause)
-
-	// A pod that keeps asking does not hold up the others for the rest of the slot.
-	for range proposalsPerSlot {
-		p.note(proposal, slot.Add(7*time.Second))
-	}
-	p.note(proposal, slot.Add(8*time.Second))
-	p.note(vote, slot.Add(8*time.Second))
-	check(8*time.Second, 0, 0)
-	p.note(proposal, slot.Add(12*time.Second))
-	check(12*time.Second, longPause, longPause)
-}
-
-func TestWhenDutiesAreDue(t *testing.T) {
-	t.Parallel()
-	for second, want := range map[int64]bool{0: true, 4: true, 5: false, 11: false, 12: true} {
-		require.Equal(t, want, Chain{GenesisTime: time.Unix(1000, 0), SecondsPerSlot: 12}.dutiesAreDue(time.Unix(1000+second, 0)), second)
-	}
 }
 
 func TestUrgencyOfMessages(t *testing.T) {
