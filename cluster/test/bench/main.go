@@ -54,6 +54,7 @@ type options struct {
 	sharedKeys  int
 	sharedPods  int
 	postgresql  string
+	dirk        string
 }
 
 func main() {
@@ -82,6 +83,7 @@ func main() {
 	flag.IntVar(&o.sharedKeys, "shared-keys", 100_000, "keys of the shared pool")
 	flag.IntVar(&o.sharedPods, "shared-pods", 100, "pods of the shared pool, each with a signer-proxy process")
 	flag.StringVar(&o.postgresql, "postgresql", "scripts/postgresql", "script that prints the folder of PostgreSQL's programs")
+	flag.StringVar(&o.dirk, "dirk", "", "Dirk's program, whose highest rate is then compared in the section signing")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	var err error

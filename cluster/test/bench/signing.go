@@ -83,10 +83,8 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 	}
 	defer peer.stop()
 	direct := &signerConns{only: peer.address}
-	for _, workers := range []int{signingWorkers, slotDuties} {
-		if err := b.add(s.rates(ctx, peer, direct, secrets, workers)); err != nil {
-			return err
-		}
+	if err := s.compareRates(ctx, peer, direct, secrets); err != nil {
+		return err
 	}
 	if onlyRates {
 		return nil
@@ -304,70 +302,4 @@ func (s *signingBench) elected(ctx context.Context) bool {
 		}
 	}
 	return false
-}
-
-// contender is a load whose highest rate is compared.
-type contender struct {
-	name      string
-	processes []int // besides this one
-	load      func([]duty) (figure, error)
-}
-
-// rates measures the highest rates in turns, so that other work on the machine affects all. The
-// figures are the means of all rounds.
-func (s *signingBench) rates(
-	ctx context.Context, peer *postgresSigner, direct *signerConns, secrets []*validator.SecretKey, workers int,
-) ([]figure, error) {
-	const part = 6 // of the keys, in each round: they attest once per epoch
-	f, err := s.cluster.file()
-	if err != nil {
-		return nil, err
-	}
-	var nodes, others []int
-	for _, n := range f.Nodes {
-		nodes = append(nodes, n.PID)
-	}
-	for _, p := range s.proxies {
-		nodes = append(nodes, p.process.Process.Pid)
-	}
-	for _, p := range peer.processes {
-		others = append(others, p.Process.Pid)
-	}
-	all := []contender{
-		{"BLS signatures alone", nil, func([]duty) (figure, error) {
-			return signaturesAlone(secrets, s.duration), nil
-		}},
-		{"attestations", nodes, func(list []duty) (figure, error) {
-			return s.conns.attestAll(ctx, list, workers, s.duration)
-		}},
-		{"attestations with PostgreSQL", others, func(list []duty) (figure, error) {
-			return direct.attestAll(ctx, list, workers, s.duration)
-		}},
-	}
-	rates := make([]figure, len(all))
-	costs := make([]figure, len(all))
-	for range s.rounds {
-		list, err := s.votes.take(ctx, s.signingKeys/part)
-		if err != nil {
-			return nil, err
-		}
-		for i, c := range all {
-			rate, cost, err := costOf(c.name+": processor time of each, with clients", c.processes, func() (figure, error) { return c.load(list) })
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", c.name, err)
-			}
-			rates[i] = figure{Name: c.name, Unit: rate.Unit, Value: rates[i].Value + rate.Value/float64(s.rounds), Runs: s.rounds}
-			costs[i] = figure{Name: cost.Name, Unit: cost.Unit, Value: costs[i].Value + cost.Value/float64(s.rounds), Runs: s.rounds}
-		}
-	}
-	figures := append(slices.Concat(rates, costs),
-		figure{Name: "attestations: multiple of the rate with PostgreSQL", Unit: "times", Value: rates[1].Value / rates[2].Value, Runs: s.rounds},
-		figure{
-			Name: "attestations: part of the rate of BLS signatures alone", Unit: "%", Value: 100 * rates[1].Value / rates[0].Value, Runs: s.rounds,
-		},
-	)
-	for i := range figures {
-		figures[i].Name = fmt.Sprintf("%d requests at a time: %s", workers, figures[i].Name)
-	}
-	return figures, nil
 }

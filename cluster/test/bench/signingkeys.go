@@ -105,7 +105,7 @@ func awaitFeatureLevel(ctx context.Context, config client.Config) (*client.Clien
 }
 
 // signaturesAlone computes BLS signatures on all cores.
-func signaturesAlone(secrets []*validator.SecretKey, duration time.Duration) figure {
+func signaturesAlone(secrets []*validator.SecretKey, duration time.Duration, sign func(*validator.SecretKey, [32]byte)) figure {
 	latencies := make([][]time.Duration, runtime.GOMAXPROCS(0))
 	begin := time.Now()
 	var all sync.WaitGroup
@@ -113,7 +113,7 @@ func signaturesAlone(secrets []*validator.SecretKey, duration time.Duration) fig
 		all.Go(func() {
 			for n := 0; time.Since(begin) < duration; n++ {
 				asked := time.Now()
-				secrets[n%len(secrets)].Sign([32]byte{byte(i), byte(n), byte(n >> 8)}) //nolint:gosec // another root each time
+				sign(secrets[n%len(secrets)], [32]byte{byte(i), byte(n), byte(n >> 8)}) //nolint:gosec // another root each time
 				latencies[i] = append(latencies[i], time.Since(asked))
 			}
 		})
