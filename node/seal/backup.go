@@ -52,11 +52,14 @@ func (s *Sealer) BackupKey(view *fsm.View, fileID string) (backup.Key, error) {
 
 // OpenBackup returns the key of a backup. It decrypts the keyring in the manifest with one of this node's key-encryption
 // keys. The error wraps [backup.ErrForeign] if none of these keys opens that keyring. If one of the keys is unavailable, the
-// error wraps [node.ErrSealed] instead, because the unavailable key might be the right one.
+// error wraps [node.ErrSealed] instead, because the unavailable key might be the right one. Retrying does not help
+// with a version of a key that was retired, so that error wraps only [ErrKeyVersion].
 func (s *Sealer) OpenBackup(ctx context.Context, m *backup.Manifest) (backup.Key, error) {
 	r, err := decryptKeyring(ctx, m.ClusterID, m.Keyring, s.keks)
 	switch {
 	case err == nil:
+	case errors.Is(err, ErrKeyVersion):
+		return backup.Key{}, fmt.Errorf("the backup's keyring: %w", err)
 	case errors.Is(err, ErrKEK), ctx.Err() != nil:
 		return backup.Key{}, fmt.Errorf("%w: the backup's keyring: %w", node.ErrSealed, err)
 	default:

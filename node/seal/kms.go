@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -16,6 +17,9 @@ import (
 
 // kmsTimeout bounds one call to a plugin. Kubernetes uses the same value by default.
 const kmsTimeout = 3 * time.Second
+
+// ErrKeyVersion says that a healthy plugin refuses to decrypt with an earlier version of its key.
+var ErrKeyVersion = errors.New("the key management service no longer decrypts with an earlier version of its key")
 
 // kmsKEK is a key in a cloud service or a hardware module, reached through a plugin of the Kubernetes KMS v2 protocol. The
 // protocol does not support additional authenticated data. So the plugin encrypts only a random key, and this package uses
@@ -125,10 +129,15 @@ func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte
 	var key []byte
 	err = k.dial(func(client kmsClient) error {
 		// The protocol forbids calls to an unhealthy plugin.
-		if _, err := client.status(ctx); err != nil {
+		status, err := client.status(ctx)
+		if err != nil {
 			return err
 		}
 		key, err = client.decrypt(ctx, box.request())
+		if errors.Is(err, errKMSRefused) && box.KeyID != status.GetKeyId() {
+			return fmt.Errorf("%w: version %s is needed, and the current one is %s: %w",
+				ErrKeyVersion, quote(box.KeyID), quote(status.GetKeyId()), err)
+		}
 		return err
 	})
 	if err != nil {

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/backup"
 )
 
 // A plugin is killed, paused and restarted while it is used.
@@ -90,6 +93,29 @@ func TestKeyRotatedBehindTheID(t *testing.T) {
 	_, err = kek.Unwrap(t.Context(), testCluster, old, nil)
 	require.ErrorIs(t, err, ErrKEK)
 	require.ErrorContains(t, err, "no such key")
+}
+
+func TestBackupOfARetiredKeyVersionIsRefusedForGood(t *testing.T) {
+	t.Parallel()
+	plugin := startPlugin(t)
+	keyring, err := NewKeyring(t.Context(), testCluster, plugin.kek())
+	require.NoError(t, err)
+	open := func() error {
+		_, err := (&Sealer{keks: []KEK{plugin.kek()}}).OpenBackup(t.Context(), &backup.Manifest{ClusterID: testCluster, Keyring: keyring})
+		return err
+	}
+	plugin.set(func(s *pluginState) {
+		s.Keys = map[string][]byte{"two": randomKey()}
+		s.KeyID = "key-2"
+		s.Healthz = "the provider is down"
+	})
+	require.ErrorIs(t, open(), node.ErrSealed, "an outage may end")
+
+	plugin.set(func(s *pluginState) { s.Healthz = "ok" })
+	err = open()
+	require.ErrorIs(t, err, ErrKeyVersion)
+	require.NotErrorIs(t, err, node.ErrSealed)
+	require.ErrorContains(t, err, `version "key-1" is needed, and the current one is "key-2"`)
 }
 
 // Responses that violate the protocol cause an error, and are not used.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	kmsapi "k8s.io/kms/apis/v2"
@@ -21,6 +22,8 @@ var (
 	errKMSHealth    = errors.New("KMS plugin is unhealthy")
 	errKMSAnswer    = errors.New("KMS plugin violates the protocol")
 	errKMSCall      = errors.New("KMS plugin call failed")
+	// errKMSRefused says that the plugin was reached, and answered with an error.
+	errKMSRefused = fmt.Errorf("%w", errKMSCall)
 )
 
 // kmsClient calls a plugin over one connection.
@@ -68,7 +71,11 @@ func (c kmsClient) call(ctx context.Context, what string, do func(context.Contex
 		return fmt.Errorf("%s: %w: no answer within %v: %w", what, errKMSCall, c.timeout, limited.Err())
 	}
 	s := status.Convert(err)
-	return fmt.Errorf("%s: %w: %v: %s", what, errKMSCall, s.Code(), quote(s.Message()))
+	kind := errKMSRefused
+	if s.Code() == codes.Unavailable || s.Code() == codes.DeadlineExceeded {
+		kind = errKMSCall
+	}
+	return fmt.Errorf("%s: %w: %v: %s", what, kind, s.Code(), quote(s.Message()))
 }
 
 // quote quotes and shortens a plugin's text.
