@@ -83,8 +83,8 @@ generate: setup ## update generated files: from api/openapi.yaml, fsm/fsmpb/fsm.
 	@scripts/manifests
 
 .PHONY: bench
-bench: build ## run benchmarks; BENCH_JSON=file also writes the figures as JSON; ARGS="--only clouds" runs some
-	@BENCH_JSON='$(BENCH_JSON)' scripts/bench $(ARGS)
+bench: build ## run benchmarks; BENCH_JSON=file also writes the figures as JSON; ARGS="--only clouds" runs some; DIRK=program adds it
+	@BENCH_JSON='$(BENCH_JSON)' scripts/bench $(if $(DIRK),--dirk '$(DIRK)') $(ARGS)
 
 .PHONY: crash
 crash: setup ## kill, pause and isolate leaders during deposits; RUNS=1 SEED=n POINT=p FAULT=f
@@ -149,7 +149,7 @@ devnet: setup ## start geth, Prysm and three nodes until Ctrl-C; CLIENTS=folder 
 
 .PHONY: devnet-test
 devnet-test: setup ## walk a stake's life there, and judge the duties that the beacon chain saw; same variables, RUN=TestLife runs one
-	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run '$(or $(RUN),TestBadDays|TestConfirming|TestFigures|TestLife|TestPools|TestShared|TestWatching)'
+	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run '$(or $(RUN),TestBadDays|TestConfirming|TestFigures|TestLife|TestPools|TestShared|TestTotalLoss|TestWatching)'
 
 .PHONY: setup
 setup: ## check the required programs

@@ -40,6 +40,8 @@ type Config struct {
 	Operation  operation.Config
 	Overview   overview.Config
 	OIDC       signin.OIDC
+	// WithoutClouds turns logical clouds off.
+	WithoutClouds bool
 }
 
 // New creates a server for all operations in openapi.yaml; its errors wrap [ErrConfig].
@@ -94,10 +96,13 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 		return nil, nil, err
 	}
 	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, document)}
-	page := page.New(page.Config{Overview: overview, Events: events, Validators: cfg.Validators})
+	page := page.New(page.Config{Overview: overview, Events: events, Validators: cfg.Validators, WithoutClouds: cfg.WithoutClouds})
 	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), signin.Routes(cfg.OIDC, gate.Cookies()))
-	s, err := httpserver.New(cfg.HTTP, gate,
-		slices.Concat(own, validators.Routes(), clouds.New(cfg.Clouds, cfg.Clusters).Routes(), operation.Routes()))
+	cloudRoutes := clouds.New(cfg.Clouds, cfg.Clusters).Routes()
+	if cfg.WithoutClouds {
+		cloudRoutes = clouds.TurnedOff(cloudRoutes)
+	}
+	s, err := httpserver.New(cfg.HTTP, gate, slices.Concat(own, validators.Routes(), cloudRoutes, operation.Routes()))
 	return s, gate, err
 }
 

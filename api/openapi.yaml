@@ -274,7 +274,7 @@ paths:
       parameters: [*pageQ, *pageNs, *pool, *pageState]
       responses:
         "200":
-          description: A header and a line per key.
+          description: A header and a line per key. `pods` has the pods that serve it, separated by spaces. `pod` is the first of them, or else the pod that had the key or waits for it.
           content: {text/csv: {schema: {type: string}}}
         "303": *toSignIn
         default: *pageOrProblem
@@ -1503,6 +1503,10 @@ paths:
           in: query
           description: List the backups of this cluster at the destination. The leader reads the beginning of each.
           schema: {type: boolean}
+        - name: allClusters
+          in: query
+          description: Like `files`, but also list the backups that other clusters wrote there.
+          schema: {type: boolean}
       responses:
         "200":
           description: The schedule and the last attempts.
@@ -1511,6 +1515,38 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Backups"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/backups/{name}/restore:
+    post:
+      operationId: restoreStoredBackup
+      tags: [backups]
+      summary: Restore a scheduled backup
+      description: |
+        Like `PUT /v1/snapshot`, but the leader reads the file from its bucket or folder. Any
+        cluster may have written it there. 409 `unreadable-backup` if the destination fails,
+        or delivers nothing for a minute. Roles: admin.
+      parameters:
+        - name: name
+          in: path
+          required: true
+          description: A name from `GET /v1/backups?allClusters=true`.
+          schema: {type: string}
+        - name: replaceCluster
+          in: query
+          description: As for `PUT /v1/snapshot`.
+          schema: {type: string}
+        - name: forceOlder
+          in: query
+          description: As for `PUT /v1/snapshot`.
+          schema: {type: boolean}
+      responses:
+        "200":
+          description: The backup is restored.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RestoredBackup"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/cluster/members:
     post:
@@ -3433,10 +3469,12 @@ components:
         Members: `quorum-at-risk`, `less-tolerant`, `not-let-in`, `not-caught-up`,
         `can-not-lead`, `members-busy` (503: another change came first).
 
+        `turned-off` (404: `/v2` on servers with `--logical-clouds off`).
+
         Backups: `not-a-backup`, `damaged-backup` (422), `foreign-backup` (the leader has none
         of its key-encryption keys), `newer-backup`, `other-cluster` (needs `replaceCluster`),
         `older-backup` (needs `forceOlder`), `no-space` (507), `no-memory` (507),
-        `restore-under-way`, `restore-unconfirmed` (503: an operator must confirm the
+        `unreadable-backup`, `restore-under-way`, `restore-unconfirmed` (503: an operator must confirm the
         restore), `restore-incomplete`.
       headers:
         X-Request-Id: {$ref: "#/components/headers/RequestId"}
@@ -3883,6 +3921,11 @@ components:
         pause: {$ref: "#/components/schemas/Pause"}
         duties: {$ref: "#/components/schemas/KeyDuties"}
         holder: {$ref: "#/components/schemas/Pod"}
+        pods:
+          type: array
+          x-go-type-skip-optional-pointer: false # Key stays comparable in Go
+          description: "The pods that serve the key: its holder while it is `held`, and the pods of a shared pool whose share has it."
+          items: {$ref: "#/components/schemas/Pod"}
         reservedBy: {type: string, description: "namespace/pod of the request that reserves the key."}
         retiredReason: {type: string, description: "exited, slashed, withdrawn, foreign (third-party deposit), operator, exported, or restored (its deposit was lost after a restore)."}
         retiredDetail: {type: string, description: Details of the reason.}
@@ -3892,8 +3935,8 @@ components:
     Stake:
       type: object
       description: |
-        The deposit that was found on the chain for an adopted key. The cluster did not
-        make it, and makes none for this key. If it was found in the beacon state, `txHash` is
+        The deposit that was found on the chain for an adopted key, or for an `external` one.
+        The cluster did not make it, and makes none for this key. If it was found in the beacon state, `txHash` is
         all zeros, `blockNumber` is that of the state, and `amountGwei` is the effective balance
         once there is a validator.
       additionalProperties: false
@@ -3983,6 +4026,7 @@ components:
       properties:
         code: {type: string, description: "`seed-search`: search for deposits of the seed's keys; `account`: next nonce of a funding account; `liveness` (only in `/v1/restore`): the beacon node has not shown that no validator runs elsewhere."}
         detail: {type: string}
+        keysActive: {type: boolean, description: "With `liveness`: the chain shows that keys sign elsewhere, so waiting is not enough."}
     RestoreWord:
       type: object
       additionalProperties: false
@@ -4534,7 +4578,7 @@ components:
         files:
           type: array
           x-go-type-skip-optional-pointer: false # Backups stays comparable in Go
-          description: With `?files=true`, newest first.
+          description: With `?files=true` or `?allClusters=true`, newest first.
           items: {$ref: "#/components/schemas/BackupFile"}
         filesError: {type: string, description: "Why `files` is missing or incomplete."}
     BackupFile:
@@ -4545,6 +4589,10 @@ components:
         name: {type: string}
         madeAt: {type: string, format: date-time}
         keys: {type: array, items: {type: string}, description: IDs of key-encryption keys. A restore needs one of them.}
+        bytes: {type: integer, format: int64}
+        clusterId: {type: string, description: The cluster that made the backup.}
+        validatorKeys: {type: integer, format: int64, description: Number of validator keys in it.}
+        clouds: {type: integer, format: int64, description: Number of logical clouds in it.}
         error: {type: string, description: Why the file cannot be read.}
     RestoredBackup:
       type: object
@@ -5271,7 +5319,7 @@ components:
       properties:
         pools: {type: array, items: {$ref: "#/components/schemas/Pool"}, description: "Absent if there is only the pool `default`."}
         counts: {type: object, additionalProperties: {type: integer, format: int64}, description: "Keys by state."}
-        pods: {type: integer, description: "Pods that hold keys."}
+        pods: {type: integer, description: "Pods that hold keys or are in a shared pool."}
         waitingPods: {type: integer, description: "Pods with a pending request."}
         namespaces: {type: array, items: {$ref: "#/components/schemas/NamespaceFigures"}, description: "The 100 with the most keys, in that order."}
     NamespaceFigures:
@@ -5281,7 +5329,7 @@ components:
       properties:
         name: {type: string}
         pods: {type: integer}
-        keys: {type: integer, description: "Held keys."}
+        keys: {type: integer, description: "Distinct keys that its pods serve."}
     DepositFigures:
       type: object
       additionalProperties: false
@@ -5361,9 +5409,20 @@ components:
         hours: {type: array, items: {$ref: "#/components/schemas/ChainHour"}, description: "The 24 hours that day sums up, oldest first."}
         pools: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}, description: "In that epoch; absent if it ended more than four epochs ago."}
         pods: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}, description: "Likewise; up to 200, the worst first. Without a pod: shared keys, and those that none held for the whole epoch."}
+        poolDays: {type: array, items: {$ref: "#/components/schemas/PoolDay"}, description: "By name. Each hour counts up to 32 pools."}
         upcoming: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "In this epoch and the next."}
         missedProposals: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "The last 64 within 24 hours."}
         paidElsewhere: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "The last 64 blocks within 24 hours that paid another address than their pool's fee recipient."}
+    PoolDay:
+      type: object
+      additionalProperties: false
+      required: [pool, done, missed, missedByHour]
+      description: Attestations and proposals of a pool within 24 hours.
+      properties:
+        pool: {type: string}
+        done: {type: integer, format: int64}
+        missed: {type: integer, format: int64}
+        missedByHour: {type: array, items: {type: integer, format: int64}, description: "24 hours, up to the present one."}
     Confirmation:
       type: object
       additionalProperties: false

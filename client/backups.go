@@ -81,10 +81,19 @@ type RestoreWish = RestoreOptions
 func (c *Client) RestoreBackup(
 	ctx context.Context, w RestoreOptions, open func() (content io.ReadCloser, size int64, err error),
 ) (wire.RestoredBackup, error) {
-	q := call{
-		method: http.MethodPut, path: pathSnapshot, query: url.Values{}, contentType: backup.MediaType, wait: restoreWait,
-		once: true, stream: &stream{openBody: open},
-	}
+	return c.restore(ctx, w, call{method: http.MethodPut, path: pathSnapshot, contentType: backup.MediaType, stream: &stream{openBody: open}})
+}
+
+// RestoreStoredBackup is like [Client.RestoreBackup], but the leader reads the backup from its bucket or folder. The name is
+// one from [Client.StoredBackups].
+func (c *Client) RestoreStoredBackup(ctx context.Context, w RestoreOptions, name string) (wire.RestoredBackup, error) {
+	return c.restore(ctx, w, call{method: http.MethodPost, path: pathBackups + "/" + url.PathEscape(name) + "/restore"})
+}
+
+func (c *Client) restore(ctx context.Context, w RestoreOptions, q call) (wire.RestoredBackup, error) {
+	q.query = url.Values{}
+	q.wait = restoreWait
+	q.once = true
 	if w.ReplaceCluster != "" {
 		q.query.Set("replaceCluster", w.ReplaceCluster)
 	}
@@ -109,8 +118,17 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 
 // BackupsWithFiles is like Backups, but also lists the backup files and their key-encryption keys.
 func (c *Client) BackupsWithFiles(ctx context.Context) (wire.Backups, error) {
+	return c.listBackups(ctx, "files")
+}
+
+// StoredBackups is like BackupsWithFiles, but also lists the files that other clusters wrote to the bucket or folder.
+func (c *Client) StoredBackups(ctx context.Context) (wire.Backups, error) {
+	return c.listBackups(ctx, "allClusters")
+}
+
+func (c *Client) listBackups(ctx context.Context, flag string) (wire.Backups, error) {
 	const readTime = 20 * time.Second // This is the server's own time limit.
-	b, err := get[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups, query: url.Values{"files": {"true"}}, wait: readTime})
+	b, err := get[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups, query: url.Values{flag: {"true"}}, wait: readTime})
 	if err != nil {
 		return b, fmt.Errorf("list backups: %w", err)
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -117,12 +118,17 @@ func newTransport(config Config) (*http.Transport, error) {
 		return nil, err
 	}
 	secure := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots}
-	if config.CertFile != "" {
+	if len(config.Certificate) > 0 {
+		pair, err := tls.X509KeyPair(config.Certificate, config.Key)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrCertificate, err)
+		}
+		secure.Certificates = []tls.Certificate{pair}
+	} else if config.CertFile != "" {
 		secure.GetClientCertificate = config.certificateReader()
 	}
-	dialer := redial.New(net.Dialer{Timeout: config.DialTimeout, KeepAlive: 15 * time.Second})
 	return &http.Transport{
-		DialContext:         dialer.DialContext,
+		DialContext:         config.dialer(),
 		TLSClientConfig:     secure,
 		TLSHandshakeTimeout: config.DialTimeout,
 		ForceAttemptHTTP2:   true,
@@ -133,6 +139,17 @@ func newTransport(config Config) (*http.Transport, error) {
 		IdleConnTimeout:        time.Minute,
 		MaxResponseHeaderBytes: 64 << 10,
 	}, nil
+}
+
+func (c Config) dialer() func(ctx context.Context, network, address string) (net.Conn, error) {
+	if c.Dial == nil {
+		return redial.New(net.Dialer{Timeout: c.DialTimeout, KeepAlive: 15 * time.Second}).DialContext
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, c.DialTimeout)
+		defer cancel()
+		return c.Dial(ctx, network, address)
+	}
 }
 
 // readRoots returns the CAs in text, or else those in file. If both are empty, it returns nil, which selects the system's roots.

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"log/slog"
+	"net"
 	"time"
 )
 
@@ -25,6 +26,10 @@ type Config struct {
 	// client replaces its connections when the files change, because short-lived certificates expire. A client certificate
 	// requires that all Servers use https.
 	CertFile, KeyFile string
+	// Certificate and Key contain a client certificate and its private key directly, in PEM. They override CertFile and KeyFile.
+	Certificate, Key []byte
+	// Dial replaces direct TCP connections, such as by a tunnel. TLS runs over the connection that it returns. It may be nil.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// DialTimeout is the timeout for the TCP connection, and again for the TLS handshake. The default is 3 s.
 	DialTimeout time.Duration
 	// RequestTimeout is the timeout of one request to one server. The default is 10 s. A long-polling request gets its wait

@@ -16,7 +16,6 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/refusaltext"
 )
 
 // audience says which callers see an event. Admins without limits see all events. Other callers without limits see all
@@ -110,10 +109,7 @@ func eventOf(history string, a *fsmpb.Audit, hideDetail bool) wire.Event {
 	}
 	if !hideDetail {
 		e.By = a.GetCaller().GetName()
-		e.Detail = a.GetDetail()
-		if e.Refused != "" {
-			e.Detail = refusaltext.Of(e.Detail)
-		}
+		e.Detail = detailOf(a)
 	}
 	return e
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -72,6 +73,17 @@ func (c *Call) Node() Node { return c.server.cfg.Node }
 // Shares returns the component that distributes the keys of shared pools among pods. It is nil if the remote signer is
 // disabled.
 func (c *Call) Shares() *shares.Shares { return c.server.cfg.Shares }
+
+// PodsOf returns the pods that serve a key, as far as the caller sees them.
+func (c *Call) PodsOf(k *fsmpb.Key) []*fsmpb.Pod {
+	return slices.DeleteFunc(c.Shares().PodsOf(k), func(p *fsmpb.Pod) bool { return !c.Caller.Sees(p.GetNamespace(), p.GetName()) })
+}
+
+// Lists reports whether the caller's lists have a key. Besides its own keys, those are the shared keys that its pods serve. That
+// gives it no right to act on them.
+func (c *Call) Lists(k *fsmpb.Key) bool {
+	return c.Caller.SeesKey(k) || c.Caller.InPool(c.View.PoolOf(k)) && len(c.PodsOf(k)) > 0
+}
 
 // Log returns a logger that adds the request and its caller to every message.
 func (c *Call) Log() *slog.Logger {

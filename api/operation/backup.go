@@ -94,13 +94,19 @@ func (s *Service) getBackups(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	allClusters, err := c.Flag("allClusters")
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
 	w := wire.Backups{Node: c.Node().Status().NodeID}
 	if s.cfg.Backups == nil {
 		return httpserver.OK(w), nil
 	}
 	st := s.cfg.Backups()
 	w = BackupsOf(w.Node, st)
-	if withFiles {
+	if allClusters {
+		w.Files, w.FilesError = backupFiles(c.Context(), st.Store, schedule.AllClusters)
+	} else if withFiles {
 		w.Files, w.FilesError = backupFiles(c.Context(), st.Store, c.Node().View().Meta().GetClusterId())
 	}
 	return httpserver.OK(w), nil
@@ -131,7 +137,10 @@ func backupFiles(ctx context.Context, store schedule.Store, clusterID string) (_
 	}
 	list := make([]wire.BackupFile, len(files))
 	for i, f := range files {
-		list[i] = wire.BackupFile{Name: f.Name, MadeAt: f.MadeAt, Keys: f.Keys}
+		list[i] = wire.BackupFile{
+			Name: f.Name, MadeAt: f.MadeAt, Bytes: f.Bytes, Keys: f.Manifest.KeyIDs(),
+			ClusterID: f.Manifest.ClusterID, ValidatorKeys: f.Manifest.Counts.Keys, Clouds: f.Manifest.Counts.Clouds,
+		}
 		if f.Err != nil {
 			list[i].Error = f.Err.Error()
 		}

@@ -14,18 +14,37 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/restore"
+	"github.com/keysteward/keysteward/node/backup/schedule"
+	"github.com/keysteward/keysteward/node/seal"
 )
 
 // restoreTimeout is how long a restore may take after the last byte of the backup has been received.
 const restoreTimeout = time.Hour
 
-// putSnapshot restores a backup. Nothing changes before the whole file is received and checked.
+// putSnapshot restores the backup in the body of the request.
 func (s *Service) putSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	if media, _, err := mime.ParseMediaType(c.Request().Header.Get("Content-Type")); err != nil || media != backup.MediaType {
 		p := problem.New(problem.UnsupportedMedia, "expected Content-Type: %s", backup.MediaType)
 		p.Field = "Content-Type"
 		return httpserver.Answer{}, p
 	}
+	return s.restoreFrom(c, &deadlineReader{in: c.Request().Body, deadlines: http.NewResponseController(c.Response())})
+}
+
+// restoreStored restores a backup from the destination of the scheduled backups.
+func (s *Service) restoreStored(c *httpserver.Call) (httpserver.Answer, error) {
+	if s.cfg.Backups == nil {
+		return httpserver.Answer{}, problem.New(problem.NotFound,
+			"the leader has no bucket or folder with backups: start the servers with --backup-to and --backup-every")
+	}
+	_ = http.NewResponseController(c.Response()).SetReadDeadline(time.Time{})
+	in := schedule.Read(c.Context(), s.cfg.Backups().Store, c.Param("name"), stallTimeout)
+	defer func() { _ = in.Close() }()
+	return s.restoreFrom(c, in)
+}
+
+// restoreFrom changes nothing before the whole backup is received and checked.
+func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answer, error) {
 	force, err := c.Flag("forceOlder")
 	if err != nil {
 		return httpserver.Answer{}, err
@@ -34,14 +53,14 @@ func (s *Service) putSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	if s.cfg.Restorer == nil {
 		return httpserver.Answer{}, problem.New(problem.Internal, "this node cannot restore backups")
 	}
+	file, err := s.cfg.Restorer.Receive(c.Context(), s.cfg.Seal, in)
 	deadlines := http.NewResponseController(c.Response())
-	file, err := s.cfg.Restorer.Receive(c.Context(), s.cfg.Seal, &deadlineReader{in: c.Request().Body, deadlines: deadlines})
+	_ = deadlines.SetWriteDeadline(time.Now().Add(restoreTimeout))
 	if err != nil {
 		return httpserver.Answer{}, restoreProblem(err)
 	}
 	defer func() { _ = file.Close() }()
 	_ = deadlines.SetReadDeadline(time.Time{})
-	_ = deadlines.SetWriteDeadline(time.Now().Add(restoreTimeout))
 	// The checks below decide whether the present state may be discarded, so that state must be up to date.
 	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
@@ -73,6 +92,12 @@ func restoreProblem(err error) error {
 		kind problem.Kind
 		hint string // hint tells the caller what to do.
 	}{
+		{schedule.ErrMissing, problem.NotFound, ": see keysteward backup list"},
+		{schedule.ErrRead, problem.UnreadableBackup, ": repair the destination, or restore a copy of the file"},
+		{
+			seal.ErrKeyVersion, problem.ForeignBackup,
+			": allow that version of the key again in the key management service, or use a newer backup",
+		},
 		{backup.ErrNotABackup, problem.NotABackup, ""},
 		{backup.ErrNewer, problem.NewerBackup, ": restore it with the version that created it, or a newer one"},
 		{restore.ErrNewerState, problem.NewerBackup, ": restore it with the version that created it, or a newer one"},

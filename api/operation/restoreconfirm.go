@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,13 +10,14 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
 func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
 	r := restoreOf(c.View)
 	if check := s.cfg.CheckRestored; check != nil && r.Open {
 		if err := check(c.View, time.Now()); err != nil {
-			r.Missing = append(r.Missing, wire.RestoreMissing{Code: "liveness", Detail: err.Error()})
+			r.Missing = append(r.Missing, wire.RestoreMissing{Code: "liveness", Detail: err.Error(), KeysActive: errors.Is(err, beacon.ErrActive)})
 		}
 	}
 	return httpserver.OK(r), nil

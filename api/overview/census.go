@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 const (
@@ -50,8 +51,10 @@ type census struct {
 type namespaceCounts struct {
 	name              string
 	pods, waitingPods int
-	keys              [fsmpb.KeyState_KEY_STATE_SHARED + 1]uint64
-	deposits          [fsmpb.DepositState_DEPOSIT_STATE_FINAL]uint64
+	// served counts the distinct keys that the pods serve. keys has no shared keys, because several namespaces can serve one.
+	served   int
+	keys     [fsmpb.KeyState_KEY_STATE_SHARED + 1]uint64
+	deposits [fsmpb.DepositState_DEPOSIT_STATE_FINAL]uint64
 }
 
 const held = fsmpb.KeyState_KEY_STATE_HELD
@@ -61,18 +64,19 @@ func (c *census) outdated(view *fsm.View, now time.Time) bool {
 	return age >= time.Duration(c.rows-freeRows)*reusePerRow && (age >= censusLife || view.Meta().GetAppliedIndex() != c.index)
 }
 
-func takeCensus(view *fsm.View, now time.Time) *census {
+func takeCensus(view *fsm.View, all *shares.Shares, now time.Time) *census {
 	c := &census{
 		taken: now, index: view.Meta().GetAppliedIndex(), contradicted: make(map[uint32][]*fsmpb.Key),
 		namespaces: make(map[string]*namespaceCounts), projects: make(map[string]*wire.CloudFigures),
 	}
 	c.countAllocations(view)
+	c.countShares(view, all)
 	c.countRequests(view)
 	c.countClouds(view)
 	c.countUnconfirmedKeys(view)
 	c.checkKubernetesClusters(view)
 	c.byKeys = slices.SortedFunc(maps.Values(c.namespaces), func(a, b *namespaceCounts) int {
-		return cmp.Or(cmp.Compare(b.keys[held], a.keys[held]), cmp.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(b.served, a.served), cmp.Compare(a.name, b.name))
 	})
 	slices.SortStableFunc(c.found, func(a, b item) int { return a.since.Compare(b.since) })
 	c.rows += rowsPerItem * len(c.found)
@@ -103,11 +107,21 @@ func (c *census) countAllocations(view *fsm.View) {
 		if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD {
 			state = held
 			n.pods++
+			n.served += len(a.GetKeys())
 		}
 		n.keys[state] += uint64(len(a.GetKeys()))
 		if !restoring {
 			c.checkQuarantine(a)
 		}
+	}
+}
+
+func (c *census) countShares(view *fsm.View, all *shares.Shares) {
+	for m := range view.AllPoolPods() {
+		c.namespace(m.GetPod().GetNamespace()).pods++
+	}
+	for name, keys := range all.SharedByNamespace(view) {
+		c.namespace(name).served += keys
 	}
 }
 

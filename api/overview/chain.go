@@ -2,6 +2,7 @@ package overview
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -153,6 +154,7 @@ func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
 	d.Upcoming = proposals(s.chain.Upcoming, s.at)
 	d.MissedProposals = proposals(s.chain.Missed, first)
 	d.PaidElsewhere = proposals(s.mispaid(), first)
+	d.PoolDays = s.poolDays(c, first)
 	if !c.Limited() {
 		s.addDay(&d, first)
 	}
@@ -160,6 +162,28 @@ func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
 }
 
 const hoursOfDay = 24
+
+// poolDays sums up the hours from first on for each pool of the caller.
+func (s *snapshot) poolDays(c *access.Caller, first time.Time) []wire.PoolDay {
+	days := map[string]wire.PoolDay{}
+	for _, h := range s.chain.Hours {
+		i := int(h.Start.Sub(first) / time.Hour)
+		for pool, counts := range h.Pools {
+			if i < 0 || i >= hoursOfDay || !c.HasPool(pool) {
+				continue
+			}
+			day, known := days[pool]
+			if !known {
+				day = wire.PoolDay{Pool: pool, MissedByHour: make([]int64, hoursOfDay)}
+			}
+			day.Done += counts.Done
+			day.Missed += counts.Missed
+			day.MissedByHour[i] = counts.Missed
+			days[pool] = day
+		}
+	}
+	return slices.SortedFunc(maps.Values(days), func(a, b wire.PoolDay) int { return cmp.Compare(a.Pool, b.Pool) })
+}
 
 // addDay adds the totals of the hours from first on, and says which period they cover.
 func (s *snapshot) addDay(d *wire.ChainDuties, first time.Time) {

@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 const maxNamespaces = 100
@@ -61,7 +62,7 @@ func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigu
 		k.Pods += n.pods
 		k.WaitingPods += n.waitingPods
 		if n.pods > 0 && len(k.Namespaces) < maxNamespaces {
-			k.Namespaces = append(k.Namespaces, wire.NamespaceFigures{Name: n.name, Pods: n.pods, Keys: int(httpserver.Int(n.keys[held]))})
+			k.Namespaces = append(k.Namespaces, wire.NamespaceFigures{Name: n.name, Pods: n.pods, Keys: n.served})
 		}
 	}
 	for _, n := range d.Counts {
@@ -80,9 +81,6 @@ func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools [
 	if len(pools) == 1 && pools[0].Name == fsm.DefaultPool {
 		k.Pools = nil
 	}
-	for _, pool := range pools {
-		k.Pods += len(pool.Pods)
-	}
 	if len(caller.Pools) == 0 {
 		return
 	}
@@ -100,6 +98,34 @@ func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools [
 		if caller.Sees(r.GetPod().GetNamespace(), r.GetPod().GetName()) {
 			k.WaitingPods++
 		}
+	}
+}
+
+// addShares counts what the scan of the state cannot attribute to a limited caller: the shared keys that its pods serve, and the
+// pods of its pools.
+func addShares(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, all *shares.Shares) {
+	if !caller.Limited() {
+		return
+	}
+	shared := map[string]bool{}
+	for m := range view.AllPoolPods() {
+		if !caller.Sees(m.GetPod().GetNamespace(), m.GetPod().GetName()) {
+			continue
+		}
+		if len(caller.Pools) > 0 {
+			k.Pods++
+		}
+		if caller.HasPool(view.PoolName(m.GetPool())) {
+			continue
+		}
+		for _, key := range all.Of(m) {
+			if view.Key(key).GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
+				shared[string(key)] = true
+			}
+		}
+	}
+	if len(shared) > 0 {
+		k.Counts[string(wire.KeyStateShared)] += int64(len(shared))
 	}
 }
 

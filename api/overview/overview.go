@@ -33,6 +33,8 @@ type Config struct {
 	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
 	// Gate knows the credentials: which of them expire, and which can take keys from several pools.
 	Gate *access.Gate
+	// LearnBackup is told of the newest scheduled backup that each member knows of.
+	LearnBackup func(wire.ScheduledBackup)
 	// MaxExitsPerDay is the daily limit of exits for each pool. 0 means no limit.
 	MaxExitsPerDay uint32
 	// Genesis is the start of the beacon chain, and Epoch is the length of an epoch.
@@ -77,6 +79,9 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 		cfg.Reports.collected = func() {
 			for _, r := range cfg.Reports.all() {
 				cfg.Gate.LearnUses(r.Uses.Tokens)
+				if cfg.LearnBackup != nil {
+					cfg.LearnBackup(r.Backups.Last)
+				}
 			}
 			s.snapshot(0)
 		}
@@ -109,7 +114,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	status := s.node.Status()
 	next := &snapshot{census: s.last.census, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all()}
 	if next.outdated(view, now) {
-		next.census = takeCensus(view, now)
+		next.census = takeCensus(view, s.shares, now)
 	}
 	s.history.read(view, now)
 	watched := s.watchChain(next, view)
@@ -118,7 +123,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.tokens = s.cfg.Gate.ExpiringTokens(view, now)
 	next.items = s.due(now, slices.Concat(
 		next.leaderItems(status), next.memberItems(), next.backupItems(), restoreItems(view),
-		next.depositItems(view), next.conflictItems(), next.refusalItems(), next.unconfirmedItems(), s.history.events,
+		next.depositItems(view), next.conflictItems(), next.refusalItems(view, s.cfg.Epoch), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view), slashedItems(view), next.beaconItems(),
 		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
 		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(), next.clientCertificateItems(),
@@ -150,6 +155,7 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	o.Keys, o.Deposits = last.keyFigures(view, &c)
 	if s.cfg.Pools != nil && (view.PoolByID(1) != nil || len(c.Pools) > 0) {
 		addPools(&o.Keys, view, &c, s.cfg.Pools(view, c, s.shares, last.coverage()))
+		addShares(&o.Keys, view, &c, s.shares)
 	}
 	o.SigningRefusals = slices.DeleteFunc(last.refusals(), func(r wire.SigningRefusals) bool { return !c.Sees(r.Namespace, r.Pod) })
 	o.ChainDuties = last.chainDuties(&c)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -48,9 +49,26 @@ var refusalGraces = map[string]time.Duration{
 	"too-many-reports": conflictGrace, "too-many-changes": conflictGrace,
 }
 
-func (s *snapshot) refusalItems() (items []item) {
+// isOver reports whether the cause of refusals has ended, or has its own item.
+func (s *snapshot) isOver(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
+	duringRestore := view.RestoreOpen() || r.Last.UnixMilli() < view.Meta().GetRestore().GetConfirmedWallMs()
+	quiet := s.at.Sub(r.Last)
+	// A client that is still affected is refused again at its next attestation, which is less than two epochs later.
+	cured := epoch > 0 && quiet > max(2*epoch, conflictGrace)
+	switch r.Reason {
+	case "fee-recipient": // A client repeats its registrations only now and then.
+		return false
+	case "no-share": // A proxy reports every second.
+		return duringRestore || quiet > conflictGrace
+	case "not-in-share", "unknown-key", "unauthenticated":
+		return duringRestore || cured
+	}
+	return cured
+}
+
+func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []item) {
 	for _, r := range s.refusals() {
-		if grace, needs := refusalGraces[r.Reason]; !needs || r.Last.Sub(r.First) < grace {
+		if grace, needs := refusalGraces[r.Reason]; !needs || r.Last.Sub(r.First) < grace || s.isOver(view, r, epoch) {
 			continue
 		}
 		it := podItem("signing-failed", &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod}, r.First)

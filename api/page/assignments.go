@@ -3,7 +3,6 @@ package page
 import (
 	"cmp"
 	"encoding/hex"
-	"maps"
 	"slices"
 	"strings"
 
@@ -33,13 +32,35 @@ type assignmentList struct {
 type group struct {
 	Name                string
 	Pods, Keys, Waiting int
+	// counted has the keys of named pools, because only those can be in several pods.
+	counted map[string]bool
+}
+
+func (g *group) countKeys(p pod) {
+	if p.holding.Pool == 0 {
+		g.Keys += len(p.holding.Keys)
+		return
+	}
+	for _, key := range p.holding.Keys {
+		if !g.counted[string(key)] {
+			g.counted[string(key)] = true
+			g.Keys++
+		}
+	}
+}
+
+func namespacesOf(sorted []pod) (names []string) {
+	for _, p := range sorted {
+		names = append(names, p.GetNamespace())
+	}
+	return slices.Compact(names)
 }
 
 func (v *visit) assignments() (any, error) {
 	s := v.search()
 	visible := s.visiblePods()
 	named := s.namedKeys()
-	list := &assignmentList{Namespaces: slices.Sorted(maps.Keys(groupsOf(visible)))}
+	list := &assignmentList{Namespaces: namespacesOf(visible)}
 	if v.Param("by") != "key" {
 		// If the search matches keys but no pods, the keys are listed instead.
 		if pods := s.pods(visible, named); len(pods) > 0 || len(named) == 0 {
@@ -66,11 +87,11 @@ func groupsOf(pods []pod) map[string]*group {
 	for _, p := range pods {
 		g := groups[p.GetNamespace()]
 		if g == nil {
-			g = &group{Name: p.GetNamespace()}
+			g = &group{Name: p.GetNamespace(), counted: map[string]bool{}}
 			groups[g.Name] = g
 		}
 		g.Pods++
-		g.Keys += len(p.allocation.GetKeys())
+		g.countKeys(p)
 		if p.request != nil {
 			g.Waiting++
 		}
@@ -91,7 +112,7 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 			pods = pods[:i]
 			break
 		}
-		keys += len(p.allocation.GetKeys())
+		keys += len(p.holding.Keys)
 	}
 	open := v.openPods(s, pods, keys)
 	for _, p := range pods {

@@ -3,6 +3,7 @@ package page
 import (
 	"encoding/json"
 	"strconv"
+	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
 )
@@ -28,6 +29,16 @@ func (v *visit) ChainChart() (string, error) {
 	for _, h := range v.ChainDuties.Hours {
 		times = append(times, float64(h.Start.Unix()))
 		missed = append(missed, float64(h.Counts.MissedAttestations+h.Counts.MissedProposals))
+	}
+	return chartData(times, missed)
+}
+
+func (v *visit) PoolChart(day wire.PoolDay) (string, error) {
+	var times, missed []float64
+	for i, n := range day.MissedByHour {
+		start := v.At.Truncate(time.Hour).Add(time.Duration(i+1-len(day.MissedByHour)) * time.Hour)
+		times = append(times, float64(start.Unix()))
+		missed = append(missed, float64(n))
 	}
 	return chartData(times, missed)
 }

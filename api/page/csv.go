@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"encoding/csv"
 	"io"
 	"net/http"
@@ -11,8 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// downloadCSV sends all keys that match the search as CSV, without pagination. A key of a shared pool gets one line for each
-// pod that uses it.
+// downloadCSV sends all keys that match the search as CSV, without pagination.
 func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	v := s.newVisit(c)
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
@@ -24,13 +24,14 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 		}
 		_ = w.Write([]string{ // A failure is reported later by w.Error.
 			"pubkey", "state", "namespace", "pod", "node", "validator_index", "validator_status", "effective_balance_gwei", "last_signed_epoch",
-			"pool",
+			"pool", "pods",
 		})
 		for k := range found.keys(found.visiblePods(), found.namedKeys(), nil) {
-			for _, pod := range v.owners(k) {
-				if (!waiting || k.GetReservedBy() != "") && w.Write(v.csvRecord(k, pod)) != nil {
-					return w.Error()
-				}
+			if waiting && k.GetReservedBy() == "" {
+				continue
+			}
+			if err := w.Write(v.csvRecord(k)); err != nil {
+				return err
 			}
 		}
 		w.Flush()
@@ -40,8 +41,16 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	return a, nil
 }
 
-func (v *visit) csvRecord(k *fsmpb.Key, pod string) []string {
-	namespace, name, _ := strings.Cut(pod, "/")
+func (v *visit) csvRecord(k *fsmpb.Key) []string {
+	var pods []string
+	for _, p := range v.call.PodsOf(k) {
+		pods = append(pods, podName(p))
+	}
+	namespace, name, _ := strings.Cut(cmp.Or(v.podsOf(k)...), "/")
+	node := v.state.Allocation(namespace, name).GetNode()
+	for m := range v.state.PoolPodsNamed(namespace, name) {
+		node = m.GetNode()
+	}
 	var index, balance, signed string
 	if k.GetValidatorStatus() != "" {
 		index = strconv.FormatUint(k.GetValidatorIndex(), 10)
@@ -51,8 +60,8 @@ func (v *visit) csvRecord(k *fsmpb.Key, pod string) []string {
 		signed = strconv.FormatInt(epoch, 10)
 	}
 	record := []string{
-		httpserver.Hex(k.GetPubkey()), keyStates[k.GetState()].filter, namespace, name, v.state.Allocation(namespace, name).GetNode(),
-		index, k.GetValidatorStatus(), balance, signed, v.state.PoolOf(k),
+		httpserver.Hex(k.GetPubkey()), keyStates[k.GetState()].filter, namespace, name, node,
+		index, k.GetValidatorStatus(), balance, signed, v.state.PoolOf(k), strings.Join(pods, " "),
 	}
 	for i, field := range record {
 		if strings.IndexAny(field, "=+-@\t\r") == 0 { // A spreadsheet would run such a field as a formula.

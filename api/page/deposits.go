@@ -25,6 +25,7 @@ type depositList struct {
 type depositRow struct {
 	Pubkey, Pod, Fee, Waits, Transaction, Explorer string
 	Attempts                                       int
+	Shared                                         bool
 	Steps                                          []step
 	Replaced                                       time.Time
 }
@@ -84,6 +85,7 @@ func (v *visit) depositRow(d *fsmpb.Deposit) depositRow {
 	times := v.cfg.Events.DepositSteps(v.state, d.GetPubkey())
 	row := depositRow{
 		Pubkey: httpserver.Hex(d.GetPubkey()), Pod: owner(k), Attempts: len(d.GetAttempts()) + len(d.GetLosses()), Replaced: times.Replaced,
+		Shared: k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED,
 		Steps: []step{
 			{Name: "Planned", At: times.Planned},
 			{Name: "Signed", At: times.Signed},

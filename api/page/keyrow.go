@@ -7,33 +7,39 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 type keyRow struct {
-	Pubkey, Pod, Pool, Detail                   string
+	Pods                                        []string
+	Pubkey, Pool, Detail                        string
 	Status                                      status
 	Index, Validator, Explorer, Balance, Signed string
 	MayRetire, MayPause                         bool
 }
 
-var keyStates = [...]struct{ shape, filter string }{
-	fsmpb.KeyState_KEY_STATE_GENERATED:  {"wait", "generated"},
-	fsmpb.KeyState_KEY_STATE_DEPOSITING: {"wait", "depositing"},
-	fsmpb.KeyState_KEY_STATE_FREE:       {"", "free"},
-	fsmpb.KeyState_KEY_STATE_HELD:       {"", "assigned"},
-	fsmpb.KeyState_KEY_STATE_RESTING:    {"wait", "quarantined"},
-	fsmpb.KeyState_KEY_STATE_RETIRED:    {"", "retired"},
-	fsmpb.KeyState_KEY_STATE_OFFERED:    {"wait", "offered"},
-	fsmpb.KeyState_KEY_STATE_SHARED:     {"", "shared"},
+var keyStates = [...]struct {
+	shape, filter string
+	inAPI         wire.KeyState
+}{
+	fsmpb.KeyState_KEY_STATE_GENERATED:  {"wait", "generated", wire.KeyStateGenerated},
+	fsmpb.KeyState_KEY_STATE_DEPOSITING: {"wait", "depositing", wire.KeyStateDepositing},
+	fsmpb.KeyState_KEY_STATE_FREE:       {"", "free", wire.KeyStateFree},
+	fsmpb.KeyState_KEY_STATE_HELD:       {"", "assigned", wire.KeyStateHeld},
+	fsmpb.KeyState_KEY_STATE_RESTING:    {"wait", "quarantined", wire.KeyStateResting},
+	fsmpb.KeyState_KEY_STATE_RETIRED:    {"", "retired", wire.KeyStateRetired},
+	fsmpb.KeyState_KEY_STATE_OFFERED:    {"wait", "offered", wire.KeyStateOffered},
+	fsmpb.KeyState_KEY_STATE_SHARED:     {"", "shared", wire.KeyStateShared},
 }
 
 func (v *visit) keyRow(k *fsmpb.Key) keyRow {
+	pods := v.podsOf(k)
 	k = v.shown(k)
 	state := keyStates[k.GetState()]
 	row := keyRow{
-		Pubkey: httpserver.Hex(k.GetPubkey()), Pod: v.owners(k)[0], Pool: v.poolLabel(fsm.PoolID(k)),
+		Pubkey: httpserver.Hex(k.GetPubkey()), Pods: pods, Pool: v.poolLabel(fsm.PoolID(k)),
 		Status:    status{state.shape, capital(state.filter)},
 		Detail:    strings.TrimSuffix(k.GetRetiredReason()+": "+k.GetRetiredDetail(), ": "),
 		Validator: validatorStatus(k.GetValidatorStatus()), Balance: billions(k.GetEffectiveBalanceGwei()),
@@ -48,16 +54,13 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 	return row
 }
 
-// owners returns the names of the pods that use a key. That is the key's holder or, in a shared pool, all pods that the key
-// is assigned to. If no pod uses the key, the result is a single empty name.
-func (v *visit) owners(k *fsmpb.Key) (names []string) {
-	for _, p := range v.call.Shares().PodsOf(k) {
-		if k.GetHolder() == nil && v.call.Caller.Sees(p.GetNamespace(), p.GetName()) {
-			names = append(names, podName(p))
-		}
+// podsOf returns the names of the pods that serve a key, or else that of the pod for which it is quarantined or reserved.
+func (v *visit) podsOf(k *fsmpb.Key) (names []string) {
+	for _, p := range v.call.PodsOf(k) {
+		names = append(names, podName(p))
 	}
-	if names == nil {
-		return []string{owner(k)}
+	if name := owner(k); names == nil && name != "" {
+		return []string{name}
 	}
 	return names
 }

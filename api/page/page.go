@@ -24,6 +24,8 @@ type Config struct {
 	Overview   *overview.Service
 	Events     *events.Service
 	Validators validators.Config
+	// WithoutClouds hides logical clouds.
+	WithoutClouds bool
 }
 
 // Service has the handlers of the page.

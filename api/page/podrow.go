@@ -11,7 +11,6 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 type podRow struct {
@@ -33,28 +32,25 @@ type podRow struct {
 }
 
 func (v *visit) podRow(s *search, p pod, open bool) podRow {
-	a := p.allocation
+	h := p.holding
 	row := podRow{
-		Name: p.GetName(), FullName: podName(p.Pod), UID: p.GetUid(), Node: a.GetNode(), Status: podStatus(p), Open: open,
-		Signs: "Keystores", Since: httpserver.Time(cmp.Or(a.GetSinceWallMs(), p.request.GetSinceWallMs())),
+		Name: p.GetName(), FullName: podName(p.Pod), UID: p.GetUid(), Node: h.Node, Status: podStatus(p), Open: open,
+		Signs: "Keystores", Since: httpserver.Time(cmp.Or(h.SinceWallMs, p.request.GetSinceWallMs())),
 	}
-	if a.GetRemote() || a == nil && p.request.GetRemote() {
+	if h.Remote || h.Pod == nil && p.request.GetRemote() {
 		row.Signs = "Remote signer"
 	}
 	row.Pool = v.poolLabel(p.pool())
-	if shares.IsShare(a) {
-		row.Status = poolPodStatus[fsm.PoolPodState(v.state.PoolPod(p.Pod))]
-	}
 	v.showSigning(&row, p)
 	var balance uint64
 	epoch := int64(-1)
 	statuses := make(map[string]int)
 	all := s.namesPod(p)
-	for _, pubkey := range a.GetKeys() {
+	for _, pubkey := range h.Keys {
 		k := v.shown(v.state.Key(pubkey))
 		balance += k.GetEffectiveBalanceGwei()
 		statuses[k.GetValidatorStatus()]++
-		if a.GetRemote() {
+		if h.Remote {
 			epoch = max(epoch, v.signedEpoch(pubkey))
 		}
 		if open && len(row.Keys) < pageRows && (all || s.namesKey(k)) {
@@ -65,7 +61,7 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	row.Balance = billions(balance)
 	row.Signed = v.epochText(epoch)
 	if open {
-		row.More = len(a.GetKeys()) - len(row.Keys)
+		row.More = len(h.Keys) - len(row.Keys)
 		v.explain(&row, p)
 	}
 	return row
@@ -76,7 +72,9 @@ var poolPodStatus = map[string]status{
 }
 
 func podStatus(p pod) status {
-	switch a := p.allocation; {
+	switch a := p.holding.Allocation; {
+	case p.holding.PoolPod != nil:
+		return poolPodStatus[fsm.PoolPodState(p.holding.PoolPod)]
 	case p.is("quarantined") && a.GetProof() == nil:
 		return status{"warn", "Quarantined"}
 	case p.is("quarantined"):
@@ -90,13 +88,13 @@ func podStatus(p pod) status {
 }
 
 func (v *visit) explain(row *podRow, p pod) {
-	a := p.allocation
+	a := p.holding.Allocation
 	switch {
-	case a == nil:
-	case shares.IsShare(a):
+	case p.holding.PoolPod != nil:
 		row.Holding = "The pods of the pool divide its keys, and the cluster signs for them. A pod keeps its keys until others serve them. " +
 			"The keys of a failed pod, which is paused or does not attest, are given to others as well."
 		return
+	case a == nil:
 	case p.is("quarantined"):
 		row.Holding = "Quarantined until " + validators.RestsUntil(v.state.Meta(), a) + "."
 	case a.GetRemote():

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -20,8 +19,7 @@ import (
 // search selects pods and keys by the parameters q, ns, pool and state.
 type search struct {
 	state                         *fsm.View
-	caller                        access.Caller
-	shares                        *shares.Shares
+	call                          *httpserver.Call
 	text, namespace, pool, status string
 	// digits is the search text as a hexadecimal prefix of a public key. It is empty if the text is not such a prefix.
 	digits []byte
@@ -35,7 +33,7 @@ var keyStart = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:â€
 
 func (v *visit) search() *search {
 	s := &search{
-		state: v.state, caller: v.call.Caller, shares: v.call.Shares(), pool: v.Param("pool"), index: -1,
+		state: v.state, call: v.call, pool: v.Param("pool"), index: -1,
 		text: strings.ToLower(strings.TrimSpace(v.Param("q"))), namespace: v.Param("ns"), status: v.Param("state"),
 	}
 	if m := keyStart.FindStringSubmatch(s.text); m != nil {
@@ -47,12 +45,13 @@ func (v *visit) search() *search {
 	return s
 }
 
-// pod is a pod that has an allocation, a pending request, or both.
+// pod is a pod that has keys, a pending request, or both.
 type pod struct {
 	*fsmpb.Pod
 
-	allocation *fsmpb.Allocation
-	request    *fsmpb.Request
+	// holding is zero if the pod only waits.
+	holding shares.Holding
+	request *fsmpb.Request
 }
 
 func podName(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }
@@ -74,14 +73,16 @@ func withoutOrdinal(name string) string {
 	return name
 }
 
-func (p pod) pool() uint32 { return cmp.Or(p.allocation.GetPool(), p.request.GetPool()) }
+func (p pod) pool() uint32 { return cmp.Or(p.holding.Pool, p.request.GetPool()) }
 
 func (p pod) is(state string) bool {
 	switch state {
 	case "assigned":
-		return p.allocation.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+		return p.holding.Serves() && p.holding.PoolPod == nil
+	case "shared":
+		return p.holding.PoolPod != nil
 	case "quarantined":
-		return p.allocation.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING
+		return p.holding.Allocation.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING
 	case "waiting":
 		return p.request != nil
 	}
@@ -91,13 +92,13 @@ func (p pod) is(state string) bool {
 // visiblePods returns the pods that the caller sees, sorted by namespace and name.
 func (s *search) visiblePods() []pod {
 	var all []pod
-	for a := range s.shares.Holdings(s.state) {
-		all = append(all, pod{Pod: a.GetPod(), allocation: a})
+	for h := range s.call.Shares().Holdings(s.state) {
+		all = append(all, pod{Pod: h.Pod, holding: h})
 	}
 	slices.SortFunc(all, pod.compare)
 	holders := len(all)
 	for r := range s.state.Requests() {
-		if s.caller.Role == "" { // Anonymous callers see no pending requests.
+		if s.call.Caller.Role == "" { // Anonymous callers see no pending requests.
 			break
 		}
 		waiting := pod{Pod: r.GetPod(), request: r}
@@ -108,7 +109,7 @@ func (s *search) visiblePods() []pod {
 		}
 	}
 	slices.SortFunc(all, pod.compare)
-	return slices.DeleteFunc(all, func(p pod) bool { return !s.caller.Sees(p.GetNamespace(), p.GetName()) })
+	return slices.DeleteFunc(all, func(p pod) bool { return !s.call.Caller.Sees(p.GetNamespace(), p.GetName()) })
 }
 
 func (s *search) inNamespace(namespace string) bool {
@@ -119,7 +120,7 @@ func (s *search) inPool(id uint32) bool { return s.pool == "" || s.pool == s.sta
 
 func (s *search) namesPod(p pod) bool {
 	return s.text == "" || strings.Contains(podName(p.Pod), s.text) || strings.EqualFold(p.GetUid(), s.text) ||
-		strings.Contains(strings.ToLower(p.allocation.GetNode()), s.text)
+		strings.Contains(strings.ToLower(p.holding.Node), s.text)
 }
 
 func (s *search) startsKey(pubkey []byte) bool {
@@ -161,7 +162,7 @@ func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
 	owners := make(map[string]bool)
 	for _, k := range named {
 		owners[owner(k)] = true
-		for _, p := range s.shares.PodsOf(k) {
+		for _, p := range s.call.PodsOf(k) {
 			owners[podName(p)] = true
 		}
 	}
@@ -185,9 +186,9 @@ func (s *search) keys(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*
 	}
 }
 
-// sees reports whether the caller sees a key. An anonymous caller sees only keys that have a holder.
+// sees reports whether the caller sees a key. An anonymous caller sees only keys that a pod has.
 func (s *search) sees(k *fsmpb.Key) bool {
-	return s.caller.SeesKey(k) && (s.caller.Role != "" || k.GetHolder() != nil)
+	return s.call.Lists(k) && (s.call.Caller.Role != "" || k.GetHolder() != nil || len(s.call.PodsOf(k)) > 0)
 }
 
 // keysOf iterates over the keys that match the search text, and over the keys of the pods that match it.
@@ -205,10 +206,13 @@ func (s *search) keysOf(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq
 	for _, k := range named {
 		namespace, _, _ := strings.Cut(owner(k), "/")
 		add(namespace, k.GetPubkey())
+		for _, p := range s.call.PodsOf(k) {
+			add(p.GetNamespace(), k.GetPubkey())
+		}
 	}
 	for _, p := range visible {
 		if s.namesPod(p) {
-			add(p.GetNamespace(), p.allocation.GetKeys()...)
+			add(p.GetNamespace(), p.holding.Keys...)
 			add(p.GetNamespace(), p.request.GetReserved()...)
 		}
 	}

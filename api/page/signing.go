@@ -11,7 +11,7 @@ import (
 // showSigning adds two things to a pod's table row: whether its signing is paused, and how it performed its duties according
 // to the chain.
 func (v *visit) showSigning(row *podRow, p pod) {
-	if !v.SignedIn() || p.allocation.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {
+	if !v.SignedIn() || !p.holding.Serves() {
 		return
 	}
 	d := v.ChainDuties
@@ -31,12 +31,12 @@ func (v *visit) showSigning(row *podRow, p pod) {
 			break
 		}
 	}
-	if !p.allocation.GetRemote() || len(p.allocation.GetKeys()) == 0 { // A pod's share of a shared pool can be empty.
+	if !p.holding.Remote || len(p.holding.Keys) == 0 { // A pod's share of a shared pool can be empty.
 		return
 	}
 	row.MayPause = v.May("pause")
 	// Skip the first pause target. It is the key itself, and a paused key does not mean that the pod is paused.
-	for _, t := range v.state.TargetsOf(p.Pod, v.state.Key(p.allocation.GetKeys()[0]))[1:] {
+	for _, t := range v.state.TargetsOf(p.Pod, v.state.Key(p.holding.Keys[0]))[1:] {
 		if v.state.Pause(t) != nil {
 			row.Status = status{"warn", "Paused"}
 			row.MayPause = false

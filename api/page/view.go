@@ -30,14 +30,22 @@ type view struct {
 
 const allAreas = "keys deposits clouds cluster"
 
-var views = []view{
+var allViews = []view{
 	{"overview", "Overview", home, "", allAreas, nil},
 	{"assignments", "Assignments", "/assignments", wire.AreaKeys, "keys deposits cluster", (*visit).assignments},
+	{"pools", "Pools", "/ui/pools", wire.AreaKeys, "keys deposits cluster", (*visit).pools},
 	{"deposits", "Deposits", "/ui/deposits", wire.AreaDeposits, "keys deposits cluster", (*visit).deposits},
 	{"clouds", "Clouds", "/ui/clouds", wire.AreaClouds, "clouds cluster", (*visit).clouds},
 	{"cluster", "Cluster", "/ui/cluster", wire.AreaCluster, "cluster", (*visit).cluster},
 	{"activity", "Activity", "/ui/activity", "", allAreas, (*visit).activity},
 }
+
+func (s *Service) views() []view {
+	return slices.DeleteFunc(slices.Clone(allViews), func(v view) bool { return v.Area == wire.AreaClouds && !s.HasClouds() })
+}
+
+// HasClouds reports whether logical clouds are turned on.
+func (s *Service) HasClouds() bool { return !s.cfg.WithoutClouds }
 
 // visit represents one request for a view. It is also the data that the view's template is executed with.
 type visit struct {
@@ -64,6 +72,7 @@ type document struct {
 const refreshHeader = "X-Keysteward-Refresh"
 
 func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, error) {
+	views := s.views()
 	i := slices.IndexFunc(views, func(v view) bool { return v.Name == name })
 	if i < 0 {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "no such view")
@@ -91,7 +100,7 @@ func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, erro
 func (s *Service) newVisit(c *httpserver.Call) *visit {
 	v := &visit{Overview: s.cfg.Overview.Overview(c.Caller), Service: s, call: c, state: c.View}
 	if !v.SignedIn() { // --assignments-public makes only the assignments public, not the other figures.
-		held := wire.KeyFigures{Pods: v.Keys.Pods, Counts: map[string]int64{"held": v.Keys.Counts["held"]}}
+		held := wire.KeyFigures{Pods: v.Keys.Pods, Counts: map[string]int64{"held": v.Keys.Counts["held"], "shared": v.Keys.Counts["shared"]}}
 		v.Overview = wire.Overview{At: v.At, Network: v.Network, Keys: held, Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader}}
 	}
 	v.AgeMs = c.AgeMs
@@ -124,6 +133,19 @@ func (v *visit) May(name string) bool     { return action.Offered(name, v.call.C
 func (v *visit) Param(name string) string { return v.call.Query.Get(name) }
 func (v *visit) LastEvent() string        { return events.LastID(v.state) }
 func (v *visit) RestoreOpen() bool        { return v.state.RestoreOpen() }
+
+// KeysInUse counts the keys that are assigned to a pod or shared.
+func (v *visit) KeysInUse() int64 { return v.Keys.Counts["held"] + v.Keys.Counts["shared"] }
+
+// IsEmpty reports whether the cluster has neither keys nor logical clouds yet.
+func (v *visit) IsEmpty() bool {
+	for _, n := range v.Keys.Counts {
+		if n > 0 {
+			return false
+		}
+	}
+	return !v.Limited() && v.Clouds.Kubeconfigs == 0 && v.Keys.WaitingPods == 0
+}
 
 // staleAfter is how long a node may be out of contact with the leader before the page marks its data as stale. A change of
 // leader usually takes less time. live.js has the same value.

@@ -97,6 +97,7 @@ var routeRights = map[string]rights{
 	"GET /v1/cluster":                              {"admin operator viewer", shown, shown},
 	"GET /v1/snapshot":                             {"admin", nothing, nothing},
 	"PUT /v1/snapshot":                             {"admin", nothing, nothing},
+	"POST /v1/backups/{name}/restore":              {"admin", nothing, nothing},
 	"GET /v1/backups":                              {"admin operator viewer", nothing, nothing},
 	"POST /v1/cluster/members":                     {"admin", nothing, nothing},
 	"DELETE /v1/cluster/members/{id}":              {"admin", nothing, nothing},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -394,4 +395,16 @@ func TestListsAreArrays(t *testing.T) {
 		names = append(names, p.Metadata.Name)
 	}
 	require.Equal(t, []string{"B", "a", "b", "c"}, names)
+}
+
+func TestLogicalCloudsCanBeTurnedOff(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	page := func() string { return h.get("/ui/overview", header("Accept", "text/html")).Body.String() }
+	require.Contains(t, page(), "/ui/clouds")
+	h.change(func(c *api.Config) { c.WithoutClouds = true })
+	refused := h.do(access.RoleAdmin, http.MethodPost, "/v2/projects", `{"metadata":{"name":"p"}}`)
+	require.Contains(t, requireProblem(t, refused, http.StatusNotFound, problem.TurnedOff, "").Detail, "--logical-clouds off")
+	require.NotContains(t, page(), "/ui/clouds")
+	h.held("web", "u1", 1)
 }

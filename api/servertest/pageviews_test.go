@@ -17,7 +17,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-var pageViews = []string{"/ui/overview", "/assignments", "/assignments?by=key", "/ui/deposits", "/ui/clouds", "/ui/cluster", "/ui/activity"}
+var pageViews = []string{
+	"/ui/overview", "/assignments", "/assignments?by=key", "/ui/pools", "/ui/deposits", "/ui/clouds", "/ui/cluster", "/ui/activity",
+}
 
 func (h *harness) pageText(target string, options ...requestOption) string {
 	h.Helper()
@@ -115,7 +117,7 @@ func TestPageSearch(t *testing.T) {
 	}
 	require.Equal(t, []string{free.Keys[0][2:18]}, h.pageRows("key", "/assignments?q="+free.Keys[0]), "a key without a pod")
 	_, lines, _ := strings.Cut(h.get("/assignments.csv?q=4711").Body.String(), "\n")
-	require.Equal(t, key+",assigned,default,teku,'=Worker(),4711,active_ongoing,32000000000,,default\n", lines)
+	require.Equal(t, key+",assigned,default,teku,'=Worker(),4711,active_ongoing,32000000000,,default,default/teku\n", lines)
 	for _, target := range []string{
 		"/assignments?q=teku", "/ui/activity?after=-1", "/ui/assignments?by=key&after=x", "/ui/clouds?q=" + strings.Repeat("a", 9000),
 	} {

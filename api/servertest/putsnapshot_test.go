@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,6 +23,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/restore"
+	"github.com/keysteward/keysteward/node/backup/schedule"
 	"github.com/keysteward/keysteward/node/seal"
 )
 
@@ -207,4 +210,36 @@ type untouched struct {
 func (u *untouched) Read([]byte) (int, error) {
 	u.Error("the body was read")
 	return 0, nil
+}
+
+func TestRestoreOfWhatAnotherClusterStored(t *testing.T) {
+	t.Parallel()
+	h, v, _ := restorable(t)
+	h.held("web", "u1", 2)
+	m, file := h.snapshot(v, "/v1/snapshot")
+	restoreStored := func(name string) *httptest.ResponseRecorder {
+		return h.do(access.RoleAdmin, http.MethodPost, "/v1/backups/"+name+"/restore?forceOlder=true", "")
+	}
+	require.Contains(t, requireProblem(t, restoreStored(m.Name()), http.StatusNotFound, problem.NotFound, "").Detail, "--backup-to")
+
+	folder := t.TempDir()
+	h.change(func(c *api.Config) {
+		c.Operation.Backups = func() schedule.Status { return schedule.Status{Store: schedule.NewFolder(folder)} }
+	})
+	other := m
+	other.ClusterID = "lost"
+	require.NoError(t, os.WriteFile(filepath.Join(folder, other.Name()), file, 0o600))
+	require.Empty(t, *read[wire.Backups](t, h.get("/v1/backups?files=true")).Files)
+	require.Equal(t, []wire.BackupFile{{
+		Name: other.Name(), MadeAt: m.MadeAt.Truncate(time.Second), Bytes: int64(len(file)), Keys: m.KeyIDs(),
+		ClusterID: m.ClusterID, ValidatorKeys: 2,
+	}}, *read[wire.Backups](t, h.get("/v1/backups?allClusters=true")).Files)
+
+	requireProblem(t, restoreStored(m.Name()), http.StatusNotFound, problem.NotFound, "")
+	require.NoError(t, os.Mkdir(filepath.Join(folder, m.Name()), 0o700))
+	requireProblem(t, restoreStored(m.Name()), http.StatusConflict, problem.UnreadableBackup, "")
+	require.False(t, h.node.View().RestoreOpen())
+
+	require.EqualValues(t, m.Index, read[wire.RestoredBackup](t, restoreStored(other.Name())).Index)
+	require.True(t, h.node.View().RestoreOpen())
 }

@@ -248,3 +248,21 @@ func TestRefusedSigningRequestsAreShown(t *testing.T) {
 		require.Equal(h, own.Refusals[:1], h.overview(h.limited(access.RoleViewer, []string{"team"}, nil)).SigningRefusals)
 	})
 }
+
+func TestRefusalItemEndsWithItsCause(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		now := time.Now().UTC()
+		own := overview.Report{ID: "node-a", Signer: true, Refusals: []wire.SigningRefusals{
+			{Namespace: "team", Pod: "a", Reason: "no-share", Count: 600, First: now.Add(-10 * time.Minute), Last: now},
+		}}
+		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
+		h.change(func(c *api.Config) { c.Overview.Reports = reports })
+		go reports.Run(h.Context(), h.node.Status)
+		h.pass(30 * time.Second)
+		h.needs("signing-failed")
+		h.pass(2 * time.Minute)
+		h.needs("")
+		require.Len(h, h.overview().SigningRefusals, 1, "the refusals are still listed")
+	})
+}

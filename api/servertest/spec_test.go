@@ -74,7 +74,7 @@ func TestRoutesMatchDocument(t *testing.T) {
 	// All parameters are in the path.
 	bodiless := []string{
 		"/v1/session", "/v1/seal/verify", "/v1/seal/rotate", "/v1/allocations/{namespace}/{pod}/lease", "/v1/tokens/{id}/confirm",
-		"/v1/cluster/members/{id}/promote",
+		"/v1/cluster/members/{id}/promote", "/v1/backups/{name}/restore",
 	}
 	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key", "apply", "stop"} {
 		bodiless = append(bodiless, "/v2/projects/{project}/logical-clouds/{cloud}/"+action)

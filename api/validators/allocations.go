@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 func listAllocations(c *httpserver.Call) (httpserver.Answer, error) {
@@ -25,6 +25,11 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 	a := view.Allocation(namespace, pod)
 	r := view.Request(namespace, pod)
 	if a == nil && r == nil {
+		for m := range view.PoolPodsNamed(namespace, pod) {
+			return httpserver.Answer{}, problem.New(problem.NotFound,
+				"pod %s/%s has no allocation: it serves a share of the pool %s; see keysteward assignments",
+				namespace, pod, view.PoolName(m.GetPool()))
+		}
 		return httpserver.Answer{}, problem.New(problem.NotFound, "pod %s/%s has no keys and no pending request", namespace, pod)
 	}
 	status := new(wire.PodStatus)
@@ -50,9 +55,9 @@ func (r reading) writeJSON(w io.Writer) error {
 		return fmt.Errorf("write: %w", err)
 	}
 	comma := ""
-	for a := range r.allocations() {
-		shown := allocationOf(r.View, a)
-		shown.LastSignedEpochs = r.lastSignedEpochs(a)
+	for h := range r.holdings() {
+		shown := holdingOf(r.View, h)
+		shown.LastSignedEpochs = r.lastSignedEpochs(h)
 		row, err := json.Marshal(&shown)
 		if err != nil {
 			return fmt.Errorf("encode an allocation: %w", err)
@@ -70,12 +75,12 @@ func (r reading) writeJSON(w io.Writer) error {
 
 // lastSignedEpochs maps each public key of an allocation to the target epoch of its last attestation. The epochs come from
 // the remote signer's history.
-func (r reading) lastSignedEpochs(a *fsmpb.Allocation) map[string]int64 {
-	if !a.GetRemote() {
+func (r reading) lastSignedEpochs(h shares.Holding) map[string]int64 {
+	if !h.Remote {
 		return nil
 	}
-	epochs := make(map[string]int64, len(a.GetKeys()))
-	for _, pubkey := range a.GetKeys() {
+	epochs := make(map[string]int64, len(h.Keys))
+	for _, pubkey := range h.Keys {
 		if last := r.View.SigningHistory(pubkey).GetAttestation(); last != nil {
 			epochs[httpserver.Hex(pubkey)] = httpserver.Int(last.GetTarget())
 		}

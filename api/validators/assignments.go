@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"github.com/keysteward/keysteward/api/httpserver"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // WantsHTML reports whether the request prefers HTML to the formats of [Assignments].
@@ -24,18 +23,18 @@ func assignments(c *httpserver.Call) (httpserver.Answer, error) {
 	return a, nil
 }
 
-// writeLines writes one line for each held key. A pod's name is prefixed with its namespace unless that is "default". The
+// writeLines writes one line for each key and pod that serves it. A pod's name is prefixed with its namespace unless that is "default". The
 // prefix does not depend on which other pods exist, so a line stays the same when they change.
 func (r reading) writeLines(w io.Writer) error {
-	for a := range r.allocations() {
-		if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {
+	for h := range r.holdings() {
+		if !h.Serves() {
 			continue
 		}
-		name := a.GetPod().GetName()
-		if namespace := a.GetPod().GetNamespace(); namespace != "default" {
+		name := h.Pod.GetName()
+		if namespace := h.Pod.GetNamespace(); namespace != "default" {
 			name = namespace + "/" + name
 		}
-		for _, pubkey := range a.GetKeys() {
+		for _, pubkey := range h.Keys {
 			if _, err := fmt.Fprintf(w, "%s=0x%x\n", name, pubkey); err != nil {
 				return fmt.Errorf("write: %w", err)
 			}

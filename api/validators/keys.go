@@ -24,7 +24,7 @@ func listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	keys, next := page(reading{c}.keys(from), limit, (*fsmpb.Key).GetPubkey, func(k *fsmpb.Key) bool {
 		return state == "" || string(state) == keyState(k.GetState())
-	}, func(k *fsmpb.Key) wire.Key { return keyOf(c.View, k) })
+	}, func(k *fsmpb.Key) wire.Key { return keyOf(c, c.View, k) })
 	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: reading{c}.keyCounts(), NextCursor: next}), nil
 }
 
@@ -37,7 +37,7 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	if k == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 	}
-	w := keyOf(c.View, k)
+	w := keyOf(c, c.View, k)
 	s.showSigning(&w, c.View, k)
 	return httpserver.OK(w), nil
 }

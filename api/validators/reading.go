@@ -7,6 +7,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // reading wraps a call. Its methods return only the parts of the state that the caller may read.
@@ -44,16 +45,16 @@ func (r reading) inPool(id uint32) bool {
 	return pool == "" || pool == r.View.PoolName(id)
 }
 
-// allocations iterates over the allocations that the caller can read, including the keys that pods use in shared pools.
-func (r reading) allocations() iter.Seq[*fsmpb.Allocation] {
-	return filter(r.Shares().Holdings(r.View), func(a *fsmpb.Allocation) bool {
-		return r.inPool(a.GetPool()) && r.Caller.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName())
+// holdings iterates over the allocations and shares that the caller can read.
+func (r reading) holdings() iter.Seq[shares.Holding] {
+	return filter(r.Shares().Holdings(r.View), func(h shares.Holding) bool {
+		return r.inPool(h.Pool) && r.Caller.Sees(h.Pod.GetNamespace(), h.Pod.GetName())
 	})
 }
 
 func (r reading) keys(from []byte) iter.Seq[*fsmpb.Key] { return filter(r.View.Keys(from), r.shows) }
 
-func (r reading) shows(k *fsmpb.Key) bool { return r.inPool(fsm.PoolID(k)) && r.Caller.SeesKey(k) }
+func (r reading) shows(k *fsmpb.Key) bool { return r.inPool(fsm.PoolID(k)) && r.Lists(k) }
 
 // key returns a key, or nil if it does not exist or the caller cannot read it.
 func (r reading) key(pubkey []byte) *fsmpb.Key {
@@ -63,13 +64,19 @@ func (r reading) key(pubkey []byte) *fsmpb.Key {
 	return nil
 }
 
+// ownsKey reports whether the caller may read what was paid for a key. Serving a shared key is not enough for that.
+func (r reading) ownsKey(pubkey []byte) bool {
+	k := r.key(pubkey)
+	return k != nil && r.Caller.SeesKey(k)
+}
+
 func (r reading) deposits(from []byte) iter.Seq[*fsmpb.Deposit] {
-	return filter(r.View.Deposits(from), func(d *fsmpb.Deposit) bool { return r.key(d.GetPubkey()) != nil })
+	return filter(r.View.Deposits(from), func(d *fsmpb.Deposit) bool { return r.ownsKey(d.GetPubkey()) })
 }
 
 // deposit returns a key's deposit, or nil if there is none or the caller cannot read it.
 func (r reading) deposit(pubkey []byte) *fsmpb.Deposit {
-	if r.key(pubkey) == nil {
+	if !r.ownsKey(pubkey) {
 		return nil
 	}
 	return r.View.Deposit(pubkey)

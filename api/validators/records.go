@@ -15,22 +15,30 @@ import (
 // This file converts records of the state to answers. None of these answers contains a secret.
 
 func allocationOf(view *fsm.View, a *fsmpb.Allocation) wire.Allocation {
+	return holdingOf(view, shares.Allocated(a))
+}
+
+// holdingOf converts an allocation or a share. The API has one type for both, in which a share is held and has the fence 0.
+func holdingOf(view *fsm.View, h shares.Holding) wire.Allocation {
 	m := view.Meta()
-	pool := view.PoolByID(a.GetPool())
+	pool := view.PoolByID(h.Pool)
 	w := wire.Allocation{
 		ClusterID: m.GetClusterId(),
-		Namespace: a.GetPod().GetNamespace(), Pod: a.GetPod().GetName(), PodUID: a.GetPod().GetUid(),
-		State: wire.AllocationStateHeld,
-		Fence: httpserver.Int(a.GetFence()), Since: httpserver.Time(a.GetSinceWallMs()),
-		Keys: make([]string, len(a.GetKeys())), RemoteSigner: a.GetRemote(), Shared: shares.IsShare(a),
+		Namespace: h.Pod.GetNamespace(), Pod: h.Pod.GetName(), PodUID: h.Pod.GetUid(), Node: h.Node,
+		State: wire.AllocationStateHeld, Since: httpserver.Time(h.SinceWallMs),
+		Keys: make([]string, len(h.Keys)), RemoteSigner: h.Remote, Shared: h.PoolPod != nil,
 		Pool: pool.GetName(), FeeRecipient: addressText(pool.GetSettings().GetFeeRecipient()),
 		GasLimit: httpserver.Int(pool.GetSettings().GetGasLimit()),
 	}
-	for i, pubkey := range a.GetKeys() {
+	for i, pubkey := range h.Keys {
 		w.Keys[i] = httpserver.Hex(pubkey)
 	}
+	a := h.Allocation
+	if a == nil {
+		return w
+	}
+	w.Fence = httpserver.Int(a.GetFence())
 	w.Proof = proofOf(a.GetProof())
-	w.Node = a.GetNode()
 	if a.GetLeaseUntilMs() > 0 && a.GetProof() == nil {
 		left := httpserver.Int(a.GetLeaseUntilMs() - min(a.GetLeaseUntilMs(), m.GetClusterTimeMs()))
 		w.LeaseEndsInMs = max(1, left)
@@ -45,7 +53,7 @@ func allocationOf(view *fsm.View, a *fsmpb.Allocation) wire.Allocation {
 	return w
 }
 
-func keyOf(view *fsm.View, k *fsmpb.Key) wire.Key {
+func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 	terms := view.TermsOf(k)
 	w := wire.Key{
 		Pubkey: httpserver.Hex(k.GetPubkey()), State: wire.KeyState(keyState(k.GetState())),
@@ -64,9 +72,20 @@ func keyOf(view *fsm.View, k *fsmpb.Key) wire.Key {
 		w.EffectiveBalanceGwei = httpserver.Int(k.GetEffectiveBalanceGwei())
 	}
 	if h := k.GetHolder(); h != nil {
-		w.Holder = wire.Pod{Namespace: h.GetNamespace(), Pod: h.GetName(), PodUID: h.GetUid()}
+		w.Holder = wirePod(h)
+	}
+	var pods []wire.Pod
+	for _, p := range c.PodsOf(k) {
+		pods = append(pods, wirePod(p))
+	}
+	if pods != nil {
+		w.Pods = &pods
 	}
 	return w
+}
+
+func wirePod(p *fsmpb.Pod) wire.Pod {
+	return wire.Pod{Namespace: p.GetNamespace(), Pod: p.GetName(), PodUID: p.GetUid()}
 }
 
 // keyState returns the API name of a key state. For example, KEY_STATE_FREE becomes "free".

@@ -33,7 +33,7 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	}}}); err != nil {
 		return httpserver.Answer{}, err
 	}
-	return httpserver.OK(keyOf(c.Node().View(), c.Node().View().Key(pubkey))), nil
+	return httpserver.OK(keyOf(c, c.Node().View(), c.Node().View().Key(pubkey))), nil
 }
 
 // checkCopies refuses to retire an imported key, because the mnemonic cannot restore its secret. A key is marked as imported

@@ -1687,6 +1687,14 @@ type AuditRecord struct {
 
 // BackupFile defines model for BackupFile.
 type BackupFile struct {
+	Bytes int64 `json:"bytes,omitempty,omitzero"`
+
+	// Clouds Number of logical clouds in it.
+	Clouds int64 `json:"clouds,omitempty,omitzero"`
+
+	// ClusterID The cluster that made the backup.
+	ClusterID string `json:"clusterId,omitempty,omitzero"`
+
 	// Error Why the file cannot be read.
 	Error string `json:"error,omitempty,omitzero"`
 
@@ -1694,6 +1702,9 @@ type BackupFile struct {
 	Keys   []string  `json:"keys,omitempty,omitzero"`
 	MadeAt time.Time `json:"madeAt"`
 	Name   string    `json:"name"`
+
+	// ValidatorKeys Number of validator keys in it.
+	ValidatorKeys int64 `json:"validatorKeys,omitempty,omitzero"`
 }
 
 // Backups Status of scheduled backups on the leader.
@@ -1703,7 +1714,7 @@ type Backups struct {
 	// Failures Consecutive failed attempts.
 	Failures int64 `json:"failures,omitempty,omitzero"`
 
-	// Files With `?files=true`, newest first.
+	// Files With `?files=true` or `?allClusters=true`, newest first.
 	Files *[]BackupFile `json:"files,omitempty"`
 
 	// FilesError Why `files` is missing or incomplete.
@@ -1785,6 +1796,9 @@ type ChainDuties struct {
 
 	// Pods Likewise; up to 200, the worst first. Without a pod: shared keys, and those that none held for the whole epoch.
 	Pods []DutyGroup `json:"pods,omitempty,omitzero"`
+
+	// PoolDays By name. Each hour counts up to 32 pools.
+	PoolDays []PoolDay `json:"poolDays,omitempty,omitzero"`
 
 	// Pools In that epoch; absent if it ended more than four epochs ago.
 	Pools []DutyGroup `json:"pools,omitempty,omitzero"`
@@ -2501,8 +2515,8 @@ type Key struct {
 	// ActiveEpoch The key signed in this epoch, after it was confirmed to be stopped. It stays in quarantine.
 	ActiveEpoch int64 `json:"activeEpoch,omitempty,omitzero"`
 
-	// Adopted The deposit that was found on the chain for an adopted key. The cluster did not
-	// make it, and makes none for this key. If it was found in the beacon state, `txHash` is
+	// Adopted The deposit that was found on the chain for an adopted key, or for an `external` one.
+	// The cluster did not make it, and makes none for this key. If it was found in the beacon state, `txHash` is
 	// all zeros, `blockNumber` is that of the state, and `amountGwei` is the effective balance
 	// once there is a validator.
 	Adopted Stake `json:"adopted,omitempty,omitzero"`
@@ -2530,6 +2544,9 @@ type Key struct {
 	// Path EIP-2334 path of the signing key; empty for an imported key.
 	Path  string `json:"path"`
 	Pause Pause  `json:"pause,omitempty,omitzero"`
+
+	// Pods The pods that serve the key: its holder while it is `held`, and the pods of a shared pool whose share has it.
+	Pods *[]Pod `json:"pods,omitempty"`
 
 	// Pool Absent for the pool `default`. `(none)` for an adopted key that waits for an admin to name its pool.
 	Pool   string `json:"pool,omitempty,omitzero"`
@@ -2608,7 +2625,7 @@ type KeyFigures struct {
 	// Namespaces The 100 with the most keys, in that order.
 	Namespaces []NamespaceFigures `json:"namespaces"`
 
-	// Pods Pods that hold keys.
+	// Pods Pods that hold keys or are in a shared pool.
 	Pods int `json:"pods"`
 
 	// Pools Absent if there is only the pool `default`.
@@ -2916,7 +2933,7 @@ type MoveEffects struct {
 
 // NamespaceFigures defines model for NamespaceFigures.
 type NamespaceFigures struct {
-	// Keys Held keys.
+	// Keys Distinct keys that its pods serve.
 	Keys int    `json:"keys"`
 	Name string `json:"name"`
 	Pods int    `json:"pods"`
@@ -3220,6 +3237,16 @@ type Pool struct {
 	Warnings []string `json:"warnings,omitempty,omitzero"`
 }
 
+// PoolDay Attestations and proposals of a pool within 24 hours.
+type PoolDay struct {
+	Done   int64 `json:"done"`
+	Missed int64 `json:"missed"`
+
+	// MissedByHour 24 hours, up to the present one.
+	MissedByHour []int64 `json:"missedByHour"`
+	Pool         string  `json:"pool"`
+}
+
 // PoolList defines model for PoolList.
 type PoolList struct {
 	Pools []Pool `json:"pools"`
@@ -3514,6 +3541,9 @@ type RestoreMissing struct {
 	// Code `seed-search`: search for deposits of the seed's keys; `account`: next nonce of a funding account; `liveness` (only in `/v1/restore`): the beacon node has not shown that no validator runs elsewhere.
 	Code   string `json:"code"`
 	Detail string `json:"detail"`
+
+	// KeysActive With `liveness`: the chain shows that keys sign elsewhere, so waiting is not enough.
+	KeysActive bool `json:"keysActive,omitempty,omitzero"`
 }
 
 // RestoreWord defines model for RestoreWord.
@@ -3834,8 +3864,8 @@ type Spares struct {
 	Wanted int `json:"wanted"`
 }
 
-// Stake The deposit that was found on the chain for an adopted key. The cluster did not
-// make it, and makes none for this key. If it was found in the beacon state, `txHash` is
+// Stake The deposit that was found on the chain for an adopted key, or for an `external` one.
+// The cluster did not make it, and makes none for this key. If it was found in the beacon state, `txHash` is
 // all zeros, `blockNumber` is that of the state, and `amountGwei` is the effective balance
 // once there is a validator.
 type Stake struct {
@@ -4270,6 +4300,18 @@ type ListAuditParamsConsistency string
 type GetBackupsParams struct {
 	// Files List the backups of this cluster at the destination. The leader reads the beginning of each.
 	Files bool `form:"files,omitempty" json:"files,omitempty,omitzero"`
+
+	// AllClusters Like `files`, but also list the backups that other clusters wrote there.
+	AllClusters bool `form:"allClusters,omitempty" json:"allClusters,omitempty,omitzero"`
+}
+
+// RestoreStoredBackupParams defines parameters for RestoreStoredBackup.
+type RestoreStoredBackupParams struct {
+	// ReplaceCluster As for `PUT /v1/snapshot`.
+	ReplaceCluster string `form:"replaceCluster,omitempty" json:"replaceCluster,omitempty,omitzero"`
+
+	// ForceOlder As for `PUT /v1/snapshot`.
+	ForceOlder bool `form:"forceOlder,omitempty" json:"forceOlder,omitempty,omitzero"`
 }
 
 // RemoveMemberParams defines parameters for RemoveMember.

@@ -104,3 +104,73 @@ func TestConfirmingAllTokensLeavesOutExpiredOnes(t *testing.T) {
 	require.Regexp(t, "^token aa [^\n]* is active\n$", sh.prints(t, "tokens confirm --all"))
 	require.Equal(t, ExitUsage, sh.run(t, "tokens", "confirm", "--all", "aa").code)
 }
+
+func TestConfirmationWaitsUnlessKeysSignElsewhere(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		missing   wire.RestoreMissing
+		code      int
+		confirmed bool
+	}{
+		"the chain is not checked yet": {missing: wire.RestoreMissing{Code: "liveness", Detail: "no epoch was read"}, confirmed: true},
+		"a validator still runs":       {missing: wire.RestoreMissing{Code: "liveness", Detail: "signs", KeysActive: true}, code: ExitFailure},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster := clienttest.Start(t, 1)
+			asked := 0
+			confirmed := false
+			cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+				if r.Method == http.MethodPost {
+					confirmed = true
+					w.WriteHeader(http.StatusNoContent)
+					return true
+				}
+				restore := wire.Restore{Number: 1, Open: true}
+				asked++
+				if asked <= 2 { // The command reads the restore once before it waits.
+					restore.Missing = append(restore.Missing, c.missing)
+				}
+				tell(w, restore)
+				return true
+			}
+			got := at(cluster).run(t, "restore", "confirm", "--validators-stopped", "--wait")
+			require.Equal(t, c.code, got.code, got.err)
+			require.Contains(t, got.err, c.missing.Detail)
+			require.Equal(t, c.confirmed, confirmed)
+		})
+	}
+}
+
+func TestStoredBackupsAreListedAndRestored(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	files := []wire.BackupFile{
+		{Name: "whole", ClusterID: "lost", Bytes: 2e6, ValidatorKeys: 16, Keys: []string{"kek-1"}},
+		{Name: "damaged", Error: "not a backup"},
+	}
+	var restored []string
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case r.URL.RequestURI() == "/v1/backups?allClusters=true":
+			tell(w, wire.Backups{Scheduled: true, Files: &files})
+		case r.Method == http.MethodPost:
+			restored = append(restored, r.URL.Path)
+			tell(w, wire.RestoredBackup{ClusterID: "lost"})
+		default:
+			return false
+		}
+		return true
+	}
+	sh := at(cluster)
+	require.Regexp(t, `whole +2.0 MB +16 +0 +kek-1\ndamaged .* unknown: not a backup`, sh.prints(t, "backup list"))
+	for name, cause := range map[string]string{"damaged": "not a backup", "missing": "see keysteward backup list"} {
+		got := sh.run(t, "restore", "--stored", name, "--yes")
+		require.Equal(t, ExitFailure, got.code)
+		require.Contains(t, got.err, cause)
+	}
+	got := sh.run(t, "restore", "--stored", "whole", "--yes")
+	require.Zero(t, got.code, got.err)
+	require.Contains(t, got.err, "Its ID becomes lost")
+	require.Equal(t, []string{"/v1/backups/whole/restore"}, restored)
+}

@@ -36,9 +36,10 @@ func root(a *kit.App) *cobra.Command {
 		Short: "Manage Ethereum validator keys and logical cloud certificates",
 		Long: `Manage Ethereum validator keys and logical cloud certificates.
 
-Keysteward allocates validator keys to pods, makes their deposits, and never gives
-one key to two pods. It also issues certificates and kubeconfigs to the users of
-logical clouds, which span several Kubernetes clusters.
+Keysteward keeps validator keys, divides them among pods and signs for those pods. A
+keystore is in at most one pod, and the cluster never signs two conflicting messages.
+It also issues certificates and kubeconfigs to the users of logical clouds, which
+span several Kubernetes clusters.
 
 Begin with keysteward login, which saves servers and credentials, and
 keysteward status.
@@ -62,17 +63,30 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 	}
 	root.Flags().Bool("version", false, "print the version")
 	root.SetFlagErrorFunc(kit.FlagError)
-	root.AddCommand(
-		keys.InitCommand(a), keys.AllocateCommand(a), keys.HoldCommand(a), keys.SignerProxyCommand(a), keys.ReleaseCommand(a),
-		keys.AssignmentsCommand(a), keys.KeysCommand(a), keys.PoolsCommand(a), keys.DepositsCommand(a), keys.DepositDataCommand(a),
-		keys.PauseCommand(a), keys.ResumeCommand(a),
-		clouds.CloudsCommand(a), clouds.ApplyCommand(a), clouds.KubeconfigCommand(a), clouds.CredentialCommand(a),
-		admin.StatusCommand(a), admin.LoginCommand(a), admin.ContextCommand(a), admin.ClusterCommand(a), admin.SealCommand(a),
-		admin.TokensCommand(a), admin.BackupCommand(a), admin.RestoreCommand(a), admin.AuditCommand(a), admin.TLSCommand(),
-		admin.VersionCommand(a), getCommand(a),
-	)
+	addGroup(root, "start", "Start here",
+		admin.LoginCommand(a), admin.StatusCommand(a), keys.InitCommand(a), clouds.ApplyCommand(a), getCommand(a))
+	addGroup(root, "keys", "Validator keys",
+		keys.PoolsCommand(a), keys.KeysCommand(a), keys.AssignmentsCommand(a), keys.PauseCommand(a), keys.ResumeCommand(a),
+		keys.DepositsCommand(a), keys.DepositDataCommand(a))
+	addGroup(root, "pods", "For validators' pods",
+		keys.SignerProxyCommand(a), keys.AllocateCommand(a), keys.HoldCommand(a), keys.ReleaseCommand(a))
+	addGroup(root, "clouds", "Logical clouds", clouds.CloudsCommand(a), clouds.KubeconfigCommand(a), clouds.CredentialCommand(a))
+	addGroup(root, ClusterGroup, "The cluster", admin.ClusterCommand(a), admin.BackupCommand(a), admin.RestoreCommand(a), admin.SealCommand(a))
+	addGroup(root, "access", "Access", admin.TokensCommand(a), admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a))
+	root.AddCommand(admin.VersionCommand(a))
 	addConventions(a, root)
 	return root
+}
+
+// ClusterGroup is the group in the help that has the commands for running the cluster.
+const ClusterGroup = "cluster"
+
+func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: id, Title: title + ":"})
+	for _, cmd := range commands {
+		cmd.GroupID = id
+	}
+	root.AddCommand(commands...)
 }
 
 // addConventions adds aliases, --context and shell completion to all commands below parent.

@@ -26,11 +26,26 @@ type Context struct {
 	TokenFile  string   `json:"tokenFile,omitempty"  yaml:"token-file,omitempty"`
 	ClientCert string   `json:"clientCert,omitempty" yaml:"client-cert,omitempty"`
 	ClientKey  string   `json:"clientKey,omitempty"  yaml:"client-key,omitempty"`
+	// Kubernetes is set if the servers are reached through a Kubernetes API.
+	Kubernetes Kubernetes `json:"kubernetes,omitzero" yaml:"kubernetes,omitempty"`
 	// LocalDir is the folder of a development cluster. keysteward-local replaces a context only if this field is set.
 	LocalDir string `json:"localDir,omitempty" yaml:"local-dir,omitempty"`
 	// Unknown preserves fields that a newer version of Keysteward has written.
 	Unknown map[string]any `json:"-" yaml:",inline"`
 }
+
+// Kubernetes says where Keysteward's chart is installed.
+type Kubernetes struct {
+	// Kubeconfig is the path of a file, and Context the name of one of its contexts.
+	Kubeconfig string `json:"kubeconfig" yaml:"kubeconfig"`
+	Context    string `json:"context"    yaml:"context"`
+	Namespace  string `json:"namespace"  yaml:"namespace"`
+	// Release is the name of the StatefulSet.
+	Release string `json:"release" yaml:"release"`
+}
+
+// IsSet reports whether k names a release.
+func (k Kubernetes) IsSet() bool { return k.Release != "" }
 
 // File is the content of a contexts file.
 type File struct {
@@ -118,7 +133,7 @@ func (f *File) Get(name string) (_ Context, found bool) {
 		return Context{}, false
 	}
 	c := f.Contexts[i]
-	for _, path := range []*string{&c.CAFile, &c.TokenFile, &c.ClientCert, &c.ClientKey} {
+	for _, path := range []*string{&c.CAFile, &c.TokenFile, &c.ClientCert, &c.ClientKey, &c.Kubernetes.Kubeconfig} {
 		if *path != "" && !filepath.IsAbs(*path) {
 			*path = filepath.Join(filepath.Dir(f.path), *path)
 		}

@@ -82,7 +82,7 @@ func TestSingleAlertsCanBeTurnedOff(t *testing.T) {
 	require.Contains(t, out, "there is no alert Paused")
 }
 
-// scene is a test case of promtool. Its series have a sample every 30 seconds.
+// scene is a test case of promtool.
 type scene struct {
 	Name     string        `json:"name"`
 	Interval string        `json:"interval"`
@@ -109,7 +109,7 @@ type sceneSample struct {
 // throughout has the value 1 for two hours.
 const throughout = "1x240"
 
-// newScene has one node that can be scraped.
+// newScene has one node that is scraped every 30 seconds.
 func newScene(name string) *scene {
 	return (&scene{Name: name, Interval: "30s"}).with("keysteward_leader", "a", "", throughout)
 }
@@ -172,7 +172,7 @@ func itemScenes(t *testing.T) (scenes []*scene) {
 	return scenes
 }
 
-// The series are written here, and not recorded from nodes.
+// These series are written by hand. TestAlertsOfRealNodes uses those of real nodes.
 func TestAlertsFireInPrometheus(t *testing.T) {
 	t.Parallel()
 	scenes := append(itemScenes(t),
@@ -186,6 +186,12 @@ func TestAlertsFireInPrometheus(t *testing.T) {
 			fires("5m30s", "alertname", "KeystewardBeaconNodeDown").fires("7m", "alertname", "KeystewardBeaconNodeDown").
 			fires("14m", "alertname", ""),
 	)
+	requireScenes(t, scenes)
+}
+
+// requireScenes has promtool evaluate the chart's rules.
+func requireScenes(t *testing.T, scenes []*scene) {
+	t.Helper()
 	_, rules := alertRules(t, "--set", "metrics.alerts.restingLongerThan=1h")
 	tests, err := json.Marshal(map[string]any{"rule_files": []string{"rules.json"}, "evaluation_interval": "30s", "tests": scenes})
 	require.NoError(t, err)

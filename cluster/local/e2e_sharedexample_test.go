@@ -4,7 +4,9 @@ package local
 
 import (
 	"os/exec"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -44,14 +46,18 @@ func TestExampleValidatorsShareAPool(t *testing.T) {
 		}, time.Minute, 100*time.Millisecond)
 	}
 	awaitLoaded(3)
-	runPrintedCommand(t, l.out.String(), "kill shared-0")
+	printed := regexp.MustCompile(`shared-0 .* PID (\d+)`).FindStringSubmatch(l.out.String())
+	require.Len(t, printed, 2)
+	pid, err := strconv.Atoi(printed[1])
+	require.NoError(t, err)
+	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
 	awaitLoaded(2)
 
 	_, launcher := binaries(t)
 	added := exec.CommandContext(t.Context(), launcher, "validator", "--dir", l.dir, "--pool", examplePool,
 		"shared-new")
 	log := new(logtest.Log)
-	require.Contains(t, l.out.String(), strings.Join(added.Args[1:], " "))
+	require.Contains(t, strings.ReplaceAll(l.out.String(), "\\\n    ", ""), strings.Join(added.Args[1:], " "))
 	added.Stdout = log
 	added.Stderr = log
 	require.NoError(t, added.Start())

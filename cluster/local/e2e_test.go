@@ -36,9 +36,7 @@ func TestNewClusterGivesEachPodItsOwnKeys(t *testing.T) {
 		}
 	}
 	requireDepositedOnce(t, file.Chain, keys)
-	for _, key := range keys {
-		require.Contains(t, l.out.String(), key, "the table has the key")
-	}
+	require.Contains(t, l.out.String(), "validator-0  2 keys as keystores")
 	requireCommandsWork(t, l, len(layouts))
 	more, _ := readPod(t, filepath.Join(dir, "pods", "validator-"+strconv.Itoa(len(layouts))), 2)
 	requireDepositedOnce(t, file.Chain, append(keys, more...))
@@ -77,8 +75,12 @@ func requireCommandsWork(t *testing.T, l *launcherProcess, pods int) {
 	t.Helper()
 	paste := func(title string) string { return runPrintedCommand(t, l.out.String(), title) }
 	paste("keys for another pod")
-	require.Contains(t, paste("show the status page"), "validator-"+strconv.Itoa(pods))
-	require.Contains(t, paste("compare the deposits"), "no difference")
+	require.Len(t, l.assignments(), pods+1)
+	chain := l.file().Chain
+	verified, err := l.keysteward("deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract,
+		"--fork-version", chain.ForkVersion)
+	require.NoError(t, err, verified)
+	require.Contains(t, verified, "no difference")
 	// On a busy machine, the leader may have changed since this was printed.
 	killed := regexp.MustCompile(`kill -9 (\d+)`).FindStringSubmatch(l.out.String())
 	require.Len(t, killed, 2)
@@ -98,7 +100,7 @@ func runPrintedCommand(t *testing.T, text, title string) string {
 	t.Helper()
 	_, rest, found := strings.Cut(text, title)
 	require.True(t, found, title)
-	line := strings.Split(strings.ReplaceAll(rest, "\n\n", "\n"), "\n")[1]
+	line := strings.Split(strings.NewReplacer("\n\n", "\n", "\\\n", "").Replace(rest), "\n")[1]
 	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", line)
 	cmd.Dir = "/"
 	out, err := cmd.CombinedOutput()

@@ -31,7 +31,7 @@ type launcher struct {
 	// killAfter is how long after the first signal a second signal must arrive to kill the nodes.
 	killAfter time.Duration
 
-	validators []runningValidator
+	validators []*process
 
 	mu sync.Mutex
 	// written is the content of cluster.json, or nil before the file is written.

@@ -12,14 +12,6 @@ import (
 	"github.com/keysteward/keysteward/cluster/await"
 )
 
-// runningValidator is an example validator of the launcher.
-type runningValidator struct {
-	*process
-
-	log    string
-	shared bool
-}
-
 // startValidator starts an example validator and waits until it has its keys. If pool is not empty, the validator joins
 // that shared pool.
 func (l *launcher) startValidator(ctx context.Context, name, pool string) error {
@@ -42,7 +34,7 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 	if err != nil {
 		return err
 	}
-	l.validators = append(l.validators, runningValidator{p, path, pool != ""})
+	l.validators = append(l.validators, p)
 	return await.Poll(ctx, func() (bool, error) {
 		if !p.running() {
 			return false, fmt.Errorf("%s stopped: see %s", name, path)

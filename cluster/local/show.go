@@ -5,28 +5,25 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // defaultNamespace is the namespace of the example pods.
 const defaultNamespace = "default"
 
-// client runs a client command and prints its output if shown is true or the command fails.
-func (l *launcher) client(ctx context.Context, token string, shown bool, name string, args ...string) error {
-	lines := l.console.lines()
-	var quiet bytes.Buffer
-	var err error
-	if shown {
-		err = runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(token, name, args...), lines, lines)
-	} else {
-		err = runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(token, name, args...), nil, &quiet)
-		if err != nil {
-			// Only standard error is shown, because standard output may contain secrets.
-			_, _ = lines.Write(quiet.Bytes())
-		}
+// client runs a client command. If it fails, its standard error is printed. Its standard output may contain secrets.
+func (l *launcher) client(ctx context.Context, token, name string, args ...string) error {
+	var complaints bytes.Buffer
+	err := runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(token, name, args...), nil, &complaints)
+	if err != nil {
+		lines := l.console.lines()
+		_, _ = lines.Write(complaints.Bytes())
+		lines.flush()
 	}
-	lines.flush()
 	return err
 }
 
@@ -87,12 +84,38 @@ func (l *launcher) firstFree(ctx context.Context) (int, error) {
 	}
 }
 
-// show prints the assignments and the summary.
+// showPods prints a line for each pod that has keys.
+func (l *launcher) showPods(ctx context.Context) error {
+	c, err := l.site.newClient(l.site.tokens.Viewer, l.site.apiURLs()...)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	list, err := c.Assignments(ctx, wire.ConsistencyLinearizable)
+	if err != nil {
+		return err
+	}
+	l.console.printf("\n")
+	for _, a := range list.Assignments {
+		how := "as keystores"
+		if a.Shared {
+			how = "as a share of the pool " + a.Pool
+		} else if a.RemoteSigner {
+			how = "through the remote signer"
+		}
+		if i := slices.IndexFunc(l.validators, func(v *process) bool { return v.name == a.Pod }); i >= 0 {
+			how += fmt.Sprintf("   PID %d", l.validators[i].pid())
+		}
+		l.console.printf("  %-12s %s %s\n", a.Pod, format.Plural(len(a.Keys), "key"), how)
+	}
+	return nil
+}
+
+// show prints the pods and the summary.
 func (l *launcher) show(ctx context.Context) error {
-	if l.options.Examples > 0 {
-		l.console.printf("\n")
-		if err := l.client(ctx, l.site.tokens.Viewer, true, "assignments", "--consistency", "linearizable"); err != nil {
-			return fmt.Errorf("table of assignments: %w", err)
+	if l.options.Examples+l.options.Validators+l.options.Shared > 0 {
+		if err := l.showPods(ctx); err != nil {
+			return fmt.Errorf("table of pods: %w", err)
 		}
 	}
 	if l.options.Once {
@@ -110,7 +133,7 @@ func (l *launcher) show(ctx context.Context) error {
 	l.mu.Lock()
 	s := summary{
 		ClusterFile: *l.written, Leader: cluster.Leader, Binary: l.binary, Launcher: os.Getpid(),
-		Dir: l.folder.path, OperatorTokenFile: l.site.tokens.Operator, Next: next, Validators: l.validators, Context: saved,
+		Dir: l.folder.path, OperatorTokenFile: l.site.tokens.Operator, Next: next, HasSharedPool: l.options.Shared > 0, Context: saved,
 	}
 	l.mu.Unlock()
 	l.console.printf("%s", s)

@@ -42,11 +42,10 @@ func exampleSummary() summary {
 
 func TestSummaryNamesEverything(t *testing.T) {
 	t.Parallel()
-	text := exampleSummary().String()
+	text := strings.ReplaceAll(exampleSummary().String(), "\\\n    ", "")
 	for _, want := range []string{
 		"http://127.0.0.1:8200   PID 11\n",
 		"http://127.0.0.1:8201   PID 22   leader\n",
-		"http://127.0.0.1:8200/assignments",
 		"http://127.0.0.1:8545",
 		"/my data/tokens/admin",
 		"\nThe cluster is running", "\nThe cluster runs", // scripts wait for these
@@ -66,7 +65,10 @@ func TestSummarySuggestsCommands(t *testing.T) {
 	require.True(t, found)
 	try, again, found := strings.Cut(try, "Restart stopped nodes:")
 	require.True(t, found)
-	require.Equal(t, 5, strings.Count(try, "  # "))
+	require.Equal(t, 3, strings.Count(try, "  # "))
+	for line := range strings.Lines(exampleSummary().String()) {
+		require.LessOrEqual(t, len(strings.TrimSuffix(line, "\n")), maxColumns, line)
+	}
 	require.Contains(t, again, "kill -HUP 99")
 }
 

@@ -165,8 +165,7 @@ func (l *launcher) initSeed(ctx context.Context) error {
 		if exists(l.site.mnemonic()) {
 			mnemonic = []string{"--mnemonic-file", l.site.mnemonic(), "--yes"}
 		}
-		// The output of init is hidden, because it is meant for users who must store the mnemonic themselves.
-		if err := l.client(ctx, l.site.tokens.Admin, false, "init", mnemonic...); err != nil {
+		if err := l.client(ctx, l.site.tokens.Admin, "init", mnemonic...); err != nil {
 			return err
 		}
 	}
@@ -200,6 +199,6 @@ func seedInstalled(ctx context.Context, s *site) (bool, error) {
 func (l *launcher) allocate(ctx context.Context, i int) error {
 	pod, out := l.site.example(i)
 	layout := keystore.Layouts()[i%len(keystore.Layouts())]
-	return l.client(ctx, l.site.tokens.Operator, true, "allocate",
+	return l.client(ctx, l.site.tokens.Operator, "allocate",
 		"--pod", pod, "--keys", keysPerExample, "--out", out, "--layout", string(layout), "--timeout", exampleTime)
 }

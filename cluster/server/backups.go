@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/backup/create"
 	"github.com/keysteward/keysteward/node/backup/schedule"
 )
@@ -101,4 +102,10 @@ func (c *components) backupStatus() func() schedule.Status {
 		return nil
 	}
 	return c.backups.Status
+}
+
+func (c *components) learnBackup(b wire.ScheduledBackup) {
+	if c.backups != nil {
+		c.backups.Learn(schedule.Entry{Name: b.Name, MadeAt: b.MadeAt, Bytes: b.Bytes})
+	}
 }

@@ -3,6 +3,9 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,8 +24,9 @@ func AddCommands(root *cobra.Command, version string) {
 func newServerCommand(version string) *cobra.Command {
 	o := options{version: version}
 	cmd := &cobra.Command{
-		Use:   "server",
-		Short: "Run a cluster member",
+		Use:     "server",
+		GroupID: cli.ClusterGroup,
+		Short:   "Run a cluster member",
 		Long: `Run a cluster member until SIGTERM or Ctrl-C. Certificates, CAs and tokens are read
 again when their files change, and after SIGHUP.
 
@@ -42,7 +46,33 @@ joins the existing cluster; /readyz says what it waits for.`,
 	}
 	o.bind(cmd.Flags())
 	cmd.AddCommand(newSealIDCommand(), newInitSecretsCommand())
+	usual := cmd.UsageFunc()
+	cmd.SetUsageFunc(func(shown *cobra.Command) error {
+		if shown != cmd {
+			return usual(shown)
+		}
+		return printUsage(cmd)
+	})
 	return cmd
+}
+
+// helpWidth is the number of columns after which the help for a flag continues on the next line.
+const helpWidth = 100
+
+// printUsage lists the flags by subject.
+func printUsage(cmd *cobra.Command) error {
+	var text strings.Builder
+	fmt.Fprintf(&text, "Usage:\n  %s\n  %s [command]\n\nCommands:\n", cmd.UseLine(), cmd.CommandPath())
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() {
+			fmt.Fprintf(&text, "  %-*s %s\n", sub.NamePadding(), sub.Name(), sub.Short)
+		}
+	}
+	for _, group := range FlagGroups() {
+		fmt.Fprintf(&text, "\n%s:\n%s", group.Subject, group.Flags.FlagUsagesWrapped(helpWidth))
+	}
+	_, err := io.WriteString(cmd.OutOrStderr(), text.String())
+	return err
 }
 
 func serve(ctx context.Context, o *options) error {

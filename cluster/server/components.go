@@ -24,6 +24,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/cluster/membership"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/auditlog"
 	"github.com/keysteward/keysteward/node/backup/restore"
@@ -69,6 +70,8 @@ type components struct {
 	watcher *beacon.Watcher
 	secrets *clouds.Secrets
 	clouds  *clouds.Controller
+	// withoutClouds keeps the controller of logical clouds from running.
+	withoutClouds bool
 	// reviewer and podTokens are nil without --kubernetes.
 	reviewer  *kubernetes.Reviewer
 	podTokens *podtoken.Cache
@@ -179,6 +182,7 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 	if err != nil {
 		return cli.UsageError(err)
 	}
+	c.withoutClouds = o.logicalClouds == "off"
 	c.secrets = clouds.NewSecrets(c.sealer, c.node)
 	c.clouds, err = clouds.New(clouds.Config{
 		Secrets: c.secrets, Logger: c.log, Metrics: c.metrics, Tracer: c.tracing.Tracer(), Origins: c.origins,
@@ -262,7 +266,7 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 			MaxKeysPerPod: o.callers.maxKeysPerPod, AssignmentsPublic: o.callers.assignmentsPublic,
 			Witness: o.quarantine.witness, RestAfterProof: o.quarantine.restAfterProof, LeaseDuration: o.quarantine.leaseDuration,
 		},
-		Clouds: c.secrets, Clusters: c.clouds,
+		Clouds: c.secrets, Clusters: c.clouds, WithoutClouds: c.withoutClouds,
 		Operation: operation.Config{
 			Members: c.cluster, Seal: c.sealer,
 			Restorer: restore.New(o.node.dataDir, c.log), Backups: c.backupStatus(), Notes: c.notes, Version: o.version,
@@ -299,5 +303,18 @@ func (c *components) notes() []node.Check {
 	if c.pods != nil {
 		list = append(list, c.pods.Check())
 	}
+	if c.withoutClouds {
+		list = append(list, cloudsOffNote(c.node.View()))
+	}
 	return list
+}
+
+// cloudsOffNote fails if the state has logical clouds, because their certificates would expire.
+func cloudsOffNote(view *fsm.View) node.Check {
+	for range view.AllClouds() {
+		return node.Check{
+			Name: "logical-clouds", Detail: "logical clouds exist, but are neither applied nor renewed: remove --logical-clouds off",
+		}
+	}
+	return node.Check{Name: "logical-clouds", OK: true, Detail: "turned off"}
 }

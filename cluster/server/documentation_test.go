@@ -1,14 +1,18 @@
 package server
 
 import (
+	"go/scanner"
+	"go/token"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client/cli"
@@ -40,9 +44,7 @@ var (
 
 func TestDocumentationShowsCommandsThatExist(t *testing.T) {
 	t.Parallel()
-	root := cli.New("test")
-	AddCommands(root, "test")
-	root.InitDefaultCompletionCmd()
+	root := allCommands()
 	count := 0
 	for page, text := range documentation(t) {
 		for _, m := range shownCommand.FindAllStringSubmatch(strings.ReplaceAll(text, "\\\n", " "), -1) {
@@ -54,6 +56,93 @@ func TestDocumentationShowsCommandsThatExist(t *testing.T) {
 	require.Greater(t, count, 100, "the documentation shows commands in another format")
 }
 
+// suggestedCommand matches a command and its flags within a message. The message may go on in words, so the match can be too long.
+var suggestedCommand = regexp.MustCompile(`(?:^|[\s"'(:` + "`" + `])keysteward ((?:[a-z][a-z-]* ?)+)((?:--[a-z-]+ ?)*)`)
+
+// noCommand matches the other uses of the program's name: as a noun, and in the labels of cryptographic keys.
+var noCommand = regexp.MustCompile(`^(to|is|wrote|node|backups|backup file|audit record|browser|key-encryption|kms|tpm|passphrase)\b`)
+
+func TestMessagesSuggestCommandsThatExist(t *testing.T) {
+	t.Parallel()
+	root := allCommands()
+	count := 0
+	for file, text := range messages(t) {
+		for _, m := range suggestedCommand.FindAllStringSubmatch(text, -1) {
+			if noCommand.MatchString(m[1]) {
+				continue
+			}
+			cmd, rest, err := root.Find(strings.Fields(m[1]))
+			require.NoError(t, err, "%s: %s", file, m[0])
+			assert.False(t, cmd.HasSubCommands() && len(rest) > 0, "%s: %s", file, m[0])
+			for _, flag := range shownFlag.FindAllStringSubmatch(m[2], -1) {
+				assert.True(t, len(rest) > 0 || flag[1] == "help" || cmd.Flag(flag[1]) != nil, "%s: no such flag: %s", file, m[0])
+			}
+			count++
+		}
+	}
+	require.Greater(t, count, 100, "messages suggest commands in another format")
+}
+
+// messages returns the string literals of the program's source files, and the text of its templates, by their paths.
+func messages(t *testing.T) map[string]string {
+	t.Helper()
+	texts := make(map[string]string)
+	repository := os.DirFS(filepath.Join("..", ".."))
+	for _, folder := range []string{"fsm", "node", "api", "client", "cluster/server", "cluster/membership", "cluster/deploy"} {
+		require.NoError(t, fs.WalkDir(repository, folder, func(path string, _ fs.DirEntry, err error) error {
+			isCode := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
+			isTemplate := strings.HasSuffix(path, ".html") || strings.HasSuffix(path, "NOTES.txt") || strings.HasSuffix(path, "monitoring.yaml")
+			if err != nil || !isCode && !isTemplate {
+				return err
+			}
+			text, err := fs.ReadFile(repository, path)
+			texts[path] = string(text)
+			if isCode {
+				texts[path] = stringLiterals(text)
+			}
+			return err
+		}))
+	}
+	return texts
+}
+
+func stringLiterals(source []byte) string {
+	var s scanner.Scanner
+	s.Init(token.NewFileSet().AddFile("", -1, len(source)), source, nil, 0)
+	var literals strings.Builder
+	for {
+		_, kind, text := s.Scan()
+		if kind == token.EOF {
+			return literals.String()
+		}
+		if kind == token.STRING {
+			literals.WriteString(text)
+		}
+	}
+}
+
+func TestEveryListHasJSON(t *testing.T) {
+	t.Parallel()
+	commands := allCommands().Commands()
+	lists := 0
+	for len(commands) > 0 {
+		cmd := commands[0]
+		commands = append(commands[1:], cmd.Commands()...)
+		if slices.Contains([]string{"list", "status", "show"}, cmd.Name()) && !cmd.HasSubCommands() || cmd.Flag("list") != nil {
+			assert.NotNil(t, cmd.Flags().ShorthandLookup("o"), cmd.CommandPath())
+			lists++
+		}
+	}
+	require.Greater(t, lists, 10)
+}
+
+func allCommands() *cobra.Command {
+	root := cli.New("test")
+	AddCommands(root, "test")
+	root.InitDefaultCompletionCmd()
+	return root
+}
+
 func requireCommand(t *testing.T, root *cobra.Command, page, line string) {
 	t.Helper()
 	cmd, rest, err := root.Find(strings.Fields(line))
@@ -63,6 +152,7 @@ func requireCommand(t *testing.T, root *cobra.Command, page, line string) {
 		require.NotRegexp(t, "^[a-z][a-z-]*$", rest[0], "%s: keysteward %s", page, line)
 	}
 	for _, m := range shownFlag.FindAllStringSubmatch(line, -1) {
+		cmd.InitDefaultHelpFlag()
 		require.NotNil(t, cmd.Flag(m[1]), "%s: no flag --%s: keysteward %s", page, m[1], line)
 	}
 }

@@ -32,6 +32,7 @@ type options struct {
 	observability  observabilityOptions
 	auditFile      string
 	backup         backupOptions
+	logicalClouds  string
 }
 
 type subject struct {
@@ -62,6 +63,10 @@ func (o *options) subjects() []subject {
 				"submitted or requested within 24 hours of cluster time; others are refused (0: no limit)")
 		}},
 		{"Remote signer", o.signer.bind},
+		{"Logical clouds", func(f *pflag.FlagSet) {
+			f.StringVar(&o.logicalClouds, "logical-clouds", "on",
+				"off: refuse all requests for logical clouds, and neither apply nor renew existing ones. Same on all nodes")
+		}},
 		{"Logs, traces and profiles", o.observability.bind},
 		{"Audit", func(f *pflag.FlagSet) {
 			f.StringVar(&o.auditFile, "audit-file", "", "file to which every audit record is appended as a JSON line; one per node")
@@ -82,7 +87,7 @@ type FlagGroup struct {
 	Flags   *pflag.FlagSet
 }
 
-// FlagGroups returns all flags of `keysteward server`, for its documentation.
+// FlagGroups returns all flags of `keysteward server`, for its help and its documentation.
 func FlagGroups() []FlagGroup {
 	var o options
 	var groups []FlagGroup
@@ -108,6 +113,9 @@ func (o *options) check() error {
 		if _, err := o.deposits.networkOf(); err != nil {
 			return err
 		}
+	}
+	if o.logicalClouds != "on" && o.logicalClouds != "off" {
+		return fmt.Errorf("--logical-clouds %q: expected on or off", o.logicalClouds)
 	}
 	if o.beaconAPI != "" {
 		if _, err := o.beaconConfig(); err != nil {

@@ -24,6 +24,7 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 			r.HoldsLevel = o.node.maxFeatureLevel > 0 && o.node.maxFeatureLevel < fsm.FeatureLevel
 			return r
 		}, c.members),
+		LearnBackup: c.learnBackup,
 	}
 	if d.Configured() {
 		c.overview.MaxFeeWei = d.MaxFee()

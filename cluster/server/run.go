@@ -53,9 +53,12 @@ func (c *components) controllers() []node.Controller {
 	list := append(c.optionalControllers, c.sealer.Controller(),
 		node.ControllerFunc("deposits", func(ctx context.Context, s *node.Session) error {
 			return c.deposits.Run(ctx, s)
-		}), node.AfterRestoreConfirmed(node.ControllerFunc("clouds", func(ctx context.Context, s *node.Session) error {
+		}))
+	if !c.withoutClouds {
+		list = append(list, node.AfterRestoreConfirmed(node.ControllerFunc("clouds", func(ctx context.Context, s *node.Session) error {
 			return c.clouds.Run(ctx, s)
 		})))
+	}
 	if c.signer != nil {
 		list = append(list, node.ControllerFunc("shares", func(ctx context.Context, s *node.Session) error {
 			return c.signer.TrackPods(ctx, s)

@@ -12,8 +12,6 @@ import (
 
 	core "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -21,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/keysteward/keysteward/client/kubefile"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
@@ -34,17 +33,7 @@ var manifests string
 // credential. The argument admin is an administrator's flattened kubeconfig, which may run an exec plugin. A repeated call
 // returns the same token.
 func Create(ctx context.Context, admin []byte) (kubeconfig.Cluster, error) {
-	config, err := kubeconfig.Load(admin)
-	if err != nil {
-		return kubeconfig.Cluster{}, err
-	}
-	cluster, user, err := kubeconfig.Current(config, "--kube-context")
-	if err != nil {
-		return kubeconfig.Cluster{}, err
-	}
-	kubeconfig.DecodePEM(&cluster.CertificateAuthorityData, &user.ClientCertificateData, &user.ClientKeyData)
-	user.Token = strings.TrimSpace(user.Token)
-	api, err := connect(config)
+	api, err := connect(admin)
 	if err != nil {
 		return kubeconfig.Cluster{}, fmt.Errorf("use the administrator's kubeconfig: %w", err)
 	}
@@ -73,18 +62,11 @@ func WithToken(flat []byte, token string) (kubeconfig.Cluster, error) {
 	return kubeconfig.Parse(text)
 }
 
-func connect(from *clientcmdapi.Config) (*rest.RESTClient, error) {
-	config, err := clientcmd.NewDefaultClientConfig(*from, nil).ClientConfig()
+func connect(flat []byte) (*rest.RESTClient, error) {
+	config, err := kubefile.ClientConfig(flat)
 	if err != nil {
 		return nil, err
 	}
-	scheme := runtime.NewScheme()
-	// The client needs these types to decode error answers.
-	metav1.AddToGroupVersion(scheme, core.SchemeGroupVersion)
-	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
-	config.WarningHandler = rest.NoWarnings{}
-	config.UserAgent = "keysteward"
-	config.QPS = -1
 	return rest.UnversionedRESTClientFor(config)
 }
 

@@ -225,10 +225,12 @@ networkPolicy:
   # Allowed destinations in addition to other members and DNS: a list of NetworkPolicyEgressRule. Default: all.
   egress: []
 
-# Create a service account for logical clouds in this Kubernetes cluster; you register it yourself. It has the power
-# of a cluster administrator.
 logicalClouds:
+  # Create a service account for logical clouds in this Kubernetes cluster; you register it yourself. It has the power
+  # of a cluster administrator.
   enabled: false
+  # Turn logical clouds off altogether, in a cluster that is only for validators.
+  disabled: false
 
 metrics:
   # ServiceMonitor (monitoring.coreos.com/v1). tokenSecret must contain an access token with the role viewer.

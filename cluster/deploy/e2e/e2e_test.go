@@ -92,7 +92,7 @@ func install(t *testing.T, s *site) {
 	s.loadBox(t)
 	s.kubectl(t, "create", "namespace", system)
 	s.kubectl(t, "apply", "-f", "cluster/deploy/e2e/testdata/validators/namespace.yaml")
-	chain := s.startChain(t)
+	chain := s.startChain(t, s.createFundingAccount(t))
 	// The members are on node-1, so that the other can be lost without them.
 	s.kubectl(t, "cordon", "node-2")
 	values := filepath.Join(t.TempDir(), "values.yaml")

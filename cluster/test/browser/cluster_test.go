@@ -183,3 +183,25 @@ func TestLeaderIsKilled(t *testing.T) {
 	b.click(fmt.Sprint("n", (first+2)%3+1))
 	b.await(fmt.Sprintf(`location.origin === %q && document.querySelector(".menu")`, third.API))
 }
+
+func TestViewsWithSharedPool(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, "--shared", "3")
+	b := newTab(t, c.Nodes[c.leader(t, -1)].API)
+	b.signIn(c.token)
+	checkWideAndNarrow := func(situation string, texts map[string][]string) {
+		b.screen(1280, "light")
+		b.checkViews(situation, texts)
+		b.screen(375, "light")
+		b.checkViews(situation+"-phone", texts)
+	}
+	checkWideAndNarrow("shared", map[string][]string{
+		"overview": {"6 validator keys are in use", "shared by 3 pods"}, "pools": {"2 copies of each key", "shared-2"},
+		"assignments": {"shared-0"},
+	})
+
+	request := wire.AllocationRequest{Namespace: "default", Pod: "teku-0", PodUID: "uid-1", Keys: 2}
+	_, _, err := c.client.Allocate(t.Context(), request, 0)
+	require.NoError(t, err)
+	checkWideAndNarrow("both", map[string][]string{"overview": {"in 4 pods: 2 assigned, 6 shared"}, "assignments": {"shared-0", "teku-0"}})
+}

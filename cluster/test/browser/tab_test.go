@@ -26,7 +26,7 @@ var install = sync.OnceValues(func() ([]byte, error) {
 const screenshots = "../../../bin/screenshots"
 
 var views = map[string]string{
-	"overview": "/ui/overview", "assignments": "/assignments", "deposits": "/ui/deposits",
+	"overview": "/ui/overview", "assignments": "/assignments", "pools": "/ui/pools", "deposits": "/ui/deposits",
 	"clouds": "/ui/clouds", "cluster": "/ui/cluster", "activity": "/ui/activity",
 }
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -106,12 +107,12 @@ func (d *Devnet) startNodes(ctx context.Context) error {
 	}
 	err := d.Nodes.Start(ctx, local.ClusterChain{RPC: d.ExecutionRPC}, func(i int) []string {
 		signer, _ := url.Parse(d.Nodes.Signers()[i])
-		return append([]string{
+		return slices.Concat([]string{
 			"--signer-addr", signer.Host,
 			"--withdrawal-address", d.Nodes.FundedAddress().Hex(), // so that the cluster can send stake changes
 			"--compounding", // else top-ups are paid out at once
 			"--witness", "operator", "--rest-after-proof", (2 * d.EpochTime()).String(),
-		}, beacon...)
+		}, beacon, d.NodeFlags)
 	}, nil)
 	if err != nil {
 		return fmt.Errorf("start the nodes: %w", err)

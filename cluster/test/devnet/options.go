@@ -34,6 +34,8 @@ type Options struct {
 	Slot   time.Duration
 	// BeaconFlags returns the flags that connect the nodes to the beacon node at this URL. If it is nil, they connect directly.
 	BeaconFlags func(beaconAPI string) []string
+	// NodeFlags are further flags of all nodes.
+	NodeFlags []string
 }
 
 // ReadOptions reads the environment that the Makefile sets, and finds Prysm. Relative paths begin at root.

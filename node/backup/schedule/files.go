@@ -13,13 +13,16 @@ import (
 // concurrentReads is how many manifests are read at a time, to hide the latency of a bucket.
 const concurrentReads = 8
 
-// File is a backup with the IDs of the key-encryption keys that can decrypt it.
+// File is a backup with its manifest, which is not authenticated.
 type File struct {
 	Entry
-	Keys []string
-	// Err says why the manifest could not be read. Keys is empty then.
+	Manifest backup.Manifest
+	// Err says why the manifest could not be read.
 	Err error
 }
+
+// AllClusters selects the backups of every cluster in [Files].
+const AllClusters = ""
 
 // Files reads the manifests of a cluster's backups, including the backups from before a restore. The newest comes first.
 func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
@@ -27,32 +30,34 @@ func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list backups in %s: %w", store, err)
 	}
-	list := matching(all, func(lineage string) bool { return lineage == clusterID || strings.HasPrefix(lineage, clusterID+".") })
+	list := matching(all, func(lineage string) bool {
+		return clusterID == AllClusters || lineage == clusterID || strings.HasPrefix(lineage, clusterID+".")
+	})
 	files := make([]File, len(list))
 	var reading errgroup.Group
 	reading.SetLimit(concurrentReads)
 	for i, e := range list {
 		reading.Go(func() error {
-			keys, err := keysOf(ctx, store, e.Name)
-			files[i] = File{e, keys, err}
+			manifest, err := manifestOf(ctx, store, e.Name)
+			files[i] = File{e, manifest, err}
 			return nil
 		})
 	}
 	return files, reading.Wait()
 }
 
-func keysOf(ctx context.Context, store Store, name string) ([]string, error) {
+func manifestOf(ctx context.Context, store Store, name string) (backup.Manifest, error) {
 	if err := ctx.Err(); err != nil {
-		return nil, err
+		return backup.Manifest{}, err
 	}
 	in, err := store.Open(ctx, name)
 	if err != nil {
-		return nil, err
+		return backup.Manifest{}, err
 	}
 	defer func() { _ = in.Close() }()
 	h, err := backup.ReadHeader(in)
 	if err != nil {
-		return nil, store.Reason(err)
+		return backup.Manifest{}, store.Reason(err)
 	}
-	return h.KeyIDs(), nil
+	return h.Manifest, nil
 }

@@ -29,7 +29,12 @@ func TestFilesHaveTheirKeys(t *testing.T) {
 	files, err := Files(t.Context(), store, "c1")
 	require.NoError(t, err)
 	require.Len(t, files, 3)
-	require.Equal(t, []string{"file:aa", "file:bb"}, files[0].Keys)
-	require.Equal(t, []string{"file:aa"}, files[1].Keys)
+	require.Equal(t, []string{"file:aa", "file:bb"}, files[0].Manifest.KeyIDs())
+	require.Equal(t, []string{"file:aa"}, files[1].Manifest.KeyIDs())
 	require.ErrorIs(t, files[2].Err, backup.ErrNotABackup)
+
+	files, err = Files(t.Context(), store, AllClusters)
+	require.NoError(t, err)
+	require.Len(t, files, 4)
+	require.Equal(t, "c11", files[0].Manifest.ClusterID)
 }

@@ -18,7 +18,7 @@ func newMetrics() *metrics {
 	}
 	m := &metrics{
 		last: gauge("keysteward_backup_last_success_timestamp_seconds",
-			"Unix time of the newest scheduled backup known to this node; 0 if none. Updated on the leader only."),
+			"Unix time of the newest scheduled backup known to this node; 0 if none."),
 		size:  gauge("keysteward_backup_size_bytes", "Size of the newest scheduled backup."),
 		every: gauge("keysteward_backup_interval_seconds", "Time between two scheduled backups."),
 		empty: gauge("keysteward_backup_cluster_empty", "1 on a leader that makes no scheduled backup, because the cluster is empty."),

@@ -207,7 +207,7 @@ func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err
 	all = slices.DeleteFunc(all, func(e Entry) bool { return s.unverified[e.Name] })
 	now := time.Now()
 	if last, ok := newest(ofLineage(all, lineage), now); ok {
-		s.setLast(last)
+		s.Learn(last)
 		if due := last.MadeAt.Add(s.cfg.Every); due.After(now) {
 			return due, nil
 		}
@@ -217,7 +217,7 @@ func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err
 		return due, err
 	}
 	failpoint.Reach(PointProven)
-	s.setLast(made)
+	s.Learn(made)
 	s.log.Info("backup created", "to", s.cfg.Store.String(), "name", made.Name, "bytes", made.Bytes,
 		"took", time.Since(now).Round(time.Millisecond))
 	s.prune(ctx, append(all, made), lineage, made.Name, now)
@@ -301,10 +301,16 @@ func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, made string,
 	}
 }
 
-func (s *Schedule) setLast(e Entry) {
-	s.metrics.last.Set(float64(e.MadeAt.Unix()))
-	s.metrics.size.Set(float64(e.Bytes))
-	s.updateStatus(func(st *Status) { st.Last = e })
+// Learn records a backup that this node or another member knows of, if it is the newest one. So the status and the metrics outlast
+// the leader that made the backup, even if the next one cannot list the destination. The schedule does not depend on it.
+func (s *Schedule) Learn(e Entry) {
+	s.updateStatus(func(st *Status) {
+		if e.MadeAt.After(st.Last.MadeAt) && !e.MadeAt.After(time.Now().Add(maxClockSkew)) {
+			st.Last = e
+			s.metrics.last.Set(float64(e.MadeAt.Unix()))
+			s.metrics.size.Set(float64(e.Bytes))
+		}
+	})
 }
 
 func (s *Schedule) failed(err error, retry time.Duration) {

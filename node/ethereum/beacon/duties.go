@@ -271,10 +271,6 @@ func (t *tally) publish(elsewhere map[string]int) {
 		return
 	}
 	w.counted = t.epoch
-	var total Counts
-	for _, p := range pools {
-		total = total.Plus(p.Counts)
-	}
 	w.update(func(s *Summary) {
 		s.Epoch = t.epoch
 		s.Began = w.clock.startOf(t.epoch).UTC()
@@ -286,6 +282,6 @@ func (t *tally) publish(elsewhere map[string]int) {
 		}
 		s.Pods = slices.Clone(pods[:min(len(pods), maxPods)])
 		s.Pools = pools[:min(len(pools), maxPods)]
-		s.addToDay(s.Began, total, t.missed, t.mispaid)
+		s.addToDay(s.Began, pools, t.missed, t.mispaid)
 	})
 }

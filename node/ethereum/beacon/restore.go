@@ -12,8 +12,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// ErrRunning means that validators may still run elsewhere.
-var ErrRunning = errors.New("validators of the lost cluster may still run")
+var (
+	// ErrRunning means that validators may still run elsewhere.
+	ErrRunning = errors.New("validators of the lost cluster may still run")
+	// ErrActive is [ErrRunning] with evidence on the chain.
+	ErrActive = fmt.Errorf("%w", ErrRunning)
+)
 
 const (
 	// restoreSlots is the number of slots after the end of an epoch that must be in the window before the epoch counts for a
@@ -82,9 +86,9 @@ func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) error {
 	evidence := w.sinceRestore.Load()
 	if evidence == nil || evidence.epoch < first || evidence.epoch+inclusionEpochs < w.clock.epochAt(now) {
 		if due := w.clock.timeOf((first+1)*w.clock.perEpoch + restoreSlots); now.Before(due) {
-			return fmt.Errorf("%w: no full epoch has passed since the restore: repeat this after %s", ErrRunning, due.UTC().Format(time.RFC3339))
+			return fmt.Errorf("%w: a full epoch since the restore can be checked at %s", ErrRunning, due.UTC().Format(time.RFC3339))
 		}
-		return fmt.Errorf("%w: the leader has not read the last epoch from its beacon node yet: repeat this, or see keysteward status",
+		return fmt.Errorf("%w: the leader has not read the last epoch from its beacon node yet: wait, or see keysteward status",
 			ErrRunning)
 	}
 	var active []string
@@ -99,7 +103,7 @@ func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) error {
 			more = fmt.Sprintf(" and %d more", len(active)-maxNamed)
 		}
 		return fmt.Errorf("%w: %s%s signed in epoch %d: stop the lost cluster's nodes and all other validators, "+
-			"then repeat this after the next epoch", ErrRunning, strings.Join(active[:min(len(active), maxNamed)], ", "), more, evidence.epoch)
+			"then repeat this after the next epoch", ErrActive, strings.Join(active[:min(len(active), maxNamed)], ", "), more, evidence.epoch)
 	}
 	if evidence.doubt != nil {
 		return fmt.Errorf("%w: %w", ErrRunning, evidence.doubt)

@@ -1,16 +1,18 @@
 package beacon
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
 
 // These limit the size of a [Summary].
 const (
-	maxPods      = 200
-	maxProposals = 64
-	maxOutages   = 16
-	day          = 24 * time.Hour
+	maxPods        = 200
+	maxProposals   = 64
+	maxOutages     = 16
+	maxPoolsOfHour = 32
+	day            = 24 * time.Hour
 )
 
 // Counts are duties as the chain recorded them. The fields are in the order of wire.DutyCounts.
@@ -97,6 +99,30 @@ type Hour struct {
 	// Epochs counts the epochs that were read, and First is the start of the first one. Version 9b7ab5f5 sets neither.
 	Epochs int       `json:"epochs,omitempty"`
 	First  time.Time `json:"first,omitzero"`
+	// Pools has the pools that first had duties in the hour. Version 9b7ab5f5 does not set it.
+	Pools map[string]PoolHour `json:"pools,omitempty"`
+}
+
+// PoolHour counts the attestations and proposals of a pool. Its JSON is short, because a summary can have hundreds.
+type PoolHour struct {
+	Done   int64 `json:"d,omitempty"`
+	Missed int64 `json:"m,omitempty"`
+}
+
+func (h *Hour) add(pools []Group) {
+	// Earlier summaries share the map.
+	byPool := make(map[string]PoolHour, len(h.Pools))
+	maps.Copy(byPool, h.Pools)
+	for _, p := range pools {
+		h.Counts = h.Plus(p.Counts)
+		if sum, known := byPool[p.Pool]; known || len(byPool) < maxPoolsOfHour {
+			sum.Done += p.Attested + p.Proposed
+			sum.Missed += p.MissedAttestations + p.MissedProposals
+			byPool[p.Pool] = sum
+		}
+	}
+	h.Pools = byPool
+	h.Epochs++
 }
 
 // Span is a period of time.
@@ -143,15 +169,13 @@ func (s *Summary) addOutage(outage Span) {
 }
 
 // addToDay adds an epoch to the totals, and removes what is older than a day.
-func (s *Summary) addToDay(began time.Time, counts Counts, missed, mispaid []Proposal) {
+func (s *Summary) addToDay(began time.Time, pools []Group, missed, mispaid []Proposal) {
 	hour := began.Truncate(time.Hour)
 	s.Hours = slices.DeleteFunc(slices.Clone(s.Hours), func(h Hour) bool { return hour.Sub(h.Start) >= day })
 	if len(s.Hours) == 0 || !s.Hours[len(s.Hours)-1].Start.Equal(hour) {
 		s.Hours = append(s.Hours, Hour{Start: hour, First: began})
 	}
-	last := &s.Hours[len(s.Hours)-1]
-	last.Counts = last.Plus(counts)
-	last.Epochs++
+	s.Hours[len(s.Hours)-1].add(pools)
 	old := func(p Proposal) bool { return hour.Sub(p.At) >= day }
 	s.Missed = lastOf(slices.DeleteFunc(slices.Concat(s.Missed, missed), old), maxProposals)
 	s.Mispaid = lastOf(slices.DeleteFunc(slices.Concat(s.Mispaid, mispaid), old), maxProposals)

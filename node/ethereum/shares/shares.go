@@ -3,7 +3,6 @@ package shares
 import (
 	"bytes"
 	"cmp"
-	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -164,41 +163,6 @@ func (s *Shares) Of(m *fsmpb.PoolPod) [][]byte {
 		return t.shares[idOf(m.GetPod())]
 	}
 	return nil
-}
-
-// Holdings iterates over the allocations, and then over the shares in the form of allocations. Those have no fence.
-func (s *Shares) Holdings(view *fsm.View) iter.Seq[*fsmpb.Allocation] {
-	return func(yield func(*fsmpb.Allocation) bool) {
-		for a := range view.Allocations() {
-			if !yield(a) {
-				return
-			}
-		}
-		for m := range view.AllPoolPods() {
-			if !yield(&fsmpb.Allocation{
-				Pod: m.GetPod(), Pool: m.GetPool(), State: fsmpb.AllocationState_ALLOCATION_STATE_HELD, Remote: true, Node: m.GetNode(),
-				SinceWallMs: m.GetSinceWallMs(), Keys: s.Of(m),
-			}) {
-				return
-			}
-		}
-	}
-}
-
-// IsShare tells the shares among [Shares.Holdings].
-func IsShare(a *fsmpb.Allocation) bool { return a != nil && a.GetFence() == 0 }
-
-// PodsOf returns the pods whose share has the key.
-func (s *Shares) PodsOf(k *fsmpb.Key) (pods []*fsmpb.Pod) {
-	if s == nil || fsm.PoolID(k) == 0 {
-		return nil
-	}
-	if t := s.current()[fsm.PoolID(k)]; t != nil {
-		for _, m := range t.ownersOf(validator.PublicKey(k.GetPubkey())) {
-			pods = append(pods, m.GetPod())
-		}
-	}
-	return pods
 }
 
 func (s *Shares) slotAt(now time.Time) uint64 {

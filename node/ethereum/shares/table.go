@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -22,6 +23,8 @@ type table struct {
 	// shares has each pod's own keys, followed by its extra copies. ownCount is the number of the former.
 	shares   map[podID][][]byte
 	ownCount map[podID]int
+	// byNamespace returns the result of countByNamespace, which is computed once.
+	byNamespace func() map[string]int
 	// former has when a key left a pod's share, as far as this node has seen it.
 	former map[podID]map[validator.PublicKey]time.Time
 }
@@ -59,6 +62,7 @@ func divide(keys [][]byte, ready []*fsmpb.PoolPod, copies int, groups []string) 
 		copies: copies, groups: groups, keys: keys, ready: ready, owners: make(map[validator.PublicKey]owners, len(keys)),
 		shares: make(map[podID][][]byte, len(ready)), ownCount: make(map[podID]int, len(ready)),
 	}
+	t.byNamespace = sync.OnceValue(t.countByNamespace)
 	seats := t.seats()
 	all := make([]owners, len(keys))
 	t.fill(seats, all)

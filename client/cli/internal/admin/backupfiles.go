@@ -2,21 +2,15 @@ package admin
 
 import (
 	"bufio"
-	"cmp"
-	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/backup"
 )
@@ -110,63 +104,4 @@ func backupTable(g *kit.Grid, s BackupState) {
 	if s.Whole {
 		g.Row("STREAM", fmt.Sprintf("%d bytes, SHA-256 %s", s.Bytes, s.SHA256))
 	}
-}
-
-func backupStatusCommand(a *kit.App) *cobra.Command {
-	l := &kit.Listing{}
-	files := false
-	cmd := l.Command(a, "status", "Show scheduled backups", kit.NoArguments,
-		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-			read := c.Backups
-			if files {
-				read = c.BackupsWithFiles
-			}
-			b, err := read(ctx)
-			if err != nil {
-				return err
-			}
-			if err := l.Print(cmd.OutOrStdout(), b, func(g *kit.Grid) { scheduleTable(g, b) }); err != nil || b.FilesError == "" {
-				return err
-			}
-			return errors.New(b.FilesError)
-		})
-	cmd.Flags().BoolVar(&files, "files", false, "list the backups with the key-encryption keys that they need")
-	return cmd
-}
-
-func scheduleTable(g *kit.Grid, b wire.Backups) {
-	if !b.Scheduled {
-		g.Note("no scheduled backups: set --backup-every on the servers (leader: %s)", b.Node)
-		return
-	}
-	keep := "all"
-	if b.Keep > 0 {
-		keep = strconv.FormatInt(b.Keep, 10)
-	}
-	g.Row("TO", b.To)
-	g.Row("BY", b.Node)
-	g.Row("EVERY", time.Duration(b.EverySeconds)*time.Second)
-	g.Row("KEPT", keep)
-	if b.Last.Name == "" {
-		g.Row("LAST", "none")
-	} else {
-		g.Row("LAST", fmt.Sprintf("%s, %s, %s", b.Last.Name, b.Last.MadeAt.UTC().Format(time.RFC3339), megabytes(b.Last.Bytes)))
-	}
-	if !b.Next.IsZero() {
-		g.Row("NEXT", b.Next.UTC().Format(time.RFC3339))
-	}
-	if b.Failures > 0 {
-		g.Row("FAILED", fmt.Sprintf("%d times in a row, %s: %s", b.Failures, b.Reason.Code, b.Reason.Detail))
-	}
-	if b.Files != nil {
-		g.Note("")
-		g.Header("FILE", "NEEDS KEK")
-		for _, f := range *b.Files {
-			g.Row(f.Name, backupKeys(f))
-		}
-	}
-}
-
-func backupKeys(f wire.BackupFile) string {
-	return cmp.Or(strings.Join(f.Keys, " or "), "unknown: "+cmp.Or(f.Error, "unsupported keyring"))
 }

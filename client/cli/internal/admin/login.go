@@ -19,13 +19,15 @@ import (
 type loginFlags struct {
 	kit.Connection
 
-	force bool
+	force      bool
+	kubernetes bool
+	release    contexts.Kubernetes
 }
 
 func LoginCommand(a *kit.App) *cobra.Command {
 	f := &loginFlags{}
 	cmd := &cobra.Command{
-		Use:   "login [CONTEXT] --server URL",
+		Use:   "login [CONTEXT] {--server URL | --kubernetes}",
 		Short: "Save servers and credentials as the current context",
 		Long: `Check credentials, and save them with the servers as the current context. Its
 name is CONTEXT, or the first server's host. Without --server, the command
@@ -35,14 +37,21 @@ Of --token-file, --client-cert, --client-key and --ca-file the paths are saved.
 Without them the token comes from KEYSTEWARD_TOKEN, a prompt, or standard input.
 It is stored unencrypted, in a file that only you can read.
 
+With --kubernetes, commands reach the members through the Kubernetes API, with
+your kubeconfig. Unless you give credentials, they read the administrator's
+certificate from the Secret RELEASE-admin each time, and no secret is stored.
+The context's name is then CONTEXT, or the release's.
+
 ` + kit.ExitHelp,
 		Example: `  keysteward login prod --server https://node-1:8443 --ca-file ca.pem
+  keysteward login --kubernetes --namespace keysteward
   pass show keysteward | keysteward login prod`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().BoolVar(&f.force, "force", false, "replace a context that has other servers")
+	f.addKubernetesFlags(cmd)
 	return cmd
 }
 
@@ -51,8 +60,10 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := f.readToken(cmd, a); err != nil {
-		return err
+	if !f.Saved.Kubernetes.IsSet() || f.TokenFile != "" {
+		if err := f.readToken(cmd, a); err != nil {
+			return err
+		}
 	}
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 		session, err := c.Session(ctx)
@@ -88,11 +99,17 @@ func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string
 	if err != nil {
 		return "", err
 	}
+	if err := f.checkKubernetesFlags(cmd); err != nil {
+		return "", err
+	}
+	if f.kubernetes {
+		return f.kubernetesTarget(cmd, a, file, name)
+	}
 	if !cmd.Flags().Changed("server") {
 		selected, _ := a.LookupEnv(kit.EnvName(kit.FlagContext))
 		old, found := file.Get(cmp.Or(name, selected, file.Current))
 		if !found {
-			return "", kit.Usagef("--server is required for a new context, such as https://node-1:8443")
+			return "", kit.Usagef("--server is required for a new context, such as https://node-1:8443, or else --kubernetes")
 		}
 		name = old.Name
 		f.Servers = old.Servers

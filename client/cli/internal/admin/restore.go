@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 func RestoreCommand(a *kit.App) *cobra.Command {
@@ -74,6 +76,7 @@ type restoreConfirmFlags struct {
 	kit.Connection
 
 	validatorsStopped, noDeposits, withoutChainCheck bool
+	wait                                             bool
 	number                                           int64
 }
 
@@ -92,7 +95,8 @@ all others permanently: a key that signs in two places is slashed.
 
 The cluster itself finds deposits and nonces that are newer than the backup. Until it has
 them, the command fails and reports what is missing. With a beacon node, it also fails until
-a whole epoch has shown that the keys of the remote signer sign nowhere else.
+a whole epoch has shown that the keys of the remote signer sign nowhere else. With
+--wait it waits for both instead, but still fails if the chain shows that keys sign.
 
 Afterwards:
   - Keys in quarantine because of the restore are free after the usual wait.
@@ -104,9 +108,18 @@ Afterwards:
 
 ` + kit.ExitHelp,
 		Args: kit.NoArguments,
-		RunE: f.With(a, f.run),
+		PreRun: func(cmd *cobra.Command, _ []string) {
+			if f.wait && !kit.OnCommandLine(cmd, "timeout") {
+				f.Timeout = 0
+			}
+		},
+		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+			return f.run(ctx, cmd, a, c)
+		}),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
+	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait until the restore can be confirmed; only a --timeout on the command line limits that")
+	kit.WithoutVariable(cmd, "wait")
 	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
 		"confirm that validators with this cluster's keys run only in the pods that assignments lists (required)")
 	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false,
@@ -117,7 +130,7 @@ Afterwards:
 	return cmd
 }
 
-func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
 	if !f.validatorsStopped {
 		return kit.Usagef("--validators-stopped is required: it confirms that validators with this cluster's keys run only in the pods that " +
 			"keysteward assignments lists")
@@ -137,7 +150,7 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cl
 		confirmation := wire.RestoreWord{
 			Number: before.Number, ValidatorsStopped: true, NoDeposits: f.noDeposits, WithoutChainCheck: f.withoutChainCheck,
 		}
-		if err := c.ConfirmRestoreWith(ctx, confirmation); err != nil {
+		if err := f.confirm(ctx, cmd, a, c, confirmation); err != nil {
 			return err
 		}
 	}
@@ -145,6 +158,38 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cl
 		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(result))
 	}
 	return nil
+}
+
+// restorePoll is how often --wait asks what is missing.
+const restorePoll = time.Second
+
+// confirm sends the confirmation. With --wait it first waits until nothing is missing, because each refusal is an audit record.
+func (f *restoreConfirmFlags) confirm(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, word wire.RestoreWord) error {
+	line := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
+	defer line.End()
+	for f.wait {
+		r, err := c.Restore(ctx)
+		if err != nil {
+			return err
+		}
+		missing := slices.DeleteFunc(r.Missing, f.waives)
+		if len(missing) == 0 {
+			break
+		}
+		// A validator that still runs disproves the operator's word. A later pause of that validator must not confirm the restore.
+		if i := slices.IndexFunc(missing, func(m wire.RestoreMissing) bool { return m.KeysActive }); i >= 0 {
+			return fmt.Errorf("the restore is not confirmed: %s", missing[i].Detail)
+		}
+		line.Show("waiting: " + missing[0].Detail)
+		if err := sleep.For(ctx, restorePoll); err != nil {
+			return fmt.Errorf("the restore is not confirmed: %s: %w", missing[0].Detail, err)
+		}
+	}
+	return c.ConfirmRestoreWith(ctx, word)
+}
+
+func (f *restoreConfirmFlags) waives(m wire.RestoreMissing) bool {
+	return f.withoutChainCheck && m.Code == "liveness" || f.noDeposits && m.Code == "seed-search"
 }
 
 type tokensConfirmFlags struct {

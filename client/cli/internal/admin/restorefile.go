@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +24,7 @@ type restoreFlags struct {
 
 	replace    string
 	forceOlder bool
+	stored     bool
 	yes        bool
 }
 
@@ -29,23 +32,26 @@ const restoreHelp = `Replace the cluster state with a backup, on all members at 
 may be new, or have its own state, which is lost. It takes the backup's cluster ID. The
 servers need a key-encryption key (--seal) of the cluster that made the backup.
 
+The backup is a file on this machine. With --stored it is a name from keysteward backup
+list, and the leader reads it from its bucket or folder.
+
 First stop everything that the old cluster still runs. Two clusters with the same seed
 would allocate the same keys and make the same deposits.
 
 Afterwards every key is in quarantine, tokens are suspended, and nothing is deposited or
 applied:
   - Authenticate with a token of the servers' file (--token-hashes) or a certificate.
-  - keysteward restore status shows what the cluster still has to find out.
-  - keysteward tokens confirm ID... reactivates tokens that were not revoked since.
-  - keysteward restore confirm --validators-stopped resumes operation. Validators with
-    this cluster's keys may then run only in the pods that keysteward assignments lists.
+  - keysteward tokens confirm reactivates tokens that were not revoked since.
+  - keysteward restore confirm --validators-stopped --wait resumes operation, once the
+    cluster has checked the chain. Validators with this cluster's keys may then run only
+    in the pods that keysteward assignments lists.
 
 `
 
 func restoreFileCommand(a *kit.App) *cobra.Command {
 	f := &restoreFlags{}
 	cmd := &cobra.Command{
-		Use: "restore FILE", Short: "Replace the cluster state with a backup",
+		Use: "restore {FILE | --stored NAME}", Short: "Replace the cluster state with a backup",
 		Long: restoreHelp + kit.ExitHelp, Args: kit.OneArgument("file"),
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			return f.run(ctx, cmd, a, c, args[0])
@@ -55,15 +61,16 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.replace,
 		"replace-cluster", "", "ID of the current cluster, if the backup is from another one: its whole state is lost")
 	cmd.Flags().BoolVar(&f.forceOlder, "force-older", false, "discard what this cluster did after the backup")
+	cmd.Flags().BoolVar(&f.stored, "stored", false, "restore the backup with this name from the servers' bucket or folder")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	return cmd
 }
 
-func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, path string) error {
+func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, name string) error {
 	if !f.yes && !a.Terminal(cmd.ErrOrStderr()) {
 		return kit.Usagef("cannot ask for confirmation without a terminal: repeat with --yes")
 	}
-	m, size, err := f.verifyFile(path)
+	chosen, err := f.describe(ctx, c, name)
 	if err != nil {
 		return err
 	}
@@ -72,23 +79,14 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 		return err
 	}
 	if !f.Quiet {
-		f.explain(cmd.ErrOrStderr(), m, size, present)
+		f.explain(cmd.ErrOrStderr(), chosen, present)
 	}
 	if !f.yes {
 		if err := f.ask(ctx, cmd); err != nil {
 			return err
 		}
 	}
-	meter := a.Meter(cmd.ErrOrStderr(), f.Quiet)
-	defer meter.Close()
-	done, err := c.RestoreBackup(ctx, client.RestoreOptions{ReplaceCluster: f.replace, ForceOlder: f.forceOlder},
-		func() (io.ReadCloser, int64, error) {
-			file, err := os.Open(path)
-			if err != nil {
-				return nil, 0, err
-			}
-			return &sending{File: file, progress: progress{out: io.Discard, meter: meter, now: a.Now}}, size, nil
-		})
+	done, err := f.send(ctx, cmd, a, c, chosen)
 	switch {
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		return fmt.Errorf("%w; check keysteward restore status before you repeat it", err)
@@ -97,30 +95,74 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	}
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "restored: cluster %s has its state of %s (index %d); it replaced cluster %s at index %d\n"+
-			"next: keysteward restore status, keysteward tokens confirm, then keysteward restore confirm --validators-stopped\n",
+			"next: keysteward tokens confirm, then keysteward restore confirm --validators-stopped --wait\n",
 			done.ClusterID, done.MadeAt.UTC().Format(timeForm), done.Index, done.ReplacedCluster, done.ReplacedIndex)
 	}
 	return nil
 }
 
+func (f *restoreFlags) send(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup,
+) (wire.RestoredBackup, error) {
+	options := client.RestoreOptions{ReplaceCluster: f.replace, ForceOlder: f.forceOlder}
+	if f.stored {
+		return c.RestoreStoredBackup(ctx, options, b.name)
+	}
+	meter := a.Meter(cmd.ErrOrStderr(), f.Quiet)
+	defer meter.Close()
+	return c.RestoreBackup(ctx, options, func() (io.ReadCloser, int64, error) {
+		file, err := os.Open(b.name)
+		if err != nil {
+			return nil, 0, err
+		}
+		return &sending{File: file, progress: progress{out: io.Discard, meter: meter, now: a.Now}}, b.size, nil
+	})
+}
+
 const timeForm = "2006-01-02 15:04:05Z"
 
-// verifyFile checks the backup file before it is sent, and returns its manifest and size.
-func (f *restoreFlags) verifyFile(path string) (m backup.Manifest, size int64, err error) {
+// chosenBackup is what the operator sees of a backup before the restore.
+type chosenBackup struct {
+	name, clusterID, summary string
+	size                     int64
+}
+
+func (f *restoreFlags) describe(ctx context.Context, c *client.Client, name string) (chosenBackup, error) {
+	if !f.stored {
+		return verifyFile(name)
+	}
+	files, err := storedBackups(ctx, c)
+	if err != nil {
+		return chosenBackup{}, err
+	}
+	i := slices.IndexFunc(files, func(file wire.BackupFile) bool { return file.Name == name })
+	if i < 0 {
+		return chosenBackup{}, fmt.Errorf("the servers' bucket or folder has no backup %q: see keysteward backup list", name)
+	}
+	b := files[i]
+	if b.Error != "" {
+		return chosenBackup{}, fmt.Errorf("%s: %s", name, b.Error)
+	}
+	return chosenBackup{name: name, clusterID: b.ClusterID, size: b.Bytes, summary: fmt.Sprintf("%s, cluster %s, %s: %d keys, %d clouds",
+		megabytes(b.Bytes), b.ClusterID, b.MadeAt.UTC().Format(time.RFC3339), b.ValidatorKeys, b.Clouds)}, nil
+}
+
+// verifyFile checks a backup file before it is sent.
+func verifyFile(path string) (chosenBackup, error) {
 	in, err := os.Open(path)
 	if err != nil {
-		return m, 0, err
+		return chosenBackup{}, err
 	}
 	defer func() { _ = in.Close() }()
-	m, _, err = backup.Verify(bufio.NewReaderSize(in, 1<<20), nil)
+	m, _, err := backup.Verify(bufio.NewReaderSize(in, 1<<20), nil)
 	if err != nil {
-		return m, 0, fmt.Errorf("%s: %w", path, err)
+		return chosenBackup{}, fmt.Errorf("%s: %w", path, err)
 	}
 	info, err := in.Stat()
 	if err != nil {
-		return m, 0, err
+		return chosenBackup{}, err
 	}
-	return m, info.Size(), nil
+	return chosenBackup{name: path, clusterID: m.ClusterID, size: info.Size(), summary: contents(m, info.Size())}, nil
 }
 
 // present describes the current state of the cluster, which the restore will replace.
@@ -139,14 +181,14 @@ func (f *restoreFlags) present(ctx context.Context, c *client.Client) (p present
 	return p, err
 }
 
-func (f *restoreFlags) explain(w io.Writer, m backup.Manifest, size int64, p present) {
-	fmt.Fprintf(w, "Backup: %s\n", kit.OneLine(contents(m, size)))
+func (f *restoreFlags) explain(w io.Writer, b chosenBackup, p present) {
+	fmt.Fprintf(w, "Backup: %s\n", kit.OneLine(b.summary))
 	fmt.Fprintf(w, "Cluster: %s, leader %s, keys: %s\n",
 		kit.OneLine(p.cluster.ClusterID), kit.OneLine(p.cluster.Leader), kit.Counts(p.keys, kit.KeyStates))
-	if m.ClusterID == p.cluster.ClusterID {
+	if b.clusterID == p.cluster.ClusterID {
 		fmt.Fprintln(w, "Lost: everything that this cluster did after the backup.")
 	} else {
-		fmt.Fprintf(w, "Lost: the whole state of cluster %s. Its ID becomes %s.\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(m.ClusterID))
+		fmt.Fprintf(w, "Lost: the whole state of cluster %s. Its ID becomes %s.\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(b.clusterID))
 	}
 	fmt.Fprintln(w, "Afterwards keys are in quarantine and tokens suspended until you confirm the restore.")
 }

@@ -20,7 +20,7 @@ func removedKeyNotes(ctx context.Context, g *kit.Grid, c *client.Client, removed
 	ctx, cancel := context.WithTimeout(ctx, backupListTimeout)
 	defer cancel()
 	if err := scheduledBackupNotes(ctx, g, c, removed); err != nil {
-		g.Note("cannot check the scheduled backups: %v; repeat that with keysteward backup status --files", err)
+		g.Note("cannot check the scheduled backups: %v; repeat that with keysteward backup list", err)
 	}
 	g.Note("Keep %s as long as you keep a backup that needs it. For other files, also in folders of other nodes, "+
 		"keysteward backup show FILE lists the keys. Take a new backup now", removed)

@@ -88,24 +88,17 @@ func inStates(byState map[string]int64, states []string) string {
 
 func (v *statusView) keys() {
 	k := v.Keys
-	held := string(wire.KeyStateHeld)
+	inUse := []string{string(wire.KeyStateHeld), string(wire.KeyStateShared)}
+	others := slices.DeleteFunc(slices.Clone(kit.KeyStates), func(s string) bool { return slices.Contains(inUse, s) })
 	assigned := "none assigned"
+	if states := inStates(k.Counts, inUse); states != "" {
+		assigned = strings.Replace(states, ", ", " and ", 1) + " by " + format.Plural(k.Pods, "pod")
+	}
 	waiting := ""
-	for _, p := range k.Pools {
-		// Keys of a shared pool are not allocated to single pods, so the pool's pods are not counted as key holders.
-		k.Pods -= len(p.Pods)
-	}
-	if k.Counts[string(wire.KeyStateShared)] > 0 {
-		assigned = ""
-	}
-	if k.Counts[held] > 0 {
-		assigned = fmt.Sprintf("%d held by %s", k.Counts[held], format.Plural(k.Pods, "pod"))
-	}
 	if k.WaitingPods > 0 {
 		waiting = format.Plural(k.WaitingPods, "pod") + " waiting"
 	}
-	v.figure("Keys", assigned, inStates(k.Counts, slices.DeleteFunc(slices.Clone(kit.KeyStates), func(s string) bool { return s == held })),
-		waiting)
+	v.figure("Keys", assigned, inStates(k.Counts, others), waiting)
 	namespaces := kit.Each(k.Namespaces, func(n wire.NamespaceFigures) string { return fmt.Sprintf("%d in %s", n.Keys, n.Name) })
 	if len(namespaces) > shownNamespaces && !v.all {
 		namespaces = append(namespaces[:shownNamespaces], "…")

@@ -29,6 +29,10 @@ const (
 func (f *kubeconfigFlags) withPlugin(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions, deliver func(*kubefile.Plugin) error,
 ) error {
+	if f.Saved.Kubernetes.IsSet() {
+		return kit.Usagef("--exec writes the servers' URLs into the kubeconfig, and context %s reaches them only through Kubernetes: "+
+			"give a --server that the user can reach", f.Saved.Name)
+	}
 	expires, err := kit.ExpiryAfter(f.expiresIn)
 	if err != nil {
 		return err

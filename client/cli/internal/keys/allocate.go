@@ -55,7 +55,7 @@ pod.
 what an earlier holder of its keys, or this pod before it lost its database, may have
 signed. Import the file before the validator starts. With it, keys of an earlier UID of
 this pod are available as soon as there is proof that it can no longer sign; without it,
-they stay in quarantine for one more epoch.
+they first wait for the servers' --rest-after-proof, two epochs by default.
 
 With --remote-signer the keys stay in the cluster, and the command writes the
 configuration with which the validator client requests signatures at --signer-url. One pod

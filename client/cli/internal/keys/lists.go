@@ -19,7 +19,7 @@ import (
 func AssignmentsCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
 	consistency := string(wire.ConsistencyStale)
-	cmd := l.List(a, "assignments", "List the public keys that each pod holds", kit.NoArguments,
+	cmd := l.List(a, "assignments", "List the public keys that each pod serves", kit.NoArguments,
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 			if !wire.Consistency(consistency).Valid() {
 				return kit.Usagef("--consistency %q: choose one of stale, linearizable", consistency)
@@ -29,33 +29,43 @@ func AssignmentsCommand(a *kit.App) *cobra.Command {
 				return err
 			}
 			list.Assignments = slices.DeleteFunc(list.Assignments, func(a wire.Allocation) bool {
-				return !l.HasPod(a.Namespace, a.Pod) || !l.HasState(string(a.State))
+				return !l.HasPod(a.Namespace, a.Pod) || !l.HasState(assignmentState(a))
 			})
 			return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) { assignmentsTable(g, list) })
 		})
 	cmd.Flags().StringVar(&consistency, "consistency", consistency, "stale (any node, the age is shown) or linearizable (leader)")
 	kit.Complete(cmd, "consistency", string(wire.ConsistencyStale), string(wire.ConsistencyLinearizable))
-	return l.ByState(l.ByPod(l.ByPool(cmd)), []string{string(wire.AllocationStateHeld), string(wire.AllocationStateResting)})
+	return l.ByState(l.ByPod(l.ByPool(cmd)), assignmentStates)
 }
 
-// assignmentsTable prints one row for each key. The column SIGNER appears only if a pod uses the remote signer.
+var assignmentStates = []string{string(wire.KeyStateHeld), string(wire.KeyStateShared), string(wire.KeyStateResting)}
+
+// assignmentState returns the state of a pod's keys, in the words of keys list.
+func assignmentState(a wire.Allocation) string {
+	if a.Shared {
+		return string(wire.KeyStateShared)
+	}
+	return string(a.State)
+}
+
+// assignmentsTable prints one row for each key and pod. The column SIGNER appears only if a pod uses the remote signer.
 func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 	g.HeaderWithPool("NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY", "SIGNER")
 	g.OmitIfAll("SIGNER", "keystore")
 	g.NameCells = 2
-	keys := 0
+	keys := map[string]bool{}
 	for _, a := range list.Assignments {
 		signer := "keystore"
 		if a.RemoteSigner {
 			signer = "remote"
 		}
 		for _, key := range a.Keys {
-			g.Row(a.Namespace, a.Pod, a.PodUID, a.State, a.Fence, key, signer, kit.PoolName(a.Pool))
+			g.Row(a.Namespace, a.Pod, a.PodUID, assignmentState(a), number(a.Fence), key, signer, kit.PoolName(a.Pool))
+			keys[key] = true
 		}
-		keys += len(a.Keys)
 	}
 	g.Note("%s of %s, at index %d, %d ms old",
-		format.Plural(keys, "key"), format.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
+		format.Plural(len(keys), "key"), format.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
 }
 
 type listing struct{ kit.Listing }
@@ -65,7 +75,7 @@ func KeysCommand(a *kit.App) *cobra.Command {
 	show := &listing{}
 	return kit.Group("keys", "Manage validator keys",
 		list.ByState(list.ByPod(list.ByPool(list.List(a, "list", "List keys", kit.NoArguments, list.keys))), kit.KeyStates),
-		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its pod; its first digits are enough", nil, show.key), shownKey),
+		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its pods; its first digits are enough", nil, show.key), shownKey),
 		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
 		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
 }
@@ -83,9 +93,9 @@ func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client
 		return err
 	}
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
-		g.HeaderWithPool("PUBLIC KEY", "STATE", "INDEX", "FENCE", "HOLDER", "VALIDATOR")
+		g.HeaderWithPool("PUBLIC KEY", "STATE", "INDEX", "FENCE", "PODS", "VALIDATOR")
 		for _, key := range all.Keys {
-			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, holder(key), key.ValidatorStatus, kit.PoolName(key.Pool))
+			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, podsOf(key), key.ValidatorStatus, kit.PoolName(key.Pool))
 		}
 		g.Note("%s; total: %s", format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates))
 	})
@@ -105,22 +115,18 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 		g.Row("state", key.State)
 		g.Row("path", key.Path)
 		g.Row("fence", key.Fence)
-		g.Row("holder", holder(key))
+		if key.State == wire.KeyStateShared {
+			g.Row("pods", podsOf(key))
+		} else {
+			g.Row("holder", podsOf(key))
+		}
 		g.Row("reserved by", key.ReservedBy)
 		poolRows(g, key)
-		if s := key.Adopted; isAdopted(key) {
-			where := "transaction " + s.TxHash
-			if strings.Trim(s.TxHash, "0x") == "" {
-				where = "the beacon state"
-			}
-			g.Row("adopted", fmt.Sprintf("%d gwei in %s, block %d, before this cluster had the seed", s.AmountGwei, where, s.BlockNumber))
-			g.Row("withdrawal credentials", s.WithdrawalCredentials)
-			g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
-		}
+		foundDepositRows(g, key)
 		if key.NoDeposit {
 			g.Row("deposit", "none found on the chain")
 		}
-		if key.Imported || key.Returned && !isAdopted(key) {
+		if key.Imported || key.Returned && !hasFoundDeposit(key) {
 			g.Row("imported", "yes")
 			g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
 		}
@@ -140,7 +146,32 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 	})
 }
 
-func isAdopted(key wire.Key) bool { return key.Adopted != wire.Stake{} }
+// hasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not make.
+func hasFoundDeposit(key wire.Key) bool { return key.Adopted != wire.Stake{} }
+
+// isAdopted is false for a key that was generated for another party to pay.
+func isAdopted(key wire.Key) bool { return hasFoundDeposit(key) && !key.External }
+
+func foundDepositRows(g *kit.Grid, key wire.Key) {
+	if !hasFoundDeposit(key) {
+		return
+	}
+	s := key.Adopted
+	where := "transaction " + s.TxHash
+	if strings.Trim(s.TxHash, "0x") == "" {
+		where = "the beacon state"
+	}
+	deposit := fmt.Sprintf("%d gwei in %s, block %d", s.AmountGwei, where, s.BlockNumber)
+	if isAdopted(key) {
+		g.Row("adopted", deposit+", before this cluster had the seed")
+	} else {
+		g.Row("deposit", deposit)
+	}
+	g.Row("withdrawal credentials", s.WithdrawalCredentials)
+	if key.RestsUntil != "" {
+		g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
+	}
+}
 
 // stateOf returns the key's state, and its origin unless it was generated from the seed.
 func stateOf(key wire.Key) string {
@@ -161,6 +192,10 @@ func index(key wire.Key) string {
 		return ""
 	}
 	return strconv.FormatInt(key.Index, 10)
+}
+
+func podsOf(key wire.Key) string {
+	return strings.Join(kit.Each(kit.PodsOf(key), func(p wire.Pod) string { return p.Namespace + "/" + p.Pod }), ",")
 }
 
 func holder(key wire.Key) string {

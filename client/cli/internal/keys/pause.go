@@ -22,6 +22,8 @@ const keysPerPause = 1000
 type pauseFlags struct {
 	kit.Connection
 
+	output kit.Output
+
 	all, list, confirmStopped bool
 	pools, pods               []string
 	namespace, reason         string
@@ -45,11 +47,14 @@ Pods that already have keystores sign without the cluster, so this cannot stop t
 command then names them and fails: stop these pods.
 
 ` + kit.ExitHelp,
-		RunE: f.With(a, f.pause),
+		RunE: f.output.Checked(f.With(a, f.pause)),
 	})
 	cmd.Flags().StringVar(&f.reason, "reason", "", "reason, shown by keysteward status and kept in the audit log (required)")
 	cmd.Flags().BoolVar(&f.list, "list", false, "list the pauses, and change nothing")
 	kit.WithoutVariable(cmd, "list")
+	f.output.AddTo(cmd)
+	cmd.Flags().Lookup("output").Usage += "; for --list"
+	kit.WithoutVariable(cmd, "output")
 	return cmd
 }
 
@@ -114,10 +119,14 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		return kit.Usagef("--list takes no keys, --pod, --pool or --all")
 	case f.list:
 		pauses, err := c.Pauses(ctx)
-		if err == nil {
-			printPauses(cmd.OutOrStdout(), pauses)
+		if err != nil {
+			return err
 		}
-		return err
+		if f.output.Form != kit.OutputTable {
+			return f.output.Print(cmd.OutOrStdout(), pauses, func(*kit.Grid) {})
+		}
+		printPauses(cmd.OutOrStdout(), pauses)
+		return nil
 	case err != nil:
 		return err
 	case strings.TrimSpace(f.reason) == "":

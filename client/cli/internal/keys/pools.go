@@ -102,7 +102,7 @@ func poolRows(g *kit.Grid, key wire.Key) {
 	if key.External {
 		g.Row("payer", wire.PoolSpecPayerPayerExternal)
 	}
-	if key.WithdrawalCredentials != "" && !isAdopted(key) {
+	if key.WithdrawalCredentials != "" && !hasFoundDeposit(key) {
 		g.Row("withdrawal credentials", key.WithdrawalCredentials)
 	}
 }

@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/contexts"
+	"github.com/keysteward/keysteward/client/internal/kubeaccess"
 )
 
 // ConnectionOf builds a Connection from the flags of cmd. Use it to send requests before the command itself runs, as shell
@@ -93,11 +95,31 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 	if n.NoRetries {
 		retryFor = time.Nanosecond
 	}
-	return client.New(client.Config{
+	config := client.Config{
 		Servers: n.Servers, TokenFile: n.TokenFile, CAFile: n.CAFile, CertFile: n.Cert, KeyFile: n.Key,
 		Token: n.Token, RetryFor: retryFor,
 		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd),
-	})
+	}
+	if n.Saved.Kubernetes.IsSet() {
+		if err := n.throughKubernetes(cmd.Context(), &config); err != nil {
+			return nil, err
+		}
+	}
+	return client.New(config)
+}
+
+// kubernetesDialTimeout allows for an exec plugin, and for the hops through the API server and the kubelet.
+const kubernetesDialTimeout = 10 * time.Second
+
+func (n *Connection) throughKubernetes(ctx context.Context, config *client.Config) error {
+	release, err := kubeaccess.Open(n.Saved.Kubernetes)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(n.Timeout, DefaultTimeout))
+	defer cancel()
+	config.DialTimeout = kubernetesDialTimeout
+	return release.Configure(ctx, config)
 }
 
 func (n *Connection) Trouble(cmd *cobra.Command) func(error) {

@@ -110,10 +110,21 @@ func (l *Listing) HasPod(namespace, pod string) bool {
 	return l.InNamespace(namespace) && (l.OnlyPod == "" || l.OnlyPod == pod)
 }
 
-// HasKey reports whether a pod that the flags select holds the key, or waits for it.
+// HasKey reports whether a pod that the flags select has the key, or waits for it.
 func (l *Listing) HasKey(key wire.Key) bool {
 	namespace, pod, _ := strings.Cut(key.ReservedBy, "/")
-	return l.HasPod(key.Holder.Namespace, key.Holder.Pod) || l.HasPod(namespace, pod)
+	return l.HasPod(namespace, pod) || slices.ContainsFunc(PodsOf(key), func(p wire.Pod) bool { return l.HasPod(p.Namespace, p.Pod) })
+}
+
+// PodsOf returns the pods that serve a key. For a key in quarantine, and from older servers, it returns the holder.
+func PodsOf(key wire.Key) []wire.Pod {
+	switch {
+	case key.Pods != nil:
+		return *key.Pods
+	case key.Holder.Pod != "":
+		return []wire.Pod{key.Holder}
+	}
+	return nil
 }
 
 var (

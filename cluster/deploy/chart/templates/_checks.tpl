@@ -6,6 +6,9 @@
 {{- include "keysteward.checkScale" . -}}
 {{- include "keysteward.checkLease" . -}}
 {{- include "keysteward.checkMetadata" . -}}
+{{- if and .Values.logicalClouds.enabled .Values.logicalClouds.disabled -}}
+{{- fail "logicalClouds: enabled and disabled exclude each other" -}}
+{{- end -}}
 {{- if and .Values.withoutKek (not .Values.extraSeal) -}}
 {{- fail "withoutKek needs extraSeal: a cluster needs at least one key-encryption key" -}}
 {{- end -}}

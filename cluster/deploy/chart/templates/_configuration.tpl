@@ -40,6 +40,9 @@ KEYSTEWARD_CONFIRM_ATTESTATIONS: {{ . | quote }}
 KEYSTEWARD_CONFIRM_MODE: {{ $.Values.signer.confirmMode | default "enforce" | quote }}
 {{- end }}
 {{- end }}
+{{- if .Values.logicalClouds.disabled }}
+KEYSTEWARD_LOGICAL_CLOUDS: "off"
+{{- end }}
 {{- with .Values.maxFeatureLevel }}
 KEYSTEWARD_MAX_FEATURE_LEVEL: {{ . | quote }}
 {{- end }}
@@ -57,8 +60,10 @@ KEYSTEWARD_NETWORK: {{ . | quote }}
 {{- end }}
 {{- if eq .Values.network.name "custom" }}
 {{- with .Values.network.custom }}
+{{- if or $.Values.deposits.executionRpc $.Values.beaconApi }}
 KEYSTEWARD_CHAIN_ID: {{ int64 .chainId | quote }}
 KEYSTEWARD_DEPOSIT_CONTRACT: {{ .depositContract | quote }}
+{{- end }}
 KEYSTEWARD_FORK_VERSION: {{ .forkVersion | quote }}
 {{- if .confirmations }}
 KEYSTEWARD_CONFIRMATIONS: {{ int64 .confirmations | quote }}

@@ -62,6 +62,8 @@ keysteward:
     - https://keysteward-2.keysteward-peers.keysteward.svc.cluster.local:9000
   # Has the CA of their certificates as ca.crt.
   caConfigMap: keysteward-ca
+  # NAMESPACE/SECRET from which helm install and helm upgrade copy ca.crt, in place of caConfigMap. helm template cannot.
+  caFrom: ""
   tokenAudience: keysteward
   resources:
     requests: {cpu: 10m, memory: 32Mi}

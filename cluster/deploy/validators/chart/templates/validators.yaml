@@ -16,6 +16,19 @@ metadata:
   {{- end }}
 automountServiceAccountToken: false
 {{- end }}
+{{- $ca := .Values.keysteward.caConfigMap }}
+{{- with .Values.keysteward.caFrom }}
+{{- $ca = printf "%s-keysteward-ca" $.Release.Name }}
+{{- $certificate := lookup "v1" "Secret" (dir .) (base .) | dig "data" "ca.crt" "" }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $ca | quote }}
+  labels: {{ $labels }}
+data:
+  ca.crt: {{ required (printf "keysteward.caFrom: cannot read ca.crt of the Secret %s: install Keysteward first, or use keysteward.caConfigMap" .) $certificate | b64dec | quote }}
+{{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -157,7 +170,7 @@ spec:
             sources:
               - serviceAccountToken: {audience: {{ .Values.keysteward.tokenAudience | quote }}, expirationSeconds: 3600, path: token}
         - name: ca
-          configMap: {name: {{ .Values.keysteward.caConfigMap | quote }}}
+          configMap: {name: {{ $ca | quote }}}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}

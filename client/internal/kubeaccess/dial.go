@@ -1,0 +1,118 @@
+package kubeaccess
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+
+	core "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/portforward"
+	"k8s.io/client-go/transport/spdy"
+	"k8s.io/streaming/pkg/httpstream"
+)
+
+// dial connects to a member. The first label of a member's host is the name of its pod.
+func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	pod, _, _ := strings.Cut(host, ".")
+	type result struct {
+		conn net.Conn
+		err  error
+	}
+	// client-go's dialers take no context. The channel has no buffer, so a connection that comes too late is closed.
+	done := make(chan result)
+	go func() {
+		conn, err := r.forward(pod, port)
+		select {
+		case done <- result{conn, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = conn.Close()
+			}
+		}
+	}()
+	var got result
+	select {
+	case got = <-done:
+	case <-ctx.Done():
+		got.err = ctx.Err()
+	}
+	if got.err != nil {
+		// This type tells the client that no request was sent.
+		return nil, &net.OpError{Op: "dial", Net: "kubernetes", Err: fmt.Errorf("forward port %s of pod %s: %w", port, pod, got.err)}
+	}
+	return got.conn, nil
+}
+
+// dialer uses WebSockets, or SPDY with an API server or a proxy that refuses them.
+func (r *Release) dialer(pod string) (httpstream.Dialer, error) {
+	url := r.api.Post().AbsPath("/api/v1").Namespace(r.at.Namespace).Resource("pods").Name(pod).SubResource("portforward").URL()
+	webSocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, r.config)
+	if err != nil {
+		return nil, err
+	}
+	transport, upgrader, err := spdy.RoundTripperFor(r.config)
+	if err != nil {
+		return nil, err
+	}
+	plain := spdy.NewDialerForStreaming(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
+	return portforward.NewFallbackDialerForStreaming(webSocket, plain, func(err error) bool {
+		return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
+	}), nil
+}
+
+// forward returns a connection to a port of a pod.
+func (r *Release) forward(pod, port string) (net.Conn, error) {
+	dialer, err := r.dialer(pod)
+	if err != nil {
+		return nil, err
+	}
+	tunnel, _, err := dialer.Dial(portforward.PortForwardProtocolV1Name)
+	if err != nil {
+		return nil, err
+	}
+	// The protocol has two streams for a connection: one for an error message, and one for the data.
+	var streams [2]httpstream.Stream
+	for i, kind := range []string{core.StreamTypeError, core.StreamTypeData} {
+		header := http.Header{}
+		header.Set(core.StreamType, kind)
+		header.Set(core.PortHeader, port)
+		header.Set(core.PortForwardRequestIDHeader, "0")
+		streams[i], err = tunnel.CreateStream(header)
+		if err != nil {
+			_ = tunnel.Close()
+			return nil, err
+		}
+	}
+	return asConn(tunnel, streams[0], streams[1]), nil
+}
+
+// asConn puts a pipe in front of a stream, because a stream has no deadlines. The end of either direction, or an error message,
+// closes everything.
+func asConn(tunnel io.Closer, failure io.Reader, data io.ReadWriter) net.Conn {
+	ours, theirs := net.Pipe()
+	end := func() {
+		_ = theirs.Close()
+		_ = tunnel.Close()
+	}
+	go func() {
+		_, _ = io.Copy(data, theirs)
+		end()
+	}()
+	go func() {
+		_, _ = io.Copy(theirs, data)
+		end()
+	}()
+	go func() {
+		if n, _ := io.Copy(io.Discard, failure); n > 0 {
+			end()
+		}
+	}()
+	return ours
+}

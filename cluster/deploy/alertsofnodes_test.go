@@ -1,0 +1,208 @@
+//go:build !quick
+
+package deploy
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/scripts/programs"
+)
+
+// TestAlertsOfRealNodes causes one fault after another in a cluster of real processes. After each, it scrapes the nodes and has
+// promtool evaluate the chart's rules as if they had exported these values for over an hour.
+func TestAlertsOfRealNodes(t *testing.T) {
+	t.Parallel()
+	c := startScrapedCluster(t)
+	c.awaitItems()
+	scenes := []*scene{c.scrape("healthy")}
+
+	_, err := c.api.CreateToken(t.Context(), client.NewToken(), client.TokenGrant{
+		Name: "validator", Role: wire.TokenRolePod, Namespaces: []string{"default"}, Pod: "validator", MaxKeys: 1,
+		Expires: time.Now().Add(5 * time.Second),
+	})
+	require.NoError(t, err)
+	c.awaitItems("token-expiring")
+	scenes = append(scenes, c.scrape("a token expires", "KeystewardTokenEnds"))
+
+	c.voteTwice()
+	c.awaitItems("signature-refused", "token-expiring")
+	scenes = append(scenes, c.scrape("a double vote", "KeystewardTokenEnds", "KeystewardTwoValidators"))
+
+	c.killPool()
+	items := []string{"keys-unserved", "signature-refused", "token-expiring"}
+	alerts := []string{"KeystewardKeysUnserved", "KeystewardTokenEnds", "KeystewardTwoValidators"}
+	c.awaitItems(items...)
+	scenes = append(scenes, c.scrape("the pool is killed", alerts...))
+
+	c.restartLeader()
+	c.awaitItems(items...)
+	requireScenes(t, append(scenes, c.scrape("another node leads", alerts...)))
+}
+
+// scrapedCluster is a running keysteward-local with a shared pool of three validators.
+type scrapedCluster struct {
+	t          *testing.T
+	dir, token string
+	launcher   *exec.Cmd
+	out        *logtest.Log
+	api        *client.Client
+}
+
+func startScrapedCluster(t *testing.T) *scrapedCluster {
+	t.Helper()
+	c := &scrapedCluster{t: t, dir: t.TempDir(), out: new(logtest.Log)}
+	c.launcher = exec.Command(programs.Path(t, "keysteward-local"), "--keysteward", programs.Path(t, "keysteward"), "--dir", c.dir,
+		"--api-port", "0", "--raft-port", "0", "--chain-port", "0", "--shared", "3")
+	c.launcher.Stdout = c.out
+	c.launcher.Stderr = c.out
+	require.NoError(t, c.launcher.Start())
+	t.Cleanup(func() {
+		_ = c.launcher.Process.Signal(syscall.SIGTERM)
+		_ = c.launcher.Wait()
+	})
+	require.EventuallyWithT(t, func(ct *assert.CollectT) { require.Contains(ct, c.out.String(), "Ctrl-C stops") }, 4*patience, tick)
+
+	config := client.Config{TokenFile: c.file().AdminTokenFile}
+	for _, n := range c.file().Nodes {
+		config.Servers = append(config.Servers, n.API)
+	}
+	token, err := os.ReadFile(config.TokenFile)
+	require.NoError(t, err)
+	c.token = strings.TrimSpace(string(token))
+	c.api, err = client.New(config)
+	require.NoError(t, err)
+	t.Cleanup(c.api.Close)
+	return c
+}
+
+func (c *scrapedCluster) file() local.ClusterFile {
+	c.t.Helper()
+	file, err := local.ReadClusterFile(c.dir)
+	require.NoError(c.t, err)
+	return file
+}
+
+// leaderAndFollower returns the leader, and one of the other nodes.
+func (c *scrapedCluster) leaderAndFollower() (leader, follower local.ClusterNode) {
+	c.t.Helper()
+	status, err := c.api.Cluster(c.t.Context())
+	require.NoError(c.t, err)
+	nodes := c.file().Nodes
+	i := slices.IndexFunc(nodes, func(n local.ClusterNode) bool { return n.ID == status.Leader })
+	require.NotEqual(c.t, -1, i)
+	return nodes[i], nodes[(i+1)%len(nodes)]
+}
+
+// voteTwice asks a follower, because a node that is killed forgets what it has refused.
+func (c *scrapedCluster) voteTwice() {
+	c.t.Helper()
+	request := wire.AllocationRequest{Namespace: "default", Pod: "twice", PodUID: uuid.NewString(), Keys: 1, RemoteSigner: true}
+	allocation, _, err := c.api.Allocate(c.t.Context(), request, patience)
+	require.NoError(c.t, err)
+	_, follower := c.leaderAndFollower()
+	signer := duties.New([]string{follower.Signer}, request.PodUID, c.token, nil)
+	defer signer.Close()
+	chain := c.file().Beacon
+	slot := chain.Slot(time.Now())
+	_, err = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(slot, 0))
+	require.NoError(c.t, err)
+	_, err = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(slot, 1))
+	require.ErrorContains(c.t, err, "could be slashed")
+}
+
+func (c *scrapedCluster) killPool() {
+	c.t.Helper()
+	pods := regexp.MustCompile(`shared-\d .* PID (\d+)`).FindAllStringSubmatch(c.out.String(), -1)
+	require.Len(c.t, pods, 3)
+	for _, pod := range pods {
+		pid, err := strconv.Atoi(pod[1])
+		require.NoError(c.t, err)
+		require.NoError(c.t, syscall.Kill(pid, syscall.SIGKILL))
+	}
+}
+
+func (c *scrapedCluster) restartLeader() {
+	c.t.Helper()
+	leader, _ := c.leaderAndFollower()
+	require.NoError(c.t, syscall.Kill(leader.PID, syscall.SIGKILL))
+	require.Eventually(c.t, func() bool {
+		// The signal restarts the nodes whose end the launcher has noticed.
+		return c.launcher.Process.Signal(syscall.SIGHUP) == nil && !slices.Contains(c.file().Nodes, leader)
+	}, patience, 10*tick)
+}
+
+var (
+	sampleLine = regexp.MustCompile(`(?m)^(keysteward_\w+)(?:\{(.*)\})? (\S+)$`)
+	raisedItem = regexp.MustCompile(`(?m)^keysteward_attention\{code="([a-z-]+)".*\} [1-9]`)
+	// notReady matches what a node exports until it has caught up with the others.
+	notReady = regexp.MustCompile(`(?m)^keysteward_ready\{.*\} 0$`)
+	// targetLabel matches a label that Prometheus renames, because it gives each target a label of that name.
+	targetLabel = regexp.MustCompile(`\b(namespace|pod)="`)
+)
+
+func (c *scrapedCluster) metrics(t require.TestingT, n local.ClusterNode) string {
+	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, n.API+"/metrics", nil)
+	require.NoError(t, err)
+	request.Header.Set("Authorization", "Bearer "+c.token)
+	response, err := http.DefaultClient.Do(request)
+	require.NoError(t, err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+	require.Equal(t, http.StatusOK, response.StatusCode, "%s", text)
+	return string(text)
+}
+
+// awaitItems waits until all nodes are ready, and export exactly these codes of the attention list between them.
+func (c *scrapedCluster) awaitItems(codes ...string) {
+	c.t.Helper()
+	require.EventuallyWithT(c.t, func(ct *assert.CollectT) {
+		var raised []string
+		for _, n := range c.file().Nodes {
+			text := c.metrics(ct, n)
+			require.Empty(ct, notReady.FindString(text))
+			for _, item := range raisedItem.FindAllStringSubmatch(text, -1) {
+				raised = append(raised, item[1])
+			}
+		}
+		slices.Sort(raised)
+		require.Equal(ct, codes, slices.Compact(raised))
+	}, 4*patience, 25*tick)
+}
+
+// scrape returns a scene with the present series of all nodes, in which exactly these alerts must fire.
+func (c *scrapedCluster) scrape(name string, alerts ...string) *scene {
+	c.t.Helper()
+	s := &scene{Name: name, Interval: "5m"}
+	for _, n := range c.file().Nodes {
+		for _, sample := range sampleLine.FindAllStringSubmatch(c.metrics(c.t, n), -1) {
+			s.with(sample[1], n.ID, targetLabel.ReplaceAllString(sample[2], `exported_$1="`), sample[3]+"x14")
+		}
+	}
+	check := sceneCheck{Expr: `group by (alertname) (ALERTS{alertstate="firing"})`, At: "65m"}
+	for _, alert := range alerts {
+		check.Samples = append(check.Samples, sceneSample{fmt.Sprintf("{alertname=%q}", alert), 1})
+	}
+	s.Checks = []sceneCheck{check}
+	return s
+}

@@ -1,0 +1,163 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/cluster/local/devchain"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const firstPageKeys = 16
+
+// TestFirstPage runs the commands of docs/run-validators.md as they are printed. Only the values are edited, as the page asks. The
+// execution client is real. There is no beacon node, and the validator client is simulated.
+func TestFirstPage(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
+	s := openSite(t)
+	s.clear(t)
+	defer func() {
+		if t.Failed() {
+			s.tell(t)
+		}
+	}()
+	s.loadBox(t)
+	b := s.startBeacon(t)
+	r := &reader{site: s, dir: t.TempDir()}
+	keys := writeKeystores(t, filepath.Join(r.dir, "keystores"))
+	r.editValues(t, s.startChainWithStakes(t, keys), b.url)
+
+	page, err := os.ReadFile(filepath.Join(s.root, "docs/run-validators.md"))
+	require.NoError(t, err)
+	commands := regexp.MustCompile(`(?m)^ {4}(\S.*)$`).FindAllStringSubmatch(string(page), -1)
+	require.LessOrEqual(t, len(commands), 10)
+	require.LessOrEqual(t, len(strings.Fields(string(page))), 600)
+	for _, command := range commands[:len(commands)-1] {
+		out, err := r.types(t, command[1])
+		require.NoError(t, err, "%s\n%s", command[1], out)
+		t.Logf("$ %s\n%s", command[1], out)
+	}
+	kek, err := os.ReadFile(filepath.Join(r.dir, "kek.txt"))
+	require.NoError(t, err)
+	require.Regexp(t, "^[0-9a-f]{64}\n?$", string(kek))
+	await(t, commandTime, "all keys attest", func(c *assert.CollectT) { require.Equal(c, firstPageKeys, b.attested(b.epoch()-1)) })
+	r.awaitHealthy(t, commands[len(commands)-1][1])
+
+	leaders, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", system, "-l", "keysteward.io/role=leader")
+	require.NoError(t, err)
+	require.Len(t, leaders.Items, 1)
+	s.kill(t, leaders.Items[0], "keysteward")
+	out, err := r.types(t, "keysteward tokens create after-the-kill --role viewer --out token")
+	require.NoError(t, err, out)
+	s.kubectl(t, "delete", "deployment", "main", "-n", validators)
+	s.kubectl(t, "delete", "pods", "--all", "-n", validators, "--grace-period=1", "--wait=false")
+}
+
+// reader follows the page in a folder of their own.
+type reader struct {
+	*site
+
+	dir string
+}
+
+func (r *reader) types(t *testing.T, command string) (string, error) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "bash", "-o", "pipefail", "-c", command)
+	cmd.Dir = r.dir
+	cmd.Env = []string{
+		"HOME=" + r.dir, "KUBECONFIG=" + filepath.Join(r.site.dir, "kubeconfig"),
+		"PATH=" + strings.Join([]string{r.dir, filepath.Join(r.root, "bin/tools"), os.Getenv("PATH")}, ":"),
+	}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func (r *reader) awaitHealthy(t *testing.T, status string) {
+	t.Helper()
+	var out string
+	await(t, time.Minute, "status is healthy", func(c *assert.CollectT) {
+		var err error
+		out, err = r.types(t, status)
+		require.NoError(c, err, out)
+		require.Contains(c, out, fmt.Sprint(firstPageKeys, " shared by 3 pods"))
+	})
+	t.Log(out)
+}
+
+// editValues links the program and the charts into the reader's folder, and writes edited copies of the three files.
+func (r *reader) editValues(t *testing.T, chain *devchain.Chain, beaconURL string) {
+	t.Helper()
+	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "cluster/deploy/start"), 0o700))
+	require.NoError(t, os.Symlink(r.program(), filepath.Join(r.dir, "keysteward")))
+	for _, chart := range []string{"cluster/deploy/chart", "cluster/deploy/validators"} {
+		require.NoError(t, os.CopyFS(filepath.Join(r.dir, chart), os.DirFS(filepath.Join(r.root, chart))))
+	}
+	simulated, err := os.ReadFile("testdata/shared.yaml")
+	require.NoError(t, err)
+	r.edit(t, "pool.yaml", "")
+	r.edit(t, "validators.yaml", string(simulated), "{pool: main, replicas: 3, beaconNode: "+beaconURL+"}")
+	r.edit(t, "keysteward.yaml", fmt.Sprintf(`
+image: {tag: dev, pullPolicy: Never}
+network:
+  name: custom
+  custom: {chainId: %d, depositContract: "%s", forkVersion: "0x%x", confirmations: 1}
+beaconApi: ""
+deposits: {enabled: false, executionRpc: [%q]}
+podAntiAffinity: preferred
+resources: {requests: {cpu: 50m, memory: 128Mi}}
+minReadySeconds: 1
+extraArgs: [--rest-after-proof=2s, --genesis-time=%d, --genesis-validators-root=%s, --seconds-per-slot=%d, --slots-per-epoch=%d]`,
+		chain.ChainID(), chain.DepositContract().Hex(), devchain.ForkVersion, chain.RPC(),
+		r.beacon.GenesisTime, r.beacon.GenesisValidatorsRoot, r.beacon.SecondsPerSlot, r.beacon.SlotsPerEpoch))
+}
+
+// edit copies a file. It fills in the addresses, and replaces the top-level values that the changes have.
+func (r *reader) edit(t *testing.T, name string, changes ...string) {
+	t.Helper()
+	path := filepath.Join("cluster/deploy/start", name)
+	shipped, err := os.ReadFile(filepath.Join(r.root, path))
+	require.NoError(t, err)
+	text := strings.ReplaceAll(string(shipped), "0x…", "0x000000000000000000000000000000000000dEaD")
+	values := map[string]any{}
+	for _, document := range append([]string{text}, changes...) {
+		require.NoError(t, yaml.Unmarshal([]byte(document), &values))
+	}
+	edited, err := yaml.Marshal(values)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(r.dir, path), edited, 0o600))
+}
+
+func writeKeystores(t *testing.T, dir string) (secrets []*validator.SecretKey) {
+	t.Helper()
+	const text = "the reader's password"
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "password.txt"), []byte(text), 0o600))
+	password, err := keystore.NewPassword([]byte(text))
+	require.NoError(t, err)
+	for i := range byte(firstPageKeys) {
+		secret, err := validator.SecretKeyFromBytes(append(make([]byte, 31), i+1))
+		require.NoError(t, err)
+		store, err := keystore.Encrypt(secret, password, keystore.PBKDF2, "", rand.Reader)
+		require.NoError(t, err)
+		content, err := json.Marshal(store)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("keystore-%d.json", i)), content, 0o600))
+		secrets = append(secrets, secret)
+	}
+	return secrets
+}

@@ -1,0 +1,14 @@
+# The pool for docs/run-validators.md. Change the lines that are marked EDIT.
+apiVersion: keysteward.io/v1
+kind: KeyPool
+metadata: {name: main}
+spec:
+  namespaces: [validators]
+  payer: external
+  withdrawalAddress: "0x…" # EDIT: your address. Imported keys keep their own; a generated key's stake is lost if it is wrong
+  feeRecipient: "0x…" # EDIT: receives the fees of blocks
+  # No secret key leaves the cluster.
+  keystores: false
+  pauseOnSlashing: true
+  # Two pods serve each key, so a lost pod costs no duty.
+  shared: {copies: 2}

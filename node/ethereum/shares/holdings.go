@@ -1,0 +1,120 @@
+package shares
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// Holding is a pod with its keys. It has them either by an allocation, or as its share of a shared pool.
+type Holding struct {
+	Pod         *fsmpb.Pod
+	Pool        uint32
+	Node        string
+	SinceWallMs int64
+	// Keys must not be changed. A key of a shared pool can be in several holdings.
+	Keys [][]byte
+	// Remote is true if the cluster signs for the pod.
+	Remote bool
+
+	// Exactly one of these is set.
+	Allocation *fsmpb.Allocation
+	PoolPod    *fsmpb.PoolPod
+}
+
+// Serves reports whether the pod may use its keys, which it may not while they are in quarantine.
+func (h Holding) Serves() bool {
+	return h.PoolPod != nil || h.Allocation.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+}
+
+// Allocated returns the holding of an allocation.
+func Allocated(a *fsmpb.Allocation) Holding {
+	return Holding{
+		Pod: a.GetPod(), Pool: a.GetPool(), Node: a.GetNode(), SinceWallMs: a.GetSinceWallMs(), Keys: a.GetKeys(), Remote: a.GetRemote(),
+		Allocation: a,
+	}
+}
+
+// Holdings iterates over the allocations, and then over the shares.
+func (s *Shares) Holdings(view *fsm.View) iter.Seq[Holding] {
+	return func(yield func(Holding) bool) {
+		for a := range view.Allocations() {
+			if !yield(Allocated(a)) {
+				return
+			}
+		}
+		for m := range view.AllPoolPods() {
+			share := Holding{
+				Pod: m.GetPod(), Pool: m.GetPool(), Node: m.GetNode(), SinceWallMs: m.GetSinceWallMs(), Keys: s.Of(m), Remote: true, PoolPod: m,
+			}
+			if !yield(share) {
+				return
+			}
+		}
+	}
+}
+
+// PodsOf returns the pods that serve a key: its holder, and the pods whose share has it.
+func (s *Shares) PodsOf(k *fsmpb.Key) (pods []*fsmpb.Pod) {
+	if k.GetState() == fsmpb.KeyState_KEY_STATE_HELD {
+		pods = append(pods, k.GetHolder())
+	}
+	if s == nil || fsm.PoolID(k) == 0 {
+		return pods
+	}
+	if t := s.current()[fsm.PoolID(k)]; t != nil {
+		for _, m := range t.ownersOf(validator.PublicKey(k.GetPubkey())) {
+			pods = append(pods, m.GetPod())
+		}
+	}
+	return pods
+}
+
+// SharedByNamespace counts, for each namespace, the distinct keys that its pods serve only as shares.
+func (s *Shares) SharedByNamespace(view *fsm.View) map[string]int {
+	counts := map[string]int{}
+	if s == nil {
+		return counts
+	}
+	tables := s.recent()
+	for _, t := range tables {
+		for namespace, n := range t.byNamespace() {
+			counts[namespace] += n
+		}
+	}
+	// While a pool becomes shared, its earlier pods still hold keys that are in shares too.
+	for a := range view.Allocations() {
+		t := tables[a.GetPool()]
+		if t == nil || !Allocated(a).Serves() {
+			continue
+		}
+		namespace := a.GetPod().GetNamespace()
+		for _, key := range a.GetKeys() {
+			if slices.ContainsFunc(t.ownersOf(validator.PublicKey(key)), inNamespace(namespace)) {
+				counts[namespace]--
+			}
+		}
+	}
+	return counts
+}
+
+func inNamespace(namespace string) func(*fsmpb.PoolPod) bool {
+	return func(m *fsmpb.PoolPod) bool { return m.GetPod().GetNamespace() == namespace }
+}
+
+// countByNamespace counts the distinct keys in the shares of each namespace.
+func (t *table) countByNamespace() map[string]int {
+	counts := map[string]int{}
+	for key := range t.owners {
+		pods := t.ownersOf(key)
+		for i, m := range pods {
+			if namespace := m.GetPod().GetNamespace(); !slices.ContainsFunc(pods[:i], inNamespace(namespace)) {
+				counts[namespace]++
+			}
+		}
+	}
+	return counts
+}
