@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -25,6 +26,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/scripts/programs"
 )
 
@@ -113,7 +115,8 @@ func (c *scrapedCluster) leaderAndFollower() (leader, follower local.ClusterNode
 	return nodes[i], nodes[(i+1)%len(nodes)]
 }
 
-// voteTwice asks a follower, because a node that is killed forgets what it has refused.
+// voteTwice asks a follower, because a node that is killed forgets what it has refused. The pod then goes on attesting, so that
+// it misses no duties.
 func (c *scrapedCluster) voteTwice() {
 	c.t.Helper()
 	request := wire.AllocationRequest{Namespace: "default", Pod: "twice", PodUID: uuid.NewString(), Keys: 1, RemoteSigner: true}
@@ -121,13 +124,21 @@ func (c *scrapedCluster) voteTwice() {
 	require.NoError(c.t, err)
 	_, follower := c.leaderAndFollower()
 	signer := duties.New([]string{follower.Signer}, request.PodUID, c.token, nil)
-	defer signer.Close()
+	c.t.Cleanup(signer.Close)
 	chain := c.file().Beacon
 	slot := chain.Slot(time.Now())
 	_, err = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(slot, 0))
 	require.NoError(c.t, err)
 	_, err = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(slot, 1))
 	require.ErrorContains(c.t, err, "could be slashed")
+
+	var attesting sync.WaitGroup
+	c.t.Cleanup(attesting.Wait)
+	attesting.Go(func() {
+		for next := slot + chain.SlotsPerEpoch; sleep.For(c.t.Context(), time.Until(chain.Start(next))) == nil; next += chain.SlotsPerEpoch {
+			_, _ = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(next, 0)) // A failure would show as an alert.
+		}
+	})
 }
 
 func (c *scrapedCluster) killPool() {
