@@ -40,7 +40,7 @@ func TestClusterOverTLS(t *testing.T) {
 	leader := l.leader()
 	term := l.clusterStatus(leader).Term
 	requireRedirected(t, l, leader)
-	require.Contains(t, runPrintedCommand(t, l.out.String(), "show the status page"), "redirected")
+	require.Contains(t, runPrintedCommand(t, l.out.String(), "keys for another pod"), "holds 2 keys")
 
 	requireCertificatesReloaded(t, l)
 	requireForeignNodeRejected(t, l)
@@ -54,7 +54,7 @@ func TestClusterOverTLS(t *testing.T) {
 	// The folder keeps its TLS setting.
 	l = launch(t, dir).up()
 	require.True(t, strings.HasPrefix(l.file().Nodes[0].API, "https://"))
-	require.Len(t, l.assignments(), 3)
+	require.Len(t, l.assignments(), 4)
 }
 
 // requireRedirected allocates through a follower, which redirects to the leader. It requires that
