@@ -71,7 +71,7 @@ func keepAnnounced(ctx context.Context, cfg Config, p *peers) error {
 func announceOnce(ctx context.Context, n *node.Node, p *peers, self announcement) error {
 	status := n.Status()
 	if status.LeaderID == self.ID {
-		return p.recordMember(ctx, self)
+		return p.announceAsLeader(ctx, self)
 	}
 	for _, peer := range status.Peers {
 		if peer.ID == status.LeaderID {
@@ -79,6 +79,18 @@ func announceOnce(ctx context.Context, n *node.Node, p *peers, self announcement
 		}
 	}
 	return node.ErrNotLeader
+}
+
+// announceAsLeader records the leader's own announcement. No member is ready before the leader's first one, so the leader raises
+// the feature level ahead of it. Otherwise a new cluster would be ready while it still refuses most commands.
+func (p *peers) announceAsLeader(ctx context.Context, self announcement) error {
+	if p.node.View().Member(self.ID) == nil {
+		p.queryAll(ctx)
+		if err := p.raiseFeatureLevel(ctx, p.node.Status()); err != nil {
+			return err
+		}
+	}
+	return p.recordMember(ctx, self)
 }
 
 func (p *peers) serveAnnounce(w http.ResponseWriter, r *http.Request) {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -55,6 +56,21 @@ func TestCommonFeatureLevel(t *testing.T) {
 	require.Zero(t, commonFeatureLevel(nil))
 	require.Equal(t, uint32(2), commonFeatureLevel([]node.Peer{{FeatureLevel: 3}, {FeatureLevel: 2}, {FeatureLevel: 2}}))
 	require.Zero(t, commonFeatureLevel([]node.Peer{{FeatureLevel: 3}, {}}), "one has an old version, or has not reported")
+}
+
+// A script that waits for readiness, as helm does, can use every command at once.
+func TestNewClusterIsReadyOnlyAtItsFeatureLevel(t *testing.T) {
+	t.Parallel()
+	list := testNodes(t, "n1", "n2", "n3")
+	for _, p := range list {
+		p.up()
+	}
+	for _, p := range list {
+		eventually(t, p.name+" is ready", func() bool {
+			return !slices.ContainsFunc(p.node.Checks(), func(c node.Check) bool { return !c.OK })
+		})
+		require.EqualValues(t, fsm.FeatureLevel, p.node.View().Meta().GetFeatureLevel(), p.name)
+	}
 }
 
 func TestMembersAreComparedAfterRaisingTheLevel(t *testing.T) {

@@ -13,19 +13,23 @@ import (
 // an older version that does not track missed restores.
 func queryMembers(ctx context.Context, p *peers) error {
 	for {
-		status := p.node.Status()
-		// The queries run concurrently, so that an unreachable member does not delay the others.
-		var asked sync.WaitGroup
-		for _, peer := range status.Peers {
-			if peer.ID != status.NodeID {
-				asked.Go(func() { p.queryMember(ctx, peer, status.IsLeader) })
-			}
-		}
-		asked.Wait()
+		p.queryAll(ctx)
 		if err := sleep.For(ctx, queryInterval); err != nil {
 			return err
 		}
 	}
+}
+
+// queryAll queries the other members concurrently, so that an unreachable member does not delay the others.
+func (p *peers) queryAll(ctx context.Context) {
+	status := p.node.Status()
+	var asked sync.WaitGroup
+	for _, peer := range status.Peers {
+		if peer.ID != status.NodeID {
+			asked.Go(func() { p.queryMember(ctx, peer, status.IsLeader) })
+		}
+	}
+	asked.Wait()
 }
 
 func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,14 +32,15 @@ const firstPageKeys = 16
 func TestFirstPage(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
 	s := openSite(t)
 	s.clear(t)
+	r := &reader{site: s, dir: t.TempDir()}
 	defer func() {
 		if t.Failed() {
 			s.tell(t)
+			t.Logf("the reader's last command: %s", r.last.Load())
 		}
 	}()
 	s.loadBox(t)
 	b := s.startBeacon(t)
-	r := &reader{site: s, dir: t.TempDir()}
 	keys := writeKeystores(t, filepath.Join(r.dir, "keystores"))
 	r.editValues(t, s.startChainWithStakes(t, keys), b.url)
 
@@ -73,6 +75,8 @@ type reader struct {
 	*site
 
 	dir string
+	// last is the last command with its output.
+	last atomic.Value
 }
 
 func (r *reader) types(t *testing.T, command string) (string, error) {
@@ -84,6 +88,7 @@ func (r *reader) types(t *testing.T, command string) (string, error) {
 		"PATH=" + strings.Join([]string{r.dir, filepath.Join(r.root, "bin/tools"), os.Getenv("PATH")}, ":"),
 	}
 	out, err := cmd.CombinedOutput()
+	r.last.Store(command + "\n" + string(out))
 	return string(out), err
 }
 
