@@ -44,11 +44,10 @@ func newPost(ctx context.Context, path string, content any) (r *http.Request, bo
 	return r, body, nil
 }
 
-// ask repeats a request until a node answers or ctx ends. Only attestations are batched, because every attestation has to
-// wait for the leader, and other messages must not be delayed by that wait.
-func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, attestation bool) (*answer, error) {
+// ask repeats a request until a node answers or ctx ends.
+func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		a, err := p.askAll(ctx, r, body, attestation && len(body) <= maxBatchedBody && len(r.RequestURI) <= maxBatchedURI)
+		a, err := p.askAll(ctx, r, body, m)
 		if err == nil {
 			return a, nil
 		}
@@ -71,7 +70,7 @@ type outcome struct {
 //
 // If all answers are server errors, askAll returns the last one. If no node answered at all, it returns the errors of all
 // nodes.
-func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batched bool) (*answer, error) {
+func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	first := p.current.Load()
@@ -82,7 +81,7 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, batche
 		for ; asked < min(limit, count); asked++ {
 			n := (first + asked) % count
 			go func() {
-				a, err := p.attempt(ctx, n, r, body, batched)
+				a, err := p.attempt(ctx, n, r, body, m)
 				outcomes <- outcome{n, a, err}
 			}()
 		}
@@ -134,9 +133,9 @@ func (p *Proxy) switchTo(n int64, failures error) {
 	}
 }
 
-func (p *Proxy) attempt(ctx context.Context, n int64, r *http.Request, body []byte, batched bool) (*answer, error) {
-	if batched && p.mayBatch.Load() {
-		return p.batchers[n].ask(ctx, r, body)
+func (p *Proxy) attempt(ctx context.Context, n int64, r *http.Request, body []byte, m summary) (*answer, error) {
+	if p.mayBatch.Load() && fitsBatch(r, body, m) {
+		return p.batchers[n].ask(ctx, r, body, m)
 	}
 	return p.askNode(ctx, p.nodes[n], r, body)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"runtime"
 	"sync"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -19,17 +20,29 @@ const (
 	maxBatchedURI  = 256
 )
 
-// batcher sends attestation requests to one node. If the node is idle, a request is sent at once. Otherwise the request
-// joins a batch, which is sent when the node answers or the batch is full. Batching pays off because handling an HTTP
-// request costs more than computing a signature.
+// fitsBatch reports whether a request is small, and of a type that clients send for many keys at once.
+func fitsBatch(r *http.Request, body []byte, m summary) bool {
+	many := m.kind == attestationType || m.kind == selectionType || m.kind == registrationType
+	return many && r.Method == http.MethodPost && len(body) <= maxBatchedBody && len(r.RequestURI) <= maxBatchedURI
+}
+
+// batcher combines the signing requests to one node, because an HTTP request costs more than a signature.
+//
+// Requests of the same type and slot share a lane. They are equally urgent, so none waits for less urgent work. If its lane is
+// idle, a request is sent at once. Otherwise it joins a batch, which is sent when the node answers or the batch is full.
 type batcher struct {
 	proxy *Proxy
 	node  *url.URL
 
 	mu sync.Mutex
+	// lanes has no entry for an idle lane.
+	lanes map[summary]*lane
+}
+
+type lane struct {
 	// busy counts the HTTP requests that the node has not answered yet.
 	busy int
-	// waiting is the batch that is being collected. It is nil while the node is idle.
+	// waiting is the batch that is being collected, or nil.
 	waiting *pendingBatch
 }
 
@@ -44,27 +57,43 @@ type pendingBatch struct {
 	err     error
 }
 
-func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte) (*answer, error) {
-	b.mu.Lock()
-	if b.busy == 0 {
-		b.busy++
-		b.mu.Unlock()
-		defer b.answered(ctx)
-		return b.proxy.askNode(ctx, b.node, r, body)
+// add puts a request into the waiting batch, and returns its place there.
+func (l *lane) add(r *http.Request, body []byte) (own *pendingBatch, place int) {
+	if l.waiting == nil {
+		l.waiting = &pendingBatch{done: make(chan struct{})}
 	}
-	if b.waiting == nil {
-		b.waiting = &pendingBatch{done: make(chan struct{})}
-	}
-	own := b.waiting
-	place := len(b.waiting.requests)
+	own = l.waiting
 	request := wire.BatchedRequest{Key: r.PathValue("identifier"), Accept: r.Header.Get("Accept")}
 	if !bytes.Equal(body, own.body) {
 		request.Body = body
 		own.body = body
 	}
 	own.requests = append(own.requests, request)
-	if len(own.requests) == wire.MaxSignerBatch {
-		b.flush(ctx)
+	return own, len(own.requests) - 1
+}
+
+func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
+	b.mu.Lock()
+	l := b.lanes[m]
+	first := l == nil
+	if first {
+		l = &lane{busy: 1}
+		b.lanes[m] = l
+		// Requests that have arrived together with this one get a chance to join it. A timer would delay a client that asks for
+		// one signature after the other.
+		b.mu.Unlock()
+		runtime.Gosched()
+		b.mu.Lock()
+		if l.waiting == nil {
+			b.mu.Unlock()
+			defer b.answered(ctx, m)
+			return b.proxy.askNode(ctx, b.node, r, body)
+		}
+		l.busy-- // flush counts the batch instead.
+	}
+	own, place := l.add(r, body)
+	if first || len(own.requests) == wire.MaxSignerBatch {
+		b.flush(ctx, m)
 	}
 	b.mu.Unlock()
 	select {
@@ -78,26 +107,31 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte) (*answe
 	return own.answers[place], nil
 }
 
-func (b *batcher) answered(ctx context.Context) {
+func (b *batcher) answered(ctx context.Context, m summary) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.busy--
-	if b.waiting != nil {
-		b.flush(ctx)
+	l := b.lanes[m]
+	l.busy--
+	if l.waiting != nil {
+		b.flush(ctx, m)
+	}
+	if l.busy == 0 {
+		delete(b.lanes, m)
 	}
 }
 
 // flush sends the waiting batch. The caller holds the lock. The batch has its own timeout, because it must not be canceled
 // together with the one request that triggered it.
-func (b *batcher) flush(ctx context.Context) {
-	next := b.waiting
-	b.waiting = nil
-	b.busy++
+func (b *batcher) flush(ctx context.Context, m summary) {
+	l := b.lanes[m]
+	next := l.waiting
+	l.waiting = nil
+	l.busy++
 	go func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.proxy.totalTime)
 		defer cancel()
 		next.answers, next.err = b.send(ctx, next.requests)
-		b.answered(ctx)
+		b.answered(ctx, m)
 		close(next.done)
 	}()
 }

@@ -73,7 +73,7 @@ func statusOfKey(key string) int {
 	return http.StatusOK
 }
 
-func TestWaitingAttestationsGoTogether(t *testing.T) {
+func TestWaitingRequestsGoTogether(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		message  string
@@ -86,6 +86,8 @@ func TestWaitingAttestationsGoTogether(t *testing.T) {
 	}{
 		"one batch":           {message: "ATTESTATION", count: 10, held: []int{1}, total: 2},
 		"a full one at once":  {message: "ATTESTATION", count: wire.MaxSignerBatch + 3, held: []int{1, wire.MaxSignerBatch}, total: 3},
+		"selection proofs":    {message: "aggregation_slot", count: bulkAtOnce, held: []int{1}, total: 2},
+		"registrations":       {message: "VALIDATOR_REGISTRATION", count: bulkAtOnce, held: []int{1}, total: 2},
 		"no blocks":           {message: "BLOCK_V2", count: 3, held: []int{1, 1, 1}, total: 3},
 		"not for older nodes": {message: "ATTESTATION", count: 3, oldNodes: true, held: []int{1, 1, 1}, total: 3},
 		"the node is older":   {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusNotFound, "no such path")},
@@ -121,4 +123,56 @@ func TestWaitingAttestationsGoTogether(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A proposer waits for the selection proofs of the present slot, so they must not wait for those of a later one.
+func TestRequestsDoNotWaitForAnotherSlotOrType(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newProxy(t, "", "token", "https://first")
+		nodes := &batchingNodes{letGo: make(chan struct{})}
+		p.transport = nodes
+		p.mayBatch.Store(true)
+		var all sync.WaitGroup
+		for _, body := range []string{
+			`{"type":"VALIDATOR_REGISTRATION"}`,
+			`{"type":"AGGREGATION_SLOT","aggregation_slot":{"slot":"40"}}`,
+			`{"type":"AGGREGATION_SLOT","aggregation_slot":{"slot":"7"}}`,
+			`{"type":"ATTESTATION","attestation":{"slot":"7"}}`,
+		} {
+			all.Go(func() { send(p, http.MethodPost, "/api/v1/eth2/sign/1", body) })
+			synctest.Wait()
+		}
+		assert.Equal(t, []int{1, 1, 1, 1}, nodes.sizes)
+		close(nodes.letGo)
+		all.Wait()
+	})
+}
+
+func TestSimultaneousRequestsGetTheirOwnAnswers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const count = 1000
+		p := newProxy(t, "", "token", "https://first")
+		nodes := &batchingNodes{letGo: make(chan struct{})}
+		close(nodes.letGo)
+		p.transport = nodes
+		p.mayBatch.Store(true)
+		var all sync.WaitGroup
+		for i := range count {
+			key := strconv.Itoa(i)
+			body := fmt.Sprintf(`{"type":"ATTESTATION","attestation":{"slot":"%d"},"vote":%d}`, i%3, i%2)
+			all.Go(func() {
+				assert.Equal(t, key+body, send(p, http.MethodPost, "/api/v1/eth2/sign/"+key, body).Body.String())
+			})
+		}
+		all.Wait()
+		sent := 0
+		for _, size := range nodes.sizes {
+			assert.LessOrEqual(t, size, wire.MaxSignerBatch)
+			sent += size
+		}
+		assert.Equal(t, count, sent)
+		assert.Empty(t, p.batchers[0].lanes)
+	})
 }

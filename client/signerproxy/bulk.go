@@ -3,7 +3,6 @@ package signerproxy
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -12,7 +11,7 @@ import (
 const (
 	// bulkAtOnce is how many selection proofs, and how many registrations, the proxy passes to the nodes at a time. A client
 	// can ask for thousands at once, and a node that merely reads them all would be late with that client's block.
-	bulkAtOnce = 4
+	bulkAtOnce = 8
 	// bulkWait limits how long such a request waits in the proxy.
 	bulkWait = time.Minute
 )
@@ -22,13 +21,13 @@ const (
 type bulkLimits map[string]*semaphore.Weighted
 
 func newBulkLimits() bulkLimits {
-	return bulkLimits{"AGGREGATION_SLOT": semaphore.NewWeighted(bulkAtOnce), "VALIDATOR_REGISTRATION": semaphore.NewWeighted(bulkAtOnce)}
+	return bulkLimits{selectionType: semaphore.NewWeighted(bulkAtOnce), registrationType: semaphore.NewWeighted(bulkAtOnce)}
 }
 
 // admit waits until a request of this type may go to a node. Requests pass in the order of their arrival. The caller calls
 // leave when the request is answered.
 func (b bulkLimits) admit(ctx context.Context, messageType string) (leave func(), err error) {
-	limit := b[strings.ToUpper(messageType)]
+	limit := b[messageType]
 	if limit == nil {
 		return func() {}, nil
 	}

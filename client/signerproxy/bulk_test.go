@@ -30,7 +30,7 @@ func TestBulkRequestsWaitOnlyForTheirOwnKind(t *testing.T) {
 		canceled, cancel := context.WithCancel(t.Context())
 		ask(t.Context(), "first", "AGGREGATION_SLOT")
 		ask(canceled, "canceled", "AGGREGATION_SLOT")
-		ask(t.Context(), "second", "aggregation_slot")
+		ask(t.Context(), "second", "AGGREGATION_SLOT")
 		cancel()
 		synctest.Wait()
 		require.Empty(t, passed)

@@ -9,18 +9,12 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// These are the types of signing requests that the sharer distinguishes.
-const (
-	attestationType = "ATTESTATION"
-	syncMessageType = "SYNC_COMMITTEE_MESSAGE"
-)
-
 // clientRequest describes a request of the validator client after the cluster has answered it.
 type clientRequest struct {
 	// key is in lower case and starts with 0x, and kind is the type of the signing request in upper case. Both are empty
 	// for a request for the public keys.
 	key, kind string
-	// slot is set for attestations.
+	// slot is set for attestations and selection proofs.
 	slot int64
 	// served is true if the cluster signed the message. It is also true if the cluster refused only because another pod of
 	// the pool had already signed a different message for the same duty.

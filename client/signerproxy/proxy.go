@@ -90,7 +90,7 @@ type Proxy struct {
 	sharer *sharer
 
 	bulk   bulkLimits
-	peeked atomic.Pointer[summary]
+	peeked atomic.Pointer[peeked]
 
 	// These fields hold the constants of the same names, so that tests can shorten them.
 	totalTime, tryTime time.Duration
@@ -108,8 +108,7 @@ func New(cfg Config) (*Proxy, error) {
 	p.bulk = newBulkLimits()
 	p.batchers = make([]batcher, len(nodes))
 	for i, node := range nodes {
-		p.batchers[i].proxy = p
-		p.batchers[i].node = node
+		p.batchers[i] = batcher{proxy: p, node: node, lanes: make(map[summary]*lane)}
 	}
 	for _, route := range []string{"POST /api/v1/eth2/sign/{identifier}", "GET /upcheck", "GET /healthcheck"} {
 		p.mux.HandleFunc(route, p.forward)
@@ -188,8 +187,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	}
 	result = resultUnanswered
 	m := p.peek(body)
-	attestation := r.Method == http.MethodPost && strings.EqualFold(m.Type, attestationType)
-	leave, err := p.bulk.admit(r.Context(), m.Type)
+	leave, err := p.bulk.admit(r.Context(), m.kind)
 	if err != nil {
 		p.fail(w, r, http.StatusInternalServerError, err)
 		return
@@ -197,12 +195,11 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	defer leave()
 	ctx, cancel := context.WithTimeout(r.Context(), p.totalTime)
 	defer cancel()
-	a, err := p.ask(ctx, r, body, attestation)
+	a, err := p.ask(ctx, r, body, m)
 	lostRace := err == nil && a.status == http.StatusPreconditionFailed && bytes.Contains(a.body, []byte("lost race"))
 	if p.sharer != nil && r.Method == http.MethodPost {
-		slot, _ := m.Attestation.Slot.Int64()
 		p.sharer.sawRequest(clientRequest{
-			key: "0x" + strings.TrimPrefix(strings.ToLower(r.PathValue("identifier")), "0x"), kind: strings.ToUpper(m.Type), slot: slot,
+			key: "0x" + strings.TrimPrefix(strings.ToLower(r.PathValue("identifier")), "0x"), kind: m.kind, slot: m.slot,
 			served: lostRace || err == nil && a.status == http.StatusOK, teku: strings.HasPrefix(r.UserAgent(), tekuAgent),
 		})
 	}

@@ -274,7 +274,7 @@ func (p *Proxy) postReport(ctx context.Context, report wire.PoolPodReport) (shar
 	if err != nil {
 		return share, err
 	}
-	a, err := p.ask(ctx, r, body, false)
+	a, err := p.ask(ctx, r, body, summary{})
 	switch {
 	case err != nil:
 		return share, fmt.Errorf("no signer answered: %w", err)

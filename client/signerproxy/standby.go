@@ -52,7 +52,7 @@ func (p *Proxy) greet(ctx context.Context, n int64) (g greeting) {
 	defer cancel()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { g.conn = got.Conn }})
 	if r, err := http.NewRequestWithContext(ctx, http.MethodGet, "/upcheck?"+wire.SignerGreeting, nil); err == nil {
-		if _, err := p.attempt(ctx, n, r, nil, false); err == nil {
+		if _, err := p.askNode(ctx, p.nodes[n], r, nil); err == nil {
 			g.at = time.Now()
 		}
 	}

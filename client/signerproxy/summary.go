@@ -2,28 +2,55 @@ package signerproxy
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"strings"
 )
 
-// summary is what the proxy needs to know of a signing request.
-type summary struct {
-	Type        string `json:"type"`
-	Attestation struct {
-		Slot json.Number `json:"slot"`
-	} `json:"attestation"`
+// These are the types of signing requests that the proxy distinguishes.
+const (
+	attestationType  = "ATTESTATION"
+	syncMessageType  = "SYNC_COMMITTEE_MESSAGE"
+	selectionType    = "AGGREGATION_SLOT"
+	registrationType = "VALIDATOR_REGISTRATION"
+)
 
-	body []byte
+// maxPeekedBody is the length in bytes above which a request can only be a block.
+const maxPeekedBody = 16 << 10
+
+// summary is what the proxy needs to know of a signing request. It is zero for any other request.
+type summary struct {
+	// kind is the request's type in upper case.
+	kind string
+	// slot is set for attestations and selection proofs.
+	slot int64
 }
 
-// peek does not read long requests, which are blocks, and leaves it to the node to say what is wrong with one.
-func (p *Proxy) peek(body []byte) (m summary) {
-	if last := p.peeked.Load(); last != nil && bytes.Equal(last.body, body) { // many keys sign the same
-		return *last
+// peeked is a request body together with its summary.
+type peeked struct {
+	body    []byte
+	summary summary
+}
+
+// peek summarizes a request, and leaves it to the node to say what is wrong with one. It remembers the last request, because
+// many keys sign the same message.
+func (p *Proxy) peek(body []byte) summary {
+	if last := p.peeked.Load(); last != nil && bytes.Equal(last.body, body) {
+		return last.summary
 	}
-	if len(body) > 16<<10 || json.Unmarshal(body, &m) != nil {
+	type withSlot struct {
+		Slot json.Number `json:"slot"`
+	}
+	var fields struct {
+		Type        string   `json:"type"`
+		Attestation withSlot `json:"attestation"`
+		Selection   withSlot `json:"aggregation_slot"`
+	}
+	if len(body) > maxPeekedBody || json.Unmarshal(body, &fields) != nil {
 		return summary{}
 	}
-	m.body = body
-	p.peeked.Store(&m)
+	slot, _ := cmp.Or(fields.Attestation.Slot, fields.Selection.Slot).Int64()
+	m := summary{kind: strings.ToUpper(fields.Type), slot: slot}
+	p.peeked.Store(&peeked{body, m})
 	return m
 }
