@@ -164,6 +164,12 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if err := s.confirm(ctx, m.Attestation, now); err != nil {
 		return validator.Signature{}, err
 	}
+	slot := s.chain.slot(s.clock.now())
+	u := urgencyOf(m, slot)
+	if u.bulk() == 0 {
+		s.turns.beginDuty(slot)
+		defer s.turns.endDuty()
+	}
 	if err := s.decideAndRecord(access, func() error { return s.permit(ctx, by, pubkey, m) }); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
@@ -173,13 +179,11 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if signature, again := s.registered.get(pubkey, m.Root); again {
 		return signature, nil
 	}
-	slot := s.chain.slot(s.clock.now())
-	u := urgencyOf(m, slot)
 	if u == later {
 		ctx, cancel = context.WithTimeout(asked, laterWithin)
 		defer cancel()
 	}
-	leave, err := s.turns.enter(ctx, nameOf(p), u, slot)
+	leave, err := s.turns.enter(ctx, nameOf(p), u, s.chain.slot(s.clock.now()))
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"time"
 )
 
 // turns decides which signing request gets a processor next. A turn is the right to compute one signature.
@@ -13,6 +14,10 @@ import (
 // Every turn needs one of the GOMAXPROCS processors. Messages that clients request by the thousand are bulk work (see
 // [urgency.bulk]), and also need a permit, called a bulk slot. There are half as many bulk slots as processors, but at least
 // one. That leaves processors for Raft and for requests that have not been read yet.
+//
+// A duty is any request that is not bulk work. Most of its time goes into the leader's decision, and on busy processors each step
+// of that waits for the scheduler. So requests of the lowest urgency are held back while a duty is in progress (from beginDuty to
+// endDuty), for at most holdPerSlot in each slot. For a request that is held back, the resources count as not free.
 //
 // A request is in one of these states:
 //
@@ -25,7 +30,7 @@ import (
 //	new → running        The resources that the request needs are free (enter).
 //	new → waiting        They are not free. If the pod has used up its quota (turnsPerSlot), the request gets the lowest
 //	                     urgency, and is bulk work from then on.
-//	waiting → running    Resources are released, and the request is the next one that can use them (release).
+//	waiting → running    Resources are released or a hold ends, and the request is the next one that can run (grant).
 //	waiting → done       The request's context ends.
 //	running → done       The caller calls leave.
 //
@@ -34,7 +39,7 @@ import (
 //  1. free plus the number of running requests is the number of processors.
 //  2. bulk plus the number of running bulk requests is the number of bulk slots.
 //  3. No request waits while the resources that it needs are free. So a new request that runs immediately overtakes no
-//     request that could have run.
+//     request that could have run. The one exception is the instant before holdTimer fires.
 //
 // Waiting requests run in the order of their urgency, except that bulk work is skipped while no bulk slot is free. Within
 // one urgency, the pods are served round-robin, and each pod's requests in the order of their arrival. Together with the
@@ -46,8 +51,15 @@ type turns struct {
 	// bulk is the number of free bulk slots.
 	bulk   int
 	queues [urgencies]queue
-	// slot is the beacon chain slot in which the requests below were counted.
+	// duties is the number of duties in progress.
+	duties int
+	// holdUntil is the latest end of the current hold. It is in the past if there is none. holdTimer grants turns at that time.
+	holdUntil time.Time
+	holdTimer *time.Timer
+	// slot is the beacon chain slot to which the fields below belong.
 	slot uint64
+	// holdLeft is the part of holdPerSlot that no hold has taken.
+	holdLeft time.Duration
 	// used counts the requests of each pod that had to wait, by the pod's name and by urgency.
 	used map[string]*[urgencies]int
 }
@@ -62,6 +74,7 @@ type queue struct {
 
 func newTurns() *turns {
 	t := &turns{free: runtime.GOMAXPROCS(0), bulk: max(1, runtime.GOMAXPROCS(0)/2), used: make(map[string]*[urgencies]int)}
+	t.holdLeft = holdPerSlot
 	for i := range t.queues {
 		t.queues[i].pods = make(map[string]*list.List)
 	}
@@ -111,10 +124,7 @@ func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (
 // chargeQuota counts a waiting request against the pod's quota for the slot. It returns u while the pod is within its quota,
 // and the lowest urgency once the pod exceeds it.
 func (t *turns) chargeQuota(pod string, u urgency, slot uint64) urgency {
-	if slot != t.slot {
-		t.slot = slot
-		clear(t.used)
-	}
+	t.renew(slot)
 	if t.used[pod] == nil {
 		t.used[pod] = new([urgencies]int)
 	}
@@ -125,15 +135,65 @@ func (t *turns) chargeQuota(pod string, u urgency, slot uint64) urgency {
 	return u
 }
 
-// available reports whether the resources for a turn of this urgency are free.
-func (t *turns) available(u urgency) bool { return t.free > 0 && t.bulk >= u.bulk() }
+// renew resets the limits of a slot when another slot begins.
+func (t *turns) renew(slot uint64) {
+	if slot != t.slot {
+		t.slot = slot
+		t.holdLeft = holdPerSlot
+		clear(t.used)
+	}
+}
 
-// release gives back what a turn of this urgency holds. It then starts as many waiting requests as possible, the most urgent first.
+// beginDuty announces a duty in the current beacon chain slot. The first of overlapping duties starts a hold with all the time
+// that the slot has left. The caller must call endDuty exactly once.
+func (t *turns) beginDuty(slot uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.duties++
+	if t.duties > 1 {
+		return
+	}
+	t.renew(slot)
+	t.holdUntil = time.Now().Add(t.holdLeft)
+	t.holdTimer = time.AfterFunc(t.holdLeft, func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.grant()
+	})
+	t.holdLeft = 0
+}
+
+// endDuty ends the hold after the last duty, and gives back the time that the hold did not use.
+func (t *turns) endDuty() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.duties--
+	if t.duties > 0 {
+		return
+	}
+	t.holdTimer.Stop()
+	t.holdLeft = max(t.holdLeft, time.Until(t.holdUntil))
+	t.holdUntil = time.Time{}
+	t.grant()
+}
+
+// available reports whether the resources for a turn of this urgency are free.
+func (t *turns) available(u urgency) bool {
+	held := u == later && time.Now().Before(t.holdUntil)
+	return !held && t.free > 0 && t.bulk >= u.bulk()
+}
+
+// release gives back what a turn of this urgency holds.
 func (t *turns) release(ended urgency) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.free++
 	t.bulk += ended.bulk()
+	t.grant()
+}
+
+// grant starts as many waiting requests as possible, the most urgent first.
+func (t *turns) grant() {
 	for u := range urgencies {
 		for t.available(u) && t.queues[u].grantNext() {
 			t.bulk -= u.bulk()

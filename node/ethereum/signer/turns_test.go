@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -125,6 +126,56 @@ func TestBulkWorkLeavesAProcessor(t *testing.T) {
 		require.Equal(t, []string{"a 1", "a 0"}, []string{<-order, <-order})
 		synctest.Wait()
 		require.Equal(t, []int{2, 1}, []int{turns.free, turns.bulk})
+	})
+}
+
+// waitFor returns how long a request waits for its turn.
+func waitFor(t *testing.T, turns *turns, u urgency, slot uint64) time.Duration {
+	t.Helper()
+	began := time.Now()
+	leave, err := turns.enter(t.Context(), "a", u, slot)
+	require.NoError(t, err)
+	leave()
+	return time.Since(began)
+}
+
+func TestDutiesHoldBackOnlyTheLowestUrgency(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		turns := newTurns()
+		turns.free = 1
+		for _, lasts := range []time.Duration{10 * time.Millisecond, 30 * time.Millisecond} {
+			turns.beginDuty(7)
+			time.AfterFunc(lasts, turns.endDuty)
+		}
+		for _, u := range []urgency{proposal, selection, vote} {
+			require.Zero(t, waitFor(t, turns, u, 7), u)
+		}
+		require.Equal(t, 30*time.Millisecond, waitFor(t, turns, later, 7))
+	})
+}
+
+func TestDutiesCannotStarveTheLowestUrgency(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		turns := newTurns()
+		for slot := range uint64(3) {
+			var held time.Duration
+			for range 10 {
+				turns.beginDuty(slot)
+				ended := make(chan struct{})
+				time.AfterFunc(400*time.Millisecond, func() {
+					turns.endDuty()
+					close(ended)
+				})
+				held += waitFor(t, turns, later, slot)
+				<-ended
+			}
+			require.Equal(t, holdPerSlot, held, "slot %d", slot)
+		}
+		turns.beginDuty(3) // This duty hangs.
+		require.Equal(t, holdPerSlot, waitFor(t, turns, later, 3))
+		require.Zero(t, waitFor(t, turns, later, 4))
 	})
 }
 

@@ -25,6 +25,10 @@ const (
 // urgency. The limits are enough for a pod with 50,000 keys.
 var turnsPerSlot = [urgencies]int{proposal: 32, selection: 2048, vote: 4096}
 
+// holdPerSlot limits how long duties hold back the lowest urgency during one slot, so that no pod can starve it. It is shorter
+// than the second after which a proxy asks other nodes.
+const holdPerSlot = 900 * time.Millisecond
+
 // laterWithin limits how long a request of the lowest urgency waits for a processor.
 const laterWithin = time.Minute
 
