@@ -85,8 +85,8 @@ func (f *File) StoreToken(c *Context, token string) error {
 	if _, err := atomicfile.MakeFolder(f.tokenFolder()); err != nil {
 		return fmt.Errorf("store token: %w", err)
 	}
-	// The token file's name includes a hash of the servers. A kubeconfig stores this file name together with the servers, so
-	// the same file must never hold a token for other servers.
+	// Put a hash of the server URLs into the file name, so that the file never holds a token for other servers. A kubeconfig
+	// that refers to the file would send such a token to the wrong servers.
 	servers := sha256.Sum256([]byte(strings.Join(c.Servers, ",")))
 	c.TokenFile = filepath.Join(f.tokenFolder(), fmt.Sprintf("%s-%x", c.Name, servers[:8]))
 	if err := atomicfile.Write(c.TokenFile, []byte(token+"\n")); err != nil {

@@ -69,7 +69,7 @@ type record struct {
 	credential Credential
 }
 
-// load returns false if there is no record, or if it is damaged or accessible to others.
+// load reads the cached credential. It returns false if the file is missing, damaged, or accessible to other users.
 func (c *Cache) load() (record, bool) {
 	var r record
 	f, err := os.OpenFile(c.path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)

@@ -36,7 +36,8 @@ func CheckExecInfo(text string) error {
 	return nil
 }
 
-// Write writes the answer for client-go. The answer tells client-go that the credential expires at the time until.
+// Write prints c as the ExecCredential that client-go expects from a plugin. The parameter "until" becomes its expiration
+// time.
 func Write(w io.Writer, c Credential, until time.Time) error {
 	text, err := json.Marshal(clientauthentication.ExecCredential{
 		TypeMeta: metav1.TypeMeta{APIVersion: clientauthentication.SchemeGroupVersion.String(), Kind: execKind},

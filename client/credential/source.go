@@ -149,7 +149,7 @@ func (s *Source) refresh(ctx context.Context, r record) (Credential, time.Time, 
 		r.Failed = s.Now()
 		return s.keep(r)
 	case Pending:
-		// The cached credential is from an earlier generation of the cloud.
+		// The cached credential is outdated, because the logical cloud has changed. Delete it, and wait for the new one.
 		s.Cache.remove()
 		return s.fetch(ctx)
 	case Gone:

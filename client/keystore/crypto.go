@@ -67,8 +67,8 @@ func encryptBytes(plaintext []byte, password Password, kdf kdfModule, iv [aes.Bl
 	}, nil
 }
 
-// decryptBytes is the reverse of encryptBytes. It validates the fields before the expensive key derivation. The error is
-// ErrPassword if the checksum does not match.
+// decryptBytes decrypts the ciphertext in c with the password. It validates the fields before the expensive key derivation.
+// The error is ErrPassword if the checksum does not match.
 func (c Crypto) decryptBytes(password Password) ([]byte, error) {
 	if c.Checksum.Function != checksumFunction || c.Cipher.Function != cipherFunction {
 		return nil, fmt.Errorf("%w: unknown functions: expected %s and %s", ErrKeystore, checksumFunction, cipherFunction)

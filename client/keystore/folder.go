@@ -69,7 +69,7 @@ func (f *folder) acquire() error {
 		_ = lock.Close()
 		return fmt.Errorf("inspect folder %s: %w", f.path, err)
 	}
-	// Another process may have removed the folder between open and lock.
+	// Check that the locked folder is still the one at f.path. Another process may have removed it between Open and Flock.
 	if current, err := os.Stat(f.path); err != nil || !os.SameFile(locked, current) {
 		_ = lock.Close()
 		return fmt.Errorf("%w %s", ErrBusy, f.path)

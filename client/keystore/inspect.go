@@ -28,8 +28,8 @@ type folderState struct {
 	keys map[validator.PublicKey]bool
 }
 
-// inspect returns the state of the folder. The error is ErrOccupied unless the folder is empty, or this package wrote it in
-// the given layout.
+// inspect compares the folder's files with its manifest. The folder must be empty, or must have been written by this package
+// in the given layout. Otherwise the error wraps ErrOccupied.
 func (f *folder) inspect(layout Layout) (folderState, error) {
 	m, err := readManifest(f.path)
 	if err != nil {
@@ -137,8 +137,8 @@ func (f *folder) checkMode(found folderState, name string, want os.FileMode) {
 	}
 }
 
-// missing returns the wanted keys whose files are missing or damaged. The error is ErrOtherKeys if the folder contains a key
-// that is in none of wanted, options.Ended and options.Revoked.
+// missing returns the wanted keys whose files are missing or damaged. Every key in the folder must be listed in wanted,
+// options.Ended or options.Revoked. Otherwise the error wraps ErrOtherKeys.
 func (h folderState) missing(layout Layout, wanted []Key, options Options, where string) ([]Key, error) {
 	if h.manifest == nil {
 		return wanted, nil

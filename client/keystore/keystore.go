@@ -42,7 +42,7 @@ func Encrypt(secret *validator.SecretKey, password Password, kdf KDF, path strin
 	return encrypt(Key{Secret: secret, Path: path}, password, kdf, params, drawn)
 }
 
-// encrypt is like Encrypt, but the caller supplies the random values and the KDF parameters.
+// encrypt encrypts a key into a keystore, using the given KDF parameters and random values.
 func encrypt(key Key, password Password, kdf KDF, params kdfParams, drawn randomness) (Keystore, error) {
 	public := key.name()
 	params.Salt = hex.EncodeToString(drawn.salt[:])

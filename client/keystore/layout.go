@@ -44,8 +44,7 @@ func ParseLayout(name string) (Layout, error) {
 
 // scheme describes the paths of a layout that has one keystore per key. The paths use slashes and are relative to the destination.
 type scheme struct {
-	// A keystore's path is folder/PK/file. If flat is set, the path is folder/PK followed by file as a suffix. PK is the
-	// public key.
+	// A keystore's path is <folder>/<public key>/<file>, or <folder>/<public key><file> if flat is set.
 	folder, file    string
 	secrets, suffix string
 	flat            bool
@@ -94,7 +93,7 @@ func (l Layout) isPassword(name string) bool {
 	return name == s.secrets || strings.HasPrefix(name, s.secrets+"/")
 }
 
-// keyIn returns the public key after which a file or folder in the path is named, if there is one.
+// keyIn looks for a file or folder name in the path that is a public key, such as 0x….json, and returns that key.
 func keyIn(name string) (validator.PublicKey, bool) {
 	for part := range strings.SplitSeq(name, "/") {
 		digits, found := strings.CutPrefix(part, "0x")

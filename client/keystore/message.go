@@ -21,7 +21,7 @@ func EncryptMessage(message []byte, password Password, random io.Reader) (Keysto
 	return Keystore{Crypto: crypto, UUID: drawn.uuid.String(), Version: version}, err
 }
 
-// DecryptMessage is the reverse of EncryptMessage. Errors wrap ErrPassword or ErrKeystore.
+// DecryptMessage decrypts a message that EncryptMessage has encrypted. Errors wrap ErrPassword or ErrKeystore.
 func DecryptMessage(keystore Keystore, password Password) ([]byte, error) {
 	return keystore.Crypto.decryptBytes(password)
 }

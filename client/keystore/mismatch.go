@@ -10,9 +10,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Unlike reports whether any keystore in a complete folder uses a different key derivation function or password than the
-// given ones. An empty kdf or a zero password skips that comparison. Unlike decrypts nothing, and returns the same errors as
-// Read.
+// Unlike compares the keystores that Write has put in dir with the given KDF and password, and reports for each of the two
+// whether any keystore differs. An empty kdf or a zero password skips that comparison. The function decrypts nothing, and
+// returns the same errors as Read.
 func Unlike(dir string, kdf KDF, password Password) (otherKDF, otherPassword bool, err error) {
 	m, err := readManifest(dir)
 	if err != nil {

@@ -25,9 +25,9 @@ type Opened struct {
 	Err error
 }
 
-// OpenAll decrypts keystores in parallel, and returns the results in the same order. The argument common is a password for
-// all keystores. If it is the zero value, OpenAll tries the password files of each keystore. Otherwise OpenAll tries common,
-// and then only the passwords that a file explicitly assigns to the keystore.
+// OpenAll decrypts keystores in parallel, and returns the results in the same order. If the password "common" is set, it is
+// tried first for every keystore, followed only by passwords that a file explicitly assigns to that keystore. If common is the
+// zero value, all password files that were found for the keystore are tried.
 //
 // Of the options, it uses only Workers and Progress. It returns an error only if the context ends. The errors of individual
 // keystores are in the results.

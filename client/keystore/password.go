@@ -21,8 +21,8 @@ var ErrEmptyPassword = errors.New("the password is empty")
 type Password struct {
 	validator.Redacted
 	text validator.Hidden[[]byte]
-	// raw is the password file's content before decoding. It is tried too, because other programs and earlier versions of this
-	// one treat a byte-order mark or a blank line as part of the password.
+	// raw is the password file's content before decoding. Decryption tries it in addition to text, because other programs and
+	// older releases of Keysteward treat a byte-order mark or a blank line as part of the password.
 	raw validator.Hidden[[]byte]
 }
 
@@ -48,8 +48,8 @@ func ReadPassword(name string) (Password, error) {
 	return password, err
 }
 
-// ReadExistingPassword is like ReadPassword, but accepts an empty password, because an existing keystore can have one.
-// Encrypting with an empty password fails with ErrEmptyPassword.
+// ReadExistingPassword reads the password file of an existing keystore. It accepts an empty password, because such a keystore
+// can have one. Encrypting with an empty password fails with ErrEmptyPassword.
 func ReadExistingPassword(name string) (Password, error) {
 	raw, err := textfile.Read(name)
 	if err != nil {

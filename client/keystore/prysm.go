@@ -70,7 +70,7 @@ func encryptPrysm(keys []Key, options Options) ([]byte, error) {
 	return json.Marshal(prysmKeystore{Crypto: crypto, UUID: drawn.uuid.String(), Version: version, Name: "keystore"})
 }
 
-// decryptPrysm is the reverse of encryptPrysm, and verifies the public keys.
+// decryptPrysm returns the secret keys in a Prysm wallet. It verifies each against the public key that is stored with it.
 func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error) {
 	var file prysmKeystore
 	if err := json.Unmarshal(raw, &file); err != nil {

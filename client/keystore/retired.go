@@ -25,7 +25,7 @@ func (h folderState) ofManifest(keys []validator.PublicKey) []validator.PublicKe
 	return listed
 }
 
-// staying returns the keys of exited validators (ended) that remain in the folder. None remain if Prysm's wallet is rewritten.
+// staying returns which keys of exited validators remain in the folder. None remain if Prysm's wallet is rewritten.
 func (h folderState) staying(layout Layout, ended []validator.PublicKey, written bool) []validator.PublicKey {
 	if layout == Prysm && written {
 		return nil

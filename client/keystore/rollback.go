@@ -25,8 +25,8 @@ func (f *folder) rollBack(stage string) error {
 	return f.removeTree(f.at(stage))
 }
 
-// removeMoved removes the files that an unfinished run moved into place: those that the staged manifest (journal) lists, but
-// the current manifest does not. It then removes the folders that are left empty.
+// removeMoved removes the files that an unfinished run moved into place, and any folders that this leaves empty. Those files
+// are listed in the run's manifest (journal), but not in the destination's manifest (present).
 func (f *folder) removeMoved(journal, present *manifest) error {
 	folders := map[string]bool{}
 	for name, sum := range journal.Files {

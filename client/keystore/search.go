@@ -93,8 +93,8 @@ func Find(ctx context.Context, path string, progress func(done, total int)) (Inv
 	return all, nil
 }
 
-// Search is like [Find], but accepts only a folder. Skipped files that cannot hold a key are left out of the result, unless
-// their names end with .json.
+// Search returns the keystores in a folder, and the files that it skipped. A skipped file is listed only if it may hold a key,
+// or if its name ends with .json. Use [Find] to search a single file or an archive.
 func Search(dir string) ([]Found, []Skipped, error) {
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, nil, fmt.Errorf("search for keystores: %s is not a folder", dir)

@@ -42,8 +42,8 @@ func (p Password) spellings() [][]byte {
 	return all
 }
 
-// withoutMarks keeps the first character of each NFKD segment, as older versions of Prysm and
-// ethdo did.
+// withoutMarks strips accents and other combining marks from a password, as older versions of Prysm and ethdo did. It keeps
+// only the first character of each NFKD segment.
 func withoutMarks(text []byte) []byte {
 	var segments norm.Iter
 	kept := make([]byte, 0, len(text))

@@ -47,7 +47,7 @@ func (f *folder) stage(files []file, next []byte, random io.Reader) (string, err
 	return stage, f.disk.syncFolder(f.path)
 }
 
-// stageFolders creates a folder and its parents, except those that are already in made.
+// stageFolders creates a folder and its missing parents. The set "made" tracks which folders have been created.
 func (f *folder) stageFolders(name string, made map[string]bool) error {
 	if made[name] {
 		return nil
@@ -97,8 +97,8 @@ func rank(layout Layout, name string) int {
 	return 1
 }
 
-// merge moves a file or folder with as few renames as possible. It adds each folder that must be synced afterwards to the
-// map changed.
+// merge moves a file or folder with as few renames as possible. The folders that the caller must sync afterwards are added to
+// the set "changed".
 func (f *folder) merge(from, to string, changed map[string]bool) error {
 	source, err := os.Lstat(from)
 	if err != nil {

@@ -133,7 +133,8 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 	return Result{Written: len(need), Kept: len(keys) - len(need), Ended: len(ended), Revoked: len(revoked)}, nil
 }
 
-// add encrypts and writes the keys in need. If it fails, it rolls the change back.
+// add encrypts and writes the missing keys (need), together with a manifest that lists all keys. If it fails, it rolls the
+// change back.
 func (f *folder) add(ctx context.Context, layout Layout, keys, need []Key, found folderState, options Options) error {
 	files, err := f.render(ctx, layout, need, found, options)
 	if err != nil {
@@ -158,7 +159,7 @@ func (f *folder) commit(ctx context.Context, layout Layout, files []file, next [
 	if err == nil {
 		err = f.publish(stage, layout)
 	}
-	// After a success, the rollback removes only the empty hidden folder.
+	// rollBack also runs after a success. It then removes only the empty staging folder.
 	undo := f.rollBack(stage)
 	if err != nil {
 		return errors.Join(err, undo)

@@ -49,7 +49,7 @@ func Read(path string, kind yaml.Kind) (*File, error) {
 		}[kind]))
 	}
 	if len(f.Root.Content) == 0 {
-		// An empty [] or {} has flow style. Block style puts each added entry on its own line.
+		// Switch an empty [] or {} from flow style to block style, so that each added entry gets its own line.
 		f.Root.Style = 0
 	}
 	return f, nil

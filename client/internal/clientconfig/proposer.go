@@ -89,9 +89,9 @@ func (p Proposer) options(path, layout string) error {
 	return file.write()
 }
 
-// lighthouse adds the settings to Lighthouse's list of validators. For a keystore that is not listed yet, it adds the entry
-// that Lighthouse would add. The entry has absolute paths, because Lighthouse resolves relative paths against its working
-// directory.
+// lighthouse writes the fee recipient and gas limit into Lighthouse's validator_definitions.yml. If a key has no entry there
+// yet, one is created, as Lighthouse would do. New entries have absolute paths, because Lighthouse resolves relative paths
+// against its working directory.
 func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) error {
 	file, all, err := ReadDefinitions(dir)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// Apply sends the changes and then starts the plan's action. If the cloud is instantiated and the server rejects a change,
-// Apply still sends the other changes and starts the update. This ensures that removed permissions are always revoked.
+// Apply sends the plan's changes to the server, and then starts p.Action, such as an update of the cloud. For an instantiated
+// cloud, a rejected change does not stop the other changes or the update, so that removed permissions are always revoked.
 func (p *Plan) Apply(ctx context.Context) error {
 	if p.state == wire.CloudStateTerminating {
 		if _, err := p.awaitTermination(ctx); err != nil {
@@ -32,8 +32,9 @@ func (p *Plan) Apply(ctx context.Context) error {
 		}
 	}
 	if len(failures) > 0 && len(Differences(p.old.object(), p.wanted.object())) > 0 {
-		// One of the rejected changes may have been meant to restrict a permission. A newly added user would then get the
-		// unrestricted permission. To prevent this, the old cloud is stored again with only the removals applied.
+		// After a rejected change, restore the cloud's old settings, keeping only the removals of users, groups and
+		// ClusterRoles. The rejected change may have been meant to restrict a permission, and a newly added user must not get
+		// the unrestricted one.
 		_, err := p.client.LogicalClouds(p.Project).Put(ctx, onlyRemovals(p.old.object(), p.wanted.Spec.LogicalCloudSpec))
 		failures = append(failures, err)
 	}
@@ -47,7 +48,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-// onlyRemovals returns the cloud without the users, groups and ClusterRoles that wanted does not list.
+// onlyRemovals returns a copy of cloud that keeps only those users, groups and ClusterRoles that are also in wanted.
 func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.LogicalCloud {
 	s := &cloud.Spec
 	old := cloud.Spec

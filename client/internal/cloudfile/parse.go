@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Documents are the content of files.
+// Documents contains the logical clouds and pools that were read from YAML or JSON files.
 type Documents struct {
 	Clouds []*Cloud
 	Pools  []*Pool

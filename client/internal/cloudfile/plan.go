@@ -54,13 +54,14 @@ func (p *Plan) Name() string {
 	return p.Project + "/" + p.Cloud
 }
 
-// NewPlan compares a document with the cluster and changes nothing. Unless prune is true, the plan does not remove the cloud
-// from Kubernetes clusters that the document no longer lists.
+// NewPlan compares a cloud's document with what Keysteward has stored, and returns the needed changes without applying them.
+// If the document no longer lists a Kubernetes cluster, the cloud stays in that cluster unless prune is true.
 func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, prune bool) (*Plan, error) {
 	p := &Plan{Project: wanted.Metadata.Project, Cloud: wanted.Metadata.Name, Changes: []Change{}, client: c, old: &Cloud{}, wanted: wanted}
 	pending, err := p.read(ctx)
 	if err == nil && (prune || !IsLive(p.state)) {
-		// A mistyped cluster name must not cause the deletion of a namespace.
+		// Check that all Kubernetes clusters in the document are registered. With a mistyped name, the intended cluster would
+		// count as removed, and the cloud's namespace there could be deleted.
 		err = p.checkRegistered(ctx)
 	}
 	if err != nil {

@@ -80,8 +80,9 @@ func (d *decoder) pool(node *yaml.Node) (*Pool, error) {
 	return p, p.checkEmptyFields(node)
 }
 
-// checkEmptyFields finds fields that are present, but have the same effect as absent ones. The usual cause is a template
-// variable that was not set. If earlier versions accepted such a field, it gets a warning. Otherwise it is an error.
+// checkEmptyFields reports fields that are in the file but have an empty or zero value, usually because a template variable
+// was not set. Most such fields get only a warning, because older releases accept them. An empty amountEth or keystores is an
+// error.
 func (p *Pool) checkEmptyFields(node *yaml.Node) error {
 	spec := fieldsIn(fieldsIn(node)["spec"])
 	shared := fieldsIn(spec["shared"])
@@ -145,7 +146,8 @@ func NewPoolPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, er
 		return nil, err
 	}
 	if exists && len(Differences(ExportPool(old), wanted)) == 0 {
-		// An unchanged pool is not sent for validation, because the servers would always reject the default pool.
+		// Skip validation for an unchanged pool. This lets a file include the default pool, which the servers' validation
+		// always rejects.
 		plan.Warnings = slices.Concat(wanted.Warnings, old.Warnings)
 		return plan, nil
 	}

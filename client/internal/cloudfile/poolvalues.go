@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// YAML would read 60.000 as 60, and 0100 as 64. So numbers are parsed with these patterns instead, which accept the common
-// spellings as long as they are unambiguous.
+// These patterns match the common spellings of numbers in a pool's file. Numbers are not left to the YAML parser, which would
+// read 60.000 as 60, and 0100 as 64. Ambiguous spellings are rejected.
 var (
 	// groupedNumber matches a number with groups of three digits. Dots count as separators only if there are at least two of them.
 	groupedNumber = regexp.MustCompile(`^[1-9][0-9]{0,2}((,[0-9]{3})+|(\.[0-9]{3}){2,}|(['’ \x{a0}\x{202f}][0-9]{3})+)$`)
@@ -75,8 +75,7 @@ func parseNumber(text, field string) (int64, error) {
 	return 0, errors.New("expected a whole number, such as 60000 or 60_000")
 }
 
-// factorOf returns the multiplier for a unit, such as 1,000 for "k". The result known is false if the field does not allow
-// that unit.
+// factorOf returns the multiplier for a unit, such as 1,000 for "k", and whether the field allows that unit.
 func factorOf(field, unit string) (factor int64, known bool) {
 	isAmount := field == fieldAmountETH || field == fieldAmountGwei
 	switch {
@@ -92,8 +91,8 @@ func factorOf(field, unit string) (factor int64, known bool) {
 	return 1, true
 }
 
-// readNumber returns nil if the text is not a number or is ambiguous. In an amount of ETH, a single dot is the decimal
-// point. A comma is rejected there, because it could be a decimal point or a separator.
+// readNumber parses a number that may have thousands separators. It returns nil if the text is invalid or ambiguous. If inETH
+// is true, a single dot is the decimal point, and a comma is rejected because it could be a decimal point or a separator.
 func readNumber(text string, inETH bool) *big.Rat {
 	switch {
 	case len(text) > maxNumberLength, inETH && strings.Contains(text, ","), !inETH && dotOrSeparator.MatchString(text):

@@ -20,7 +20,8 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 	in := parent{prefix: e.Name + "/"}
 	switch {
 	case had.Status.Generation != 0:
-		// The import must not restore a permission that was removed in Keysteward.
+		// Add nothing to a cloud that Keysteward has already instantiated. The import could otherwise restore a permission
+		// that an operator has removed since.
 		in.closed = "the cloud was instantiated here"
 	case had.Spec.Level != "" && (had.Spec.Namespace != wanted.Spec.Namespace || had.Spec.User != wanted.Spec.User):
 		in.closed = "the cloud has another namespace or user here"
@@ -66,7 +67,8 @@ func convertCloud(from wire.LogicalCloud) (cloud wire.LogicalCloud, notes []stri
 	return cloud, notes
 }
 
-// cloudStore reads clouds without the fields that the server fills in.
+// cloudStore wraps the API client for logical clouds. Its Get clears the fields that the server fills in, so that they do not
+// count as differences from EMCO.
 type cloudStore struct{ store[wire.LogicalCloud] }
 
 func (s cloudStore) Get(ctx context.Context, name string) (wire.LogicalCloud, error) {

@@ -40,14 +40,14 @@ type importer struct {
 	dryRun bool
 
 	entries []*Entry
-	// usable contains the clusters, as provider/cluster, to which imported clouds may refer.
+	// usable is the set of Kubernetes clusters that imported clouds may refer to. Its keys have the form "provider/cluster".
 	usable map[string]bool
 	// err is the error that ends the import.
 	err error
 }
 
-// Import copies the objects from EMCO. It continues after an object that Keysteward refuses. After an error, the entries so
-// far are returned too.
+// Import copies the objects from EMCO to Keysteward, and returns one entry for each. If Keysteward refuses an object, the
+// import continues with the next. If an error ends the import, the entries collected until then are returned with it.
 func Import(ctx context.Context, from Source, to *client.Client, dryRun bool) ([]*Entry, error) {
 	im := &importer{from: from, http: from.httpClient(), to: to, dryRun: dryRun, entries: []*Entry{}, usable: map[string]bool{}}
 	defer im.http.CloseIdleConnections()
@@ -77,7 +77,7 @@ type store[T any] interface {
 
 // parent describes the object that contains the copied object.
 type parent struct {
-	// prefix is empty or ends with a slash.
+	// prefix is the parent's path, such as "project/cloud/". It is empty for a top-level object.
 	prefix string
 	// closed is the reason why nothing may be added to the parent. It is empty if objects may be added.
 	closed string

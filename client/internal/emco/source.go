@@ -47,12 +47,12 @@ func (s Source) httpClient() *http.Client {
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: s.Authorities, MinVersion: tls.VersionTLS12},
 		},
-		// EMCO itself sends no redirects, so a redirect would only lead to a login page.
+		// Do not follow redirects. EMCO itself sends none, so a redirect would only lead to a login page.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
-// statusError omits the answer's body, which could quote a kubeconfig.
+// statusError reports an HTTP status other than 200 from EMCO. It omits the response body, which could quote a kubeconfig.
 type statusError struct {
 	url  string
 	code int

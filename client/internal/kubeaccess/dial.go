@@ -14,7 +14,8 @@ import (
 	"k8s.io/streaming/pkg/httpstream"
 )
 
-// dial connects to a member. The first label of a member's host is the name of its pod.
+// dial connects to a member through a port forward to its pod. The pod's name is the part of the host name before the first
+// dot.
 func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -25,7 +26,8 @@ func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error)
 		conn net.Conn
 		err  error
 	}
-	// client-go's dialers take no context. The channel has no buffer, so a connection that comes too late is closed.
+	// Dial in a goroutine, because client-go's dialers take no context. The channel is unbuffered, so that the goroutine
+	// closes the connection if the caller has already given up.
 	done := make(chan result)
 	go func() {
 		conn, err := r.forward(pod, port)
@@ -44,13 +46,14 @@ func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error)
 		got.err = ctx.Err()
 	}
 	if got.err != nil {
-		// This type tells the client that no request was sent.
+		// A net.OpError with the operation "dial" tells the API client that no request was sent.
 		return nil, &net.OpError{Op: "dial", Net: "kubernetes", Err: fmt.Errorf("forward port %s of pod %s: %w", port, pod, got.err)}
 	}
 	return got.conn, nil
 }
 
-// dialer uses WebSockets, or SPDY with an API server or a proxy that refuses them.
+// dialer returns a port-forward dialer for a pod. The dialer tries WebSockets first, and falls back to SPDY if the API server
+// or a proxy refuses them.
 func (r *Release) dialer(pod string) (httpstream.Dialer, error) {
 	url := r.api.Post().AbsPath("/api/v1").Namespace(r.at.Namespace).Resource("pods").Name(pod).SubResource("portforward").URL()
 	webSocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, r.config)
@@ -93,8 +96,9 @@ func (r *Release) forward(pod, port string) (net.Conn, error) {
 	return asConn(tunnel, streams[0], streams[1]), nil
 }
 
-// asConn puts a pipe in front of a stream, because a stream has no deadlines. The end of either direction, or an error message,
-// closes everything.
+// asConn turns the data stream of a port forward into a net.Conn. It copies the data through a net.Pipe, because the stream
+// does not support deadlines. The pipe and the tunnel are closed when either direction ends, or when the failure stream
+// delivers an error message.
 func asConn(tunnel io.Closer, failure io.Reader, data io.ReadWriter) net.Conn {
 	ours, theirs := net.Pipe()
 	end := func() {

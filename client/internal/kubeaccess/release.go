@@ -50,7 +50,8 @@ func Open(at contexts.Kubernetes) (*Release, error) {
 	return &Release{at: at, config: config, api: api}, nil
 }
 
-// get reads an object of the release's namespace. advice says what to do if it does not exist.
+// get reads a Kubernetes object from the release's namespace. If the object does not exist, the text in advice is appended to
+// the error.
 func (r *Release) get(ctx context.Context, group, resource, name string, into any, advice string) error {
 	result := r.api.Get().AbsPath(group).Namespace(r.at.Namespace).Resource(resource).Name(name).Do(ctx)
 	where := fmt.Sprintf("read %s/%s in namespace %s of Kubernetes context %s", resource, name, r.at.Namespace, r.at.Context)
@@ -67,7 +68,7 @@ func (r *Release) get(ctx context.Context, group, resource, name string, into an
 	return nil
 }
 
-// Servers returns the URLs of the founding members, which exist as long as the release does.
+// Servers returns the URLs of the members that bootstrapped the cluster. These members exist as long as the Helm release does.
 func (r *Release) Servers(ctx context.Context) (servers []string, err error) {
 	var set apps.StatefulSet
 	err = r.get(ctx, "/apis/apps/v1", "statefulsets", r.at.Release, &set, "give the StatefulSet's name as --release, and its --namespace")

@@ -45,7 +45,7 @@ func Create(ctx context.Context, admin []byte) (kubeconfig.Cluster, error) {
 	return WithToken(admin, token)
 }
 
-// WithToken returns the cluster of a flattened kubeconfig, with the token in place of its credential.
+// WithToken returns the connection settings from a flattened kubeconfig, with the user's credential replaced by token.
 func WithToken(flat []byte, token string) (kubeconfig.Cluster, error) {
 	config, err := kubeconfig.Load(flat)
 	if err != nil {

@@ -113,8 +113,7 @@ func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit
 		For: f.cacheFor, Means: meaning,
 		Warn: func(err error) { log.WarnContext(ctx, "continuing after error", "reason", err.Error()) },
 		Fetch: func(ctx context.Context, wait bool) (credential.Credential, error) {
-			// Retries are printed only if there is no cached certificate. With a cached certificate, the user of kubectl
-			// does not have to wait for them.
+			// Print retries only if the user of kubectl has to wait for them, which is when there is no cached certificate.
 			f.Muted.Store(!wait)
 			return f.fetch(ctx, c, wait)
 		},
@@ -163,8 +162,8 @@ func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept cr
 	}
 	serial, err := c.CertificateSerial(ctx, f.options())
 	if meaning(err) == credential.Gone {
-		// This error does not say why the certificate is unavailable. A new certificate is requested next, and the answer to
-		// that request gives the reason.
+		// Drop the error, which does not say why the certificate is unavailable. The caller then requests a new certificate,
+		// and the answer to that request gives the reason.
 		return false, nil
 	}
 	return serial == kept.Serial, err

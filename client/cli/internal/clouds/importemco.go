@@ -120,7 +120,8 @@ func (f *importEMCOFlags) source() (from emco.Source, err error) {
 	return from, err
 }
 
-// useTarget gives --to the meaning that --server has in other commands.
+// useTarget points the connection at the Keysteward servers, which come from --to, the environment or the context. In this
+// command, --server is the address of EMCO.
 func (f *importEMCOFlags) useTarget(cmd *cobra.Command, a *kit.App) error {
 	given := cmd.Flags().Changed("to")
 	if given && kit.OnCommandLine(cmd, kit.FlagContext) {

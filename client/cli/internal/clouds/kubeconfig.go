@@ -158,7 +158,7 @@ func (f *kubeconfigFlags) deliver(
 
 // tokenExpiry returns the earliest expiry of the tokens in a kubeconfig, or the zero time if there is none.
 func tokenExpiry(text []byte) (first time.Time) {
-	// The caller has already checked the text, so loading it cannot fail.
+	// The error is ignored, because the caller has already validated the kubeconfig.
 	config, _ := kubeconfig.Load(text)
 	for _, user := range pointedTo(config).AuthInfos {
 		if _, ends := kubeconfig.TokenValidity(user.Token); first.IsZero() || !ends.IsZero() && ends.Before(first) {

@@ -61,7 +61,7 @@ func (f *kubeconfigFlags) withPlugin(
 	switch {
 	case created.ID == "":
 	case err != nil:
-		// The kubeconfig was not delivered, so nobody has the new token.
+		// Revoke the new token. Nobody has it, because the kubeconfig was not delivered.
 		_ = c.RevokeCloudToken(ctx, o.Project, o.Cloud, created.ID)
 	case !f.Quiet:
 		printNotes(cmd,
@@ -94,7 +94,8 @@ func onlyCertificates(file string) (string, error) {
 	return string(certificates), err
 }
 
-// OwnCommand returns [kit.CommandName] if that name finds this program in the PATH. Otherwise it returns the program's path.
+// OwnCommand returns the command that starts this program: [kit.CommandName] if the PATH resolves that name to the running
+// executable, and otherwise the path of the executable.
 func OwnCommand() string {
 	own, err := os.Executable()
 	if err != nil {

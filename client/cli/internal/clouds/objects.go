@@ -78,7 +78,8 @@ func (k kind[T]) commands(a *kit.App, with func() fields[T]) []*cobra.Command {
 	}
 }
 
-// arguments returns a check that expects the names of the parents, followed by the object's own name if itself is true.
+// arguments returns a function that checks a command's positional arguments. It expects the names of the object's parents. If
+// "itself" is true, it also expects the object's own name.
 func (k kind[T]) arguments(itself bool) cobra.PositionalArgs {
 	names := k.parents
 	if itself {
@@ -213,8 +214,9 @@ func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
 	return cmd
 }
 
-// plannedPart reports whether objects of this kind are parts of a cloud whose changes need "clouds update". It is false for
-// the cloud itself, because a cloud is not deployed to any Kubernetes cluster at the time it is created or deleted.
+// plannedPart reports whether creating or deleting an object of this kind takes effect only after "clouds update". That
+// applies only to parts of a logical cloud. The cloud itself is not deployed to any Kubernetes cluster when it is created or
+// deleted.
 func (k kind[T]) plannedPart() bool { return k.planned && len(k.parents) == len(cloudParents) }
 
 // create creates the object. It also succeeds if the object already exists with the same content.

@@ -72,8 +72,9 @@ func (f *rsyncFlags) apply(_ context.Context, cmd *cobra.Command, _ *client.Clie
 	return nil
 }
 
-// providerObjects returns its own error if a provider already exists. Otherwise [kind.create] would print how the old and
-// the new rsync connection differ, and the connections contain secrets.
+// providerObjects wraps the API client for cluster providers, to keep the secrets of rsync connections out of error messages.
+// Its Create replaces the "already exists" error, on which [kind.create] would print how the old and the new connection
+// differ.
 type providerObjects struct {
 	client.Editable[wire.ClusterProvider]
 }

@@ -112,7 +112,7 @@ func LayoutNames() []string {
 	return names
 }
 
-// plan is the result of checking the flags.
+// plan contains the settings for receiving keys and writing their keystores, parsed from the flags.
 type plan struct {
 	layout   keystore.Layout
 	kdf      keystore.KDF
@@ -270,8 +270,8 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// ask records in the folder that it belongs to this pod, and requests keys. If the servers refuse the request, ask removes
-// that record again.
+// ask marks the output folder as owned by this pod, and then requests keys. If the servers refuse the request, ask undoes that
+// change to the folder.
 func (f *allocateFlags) ask(
 	ctx context.Context, c *client.Client, has []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter,
 ) (*client.KeySet, error) {

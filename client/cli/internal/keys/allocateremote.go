@@ -19,7 +19,8 @@ import (
 // defaultSignerURL is where keysteward signer-proxy listens.
 const defaultSignerURL = "http://" + defaultSignerListen
 
-// lodestarWarning is needed because Lodestar gives up the duties of all its keys when one selection proof is refused.
+// lodestarWarning is printed for --layout lodestar. If the signer refuses the selection proof of one key, Lodestar skips the
+// duties of all its keys.
 const lodestarWarning = "warning: with a fixed list of keys, Lodestar misses the duties of all of them when one is moved, slashed or " +
 	"returned: start Lodestar with --keymanager, and keysteward signer-proxy with --keymanager-url"
 
@@ -76,13 +77,13 @@ func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return kit.Usagef("--signer-url %q: expected http://HOST:PORT or https://HOST:PORT", f.signerURL)
 	}
-	// Prysm appends a path that begins with a slash.
+	// Remove a trailing slash, because Prysm appends a path that begins with a slash.
 	f.signerURL = strings.TrimSuffix(f.signerURL, "/")
 	return nil
 }
 
-// askRemote records in the folder that it belongs to this pod, and requests keys. If the servers refuse the request,
-// askRemote removes that record again.
+// askRemote marks the output folder as owned by this pod, and then requests keys for the remote signer. If the servers refuse
+// the request, askRemote undoes that change to the folder.
 func (f *allocateFlags) askRemote(ctx context.Context, c *client.Client, m *kit.Meter) (*wire.Allocation, error) {
 	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
 	if err != nil {

@@ -114,8 +114,8 @@ func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) (
 	return keys, nil
 }
 
-// rows returns the report that an import into an empty cluster would produce, with one row per key or file. Unlike an
-// import, it also decrypts the key shares of distributed validators.
+// rows decrypts the keystores in dir, and returns one result for each key or file, in the form of an import report. It also
+// decrypts the key shares of distributed validators, which an import refuses.
 func (f *checkFlags) rows(ctx context.Context, dir string, warnings io.Writer) ([]importRow, error) {
 	files, err := keystore.Find(ctx, dir, nil)
 	if err != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// ClaimFile is the name of the file that records which pod owns a folder. Its first line is the pod UID. A second file,
-// keystore.PodUIDFile, contains only that UID, for use by scripts. Released versions kept the whole claim in
-// keystore.PodUIDFile. Package keystore recognizes both files by the common prefix of their names.
+// ClaimFile is the name of the file that records which pod owns a folder. The pod UID is also written to keystore.PodUIDFile,
+// for use by scripts. In folders from older releases, keystore.PodUIDFile contains the whole claim. The two names share a
+// prefix, by which package keystore recognizes the files.
 const ClaimFile = keystore.PodUIDFile + ".claim"
 
 // claim is the content of ClaimFile. The first line is the pod UID, and the second is namespace/pod. Once a server has
@@ -31,8 +31,8 @@ type claim struct {
 	fence       int64
 }
 
-// exportOwner is stored in place of namespace/pod if a folder belongs to a key export. The ID of the export is then stored
-// in place of the pod UID.
+// exportOwner is the value of claim.pod for a folder that "keys export" writes. In such a claim, podUID is the ID of the
+// export.
 const exportOwner = "a key export"
 
 func (c claim) owner() string {
@@ -71,8 +71,8 @@ type Claimed struct {
 // ClaimFolder records in dir that the folder belongs to a pod. It fails if the folder belongs to another pod.
 //
 // It must run before the first request, because it stores the pod UID. If the UID were lost, the next run would count as
-// another pod, and would wait forever for the keys that the first run holds. If the argument given contains a UID, that UID
-// replaces the stored one, because Kubernetes gives a replacement pod the same volume.
+// another pod, and would wait forever for the keys that the first run holds. A UID passed in the parameter "given" replaces
+// the stored UID, because Kubernetes attaches the same volume to a replacement pod.
 func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 	made, err := atomicfile.MakeFolder(dir)
 	if err != nil {
@@ -107,8 +107,8 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 		if text, _ := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile)); string(text) == kept.podUID+"\n" {
 			return c, nil
 		}
-		// Either the claim is new, or a released version stored it in PodUIDFile. In both cases, write the two files of the
-		// current format.
+		// PodUIDFile is missing because the claim is new, or it contains a whole claim in the old format. Write both ClaimFile
+		// and PodUIDFile in the current format.
 		_, err = kept.writeFirst(dir)
 		if err == nil {
 			err = replaceIn(dir, keystore.PodUIDFile, kept.podUID+"\n")
@@ -166,8 +166,8 @@ func (c *Claimed) Undo() {
 
 // readClaim returns the claim in dir, or nil if there is none.
 func readClaim(dir string) (*claim, error) {
-	// A concurrent run writes ClaimFile first and PodUIDFile second, so they are read in the opposite order. Otherwise a new
-	// PodUIDFile, which has only one line, could be mistaken for the old format, in which that file has the whole claim.
+	// Read PodUIDFile before ClaimFile, because a concurrent run writes them in the opposite order. Otherwise this run could
+	// see a new PodUIDFile without its ClaimFile, and would mistake it for a claim in the old format.
 	name := filepath.Join(dir, keystore.PodUIDFile)
 	raw, err := os.ReadFile(name)
 	if whole, other := os.ReadFile(filepath.Join(dir, ClaimFile)); !errors.Is(other, os.ErrNotExist) {
@@ -216,7 +216,7 @@ func (c claim) writeFirst(dir string) (*claim, error) {
 		return readClaim(dir)
 	}
 	if err != nil {
-		// The file system may not support hard links.
+		// Fall back to a rename, because the file system may not support hard links.
 		err = os.Rename(temporary, filepath.Join(dir, ClaimFile))
 	}
 	if err != nil {

@@ -50,7 +50,7 @@ func (d *depositFiles) names(keys int) []string {
 	return names
 }
 
-// existing checks the files needed for the given number of keys. It returns the first one that already exists, or "".
+// existing returns the name of the first output file that already exists, or "". The number of keys determines the file names.
 func (d *depositFiles) existing(keys int) string {
 	for _, name := range d.names(keys) {
 		if _, err := os.Lstat(name); err == nil {
@@ -60,7 +60,7 @@ func (d *depositFiles) existing(keys int) string {
 	return ""
 }
 
-// describe returns a text for messages that names the files needed for the given number of keys.
+// describe names the output files in a message, such as "3 files, a-1.json to a-3.json".
 func (d *depositFiles) describe(keys int) string {
 	names := d.names(keys)
 	if len(names) == 1 {

@@ -50,8 +50,9 @@ func readExitPassword(file string) (keystore.Password, error) {
 
 func (f exitFolder) file(pubkey string) string { return filepath.Join(f.path, pubkey+".json") }
 
-// has reports whether an earlier run wrote the exit of v. It fails if the file has other content or is encrypted
-// differently, because the ejector uses one password for the whole folder.
+// has reports whether the folder already contains the signed exit of v. It fails if the file of v contains something else. It
+// also fails if the file's encryption does not match --password-file, because Lido's ejector uses one password for the whole
+// folder.
 func (f exitFolder) has(v wire.ExitPreview) (bool, error) {
 	text, err := textfile.ReadDocument(f.file(v.Pubkey))
 	if errors.Is(err, fs.ErrNotExist) {

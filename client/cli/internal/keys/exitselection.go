@@ -49,8 +49,8 @@ func (r *exitRun) lookUpOne(pubkey string) (wire.ExitPreview, error) {
 	return r.client.PreviewExit(ctx, key)
 }
 
-// listed returns the validators of these keys. A key without a validator is an error if the exits are to be submitted. If
-// they are only signed, that key is skipped.
+// listed looks up the validators of the keys that the user named. With --print or --out, a key without a validator is skipped.
+// If the exits are to be submitted, such a key is an error.
 func (r *exitRun) listed(keys []string) (validators []wire.ExitPreview, _ error) {
 	if r.pool != "" {
 		all, err := r.poolKeys()

@@ -270,7 +270,8 @@ func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	return obstacles
 }
 
-// day formats the earliest time of a withdrawal. Exits of other validators can delay it.
+// day formats t, the earliest time of a withdrawal. The text says "or later", because exits of other validators can delay the
+// withdrawal.
 func day(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -324,7 +325,7 @@ func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 
 // deliver writes or prints the exit of a validator.
 func (r *exitRun) deliver(v wire.ExitPreview, exit wire.SignedExit) error {
-	// The key is parsed because it comes from the server and becomes the name of a file.
+	// Validate the public key from the server before it is used as a file name.
 	key, err := validator.ParsePublicKey(v.Pubkey)
 	if err != nil {
 		return fmt.Errorf("%w: %w", client.ErrAnswer, err)

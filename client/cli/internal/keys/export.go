@@ -200,7 +200,8 @@ func (f *exportFlags) exportPaid(ctx context.Context, cmd *cobra.Command, c *cli
 	return nil
 }
 
-// network returns the network of the deposits. If the result is wrong, the later verification of their signatures fails.
+// network determines which Ethereum network the deposits were signed for. A wrong result is detected later, when their
+// signatures are verified.
 func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int64) (validator.Network, error) {
 	servers, err := c.DepositPage(ctx, wire.DepositStatePlanned, "")
 	if err != nil {

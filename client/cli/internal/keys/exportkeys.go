@@ -213,7 +213,7 @@ func (f *exportKeysFlags) write(cmd *cobra.Command, a *kit.App, p plan, set *cli
 
 func HistoryFileName(layout keystore.Layout) string {
 	if layout == keystore.Teku {
-		// Teku loads every *.json file in the folder as a keystore.
+		// Avoid the extension .json, because Teku loads every such file in the folder as a keystore.
 		return "slashing_protection.eip3076"
 	}
 	return "slashing_protection.json"

@@ -21,7 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// offerTimeout is long enough for the leader to search the chain for existing deposits.
+// offerTimeout is the default timeout for generating, registering or exporting deposit data that another party pays for. It is
+// long enough for the leader to search the chain for existing deposits.
 const offerTimeout = 10 * time.Minute
 
 type generateFlags struct {
@@ -163,8 +164,8 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err != nil {
 		return err
 	}
-	// Earlier deposits are registered only if the pool has an external payer. If the cluster pays for a pool, the servers
-	// refuse to hand out deposit data for an external payer anyway.
+	// Register the files of --earlier, and confirm to the servers that no other file is missing. This is skipped if the
+	// cluster pays for the pool, because the servers then refuse the request for deposit data anyway.
 	if (f.noEarlier || len(f.earlier) > 0) && pool.Spec.Payer == wire.PoolSpecPayerPayerExternal {
 		if err := earlier.checkOwner(pool); err != nil {
 			return err
@@ -227,8 +228,8 @@ func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.P
 	return content, err
 }
 
-// termsCheck returns a function that compares a deposit with the pool's settings. Wrong withdrawal credentials would give
-// the stake to another party.
+// termsCheck returns a function that checks that a deposit has the pool's withdrawal credentials and the expected amount.
+// Wrong credentials would give the stake to another party.
 func (f *generateFlags) termsCheck(spec wire.PoolSpec, amountGwei int64) func(validator.DepositData) error {
 	credentials, invalid := credentialsOfPool(spec)
 	amount := cmp.Or(uint64(amountGwei), uint64(spec.AmountGwei), validator.ActivationGwei) //nolint:gosec // not negative

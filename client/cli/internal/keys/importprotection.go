@@ -146,9 +146,9 @@ func (r *importRun) postHistories(
 	}
 }
 
-// checkHistories marks new keys as refused if the cluster would reject their slashing protection. If a retired key is
-// imported again, this check has a side effect: the cluster stores the key's protection. A dry run therefore skips such
-// keys.
+// checkHistories marks new keys as refused if the cluster would reject their slashing protection. To find out, it sends the
+// protection before the keys are imported. A dry run leaves out retired keys that are being imported again, because the
+// cluster knows those keys and would store their protection.
 func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 	keys = slices.DeleteFunc(r.withResult(keys, resultWould), func(key batchKey) bool {
 		r.rows[key.row].NoHistory = !r.histories.protects(key.public)
@@ -189,9 +189,9 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 			return
 		}
 		file.Error = "the cluster rejected it for some keys"
-		// A rejection is a failure, with one exception: the key is in use, and the file was found in the folder rather than
-		// passed with --slashing-protection. The remote signer accepts no slashing protection for a key that is in use, so
-		// without this exception a folder could not be imported a second time.
+		// Count the rejection as a failure, unless a pod holds the key and --slashing-protection was not given. The exception
+		// lets the user import the same folder again later, when the remote signer uses the key and therefore accepts no
+		// slashing protection for it.
 		if r.flags.protection != "" || r.known[key.public].state != wire.KeyStateHeld {
 			r.rows[key.row].HistoryFailed = true
 		}

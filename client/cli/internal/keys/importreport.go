@@ -140,7 +140,7 @@ func (p ImportedProtection) notes(g *kit.Grid) {
 		case wire.HistoryResultImported:
 			done++
 		case resultEmpty:
-			// These keys are counted in the warning about missing slashing protection.
+			// Print nothing here. The warning about missing slashing protection covers these keys.
 		default:
 			g.Note("slashing protection of key %s %s: %s", key.Pubkey, key.Result, key.Reason)
 		}

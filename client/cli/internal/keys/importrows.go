@@ -39,7 +39,8 @@ type importRows struct {
 	copies map[int]validator.PublicKey
 }
 
-// batchKey is a key in a batch. Only the first occurrence of a key in the files becomes a batchKey.
+// batchKey links a key of an import to its row in the report. A key that occurs in several files has only one batchKey, for
+// the first file.
 type batchKey struct {
 	public validator.PublicKey
 	// secret is nil unless the key is to be imported.
@@ -97,9 +98,9 @@ func openFailure(err error) string {
 	return err.Error()
 }
 
-// isKnown reports whether the cluster already has the key of a keystore, so that the keystore need not be decrypted. If
-// several keystores claim the same public key, one of them may really contain a different key. Such keystores do not count
-// as known, unless their path contains the public key, as it does when a validator client has stored them.
+// isKnown reports whether a keystore need not be decrypted, because the cluster already has the public key that it states. If
+// several keystores state the same public key, one of them may really contain a different key. The stated key is then trusted
+// only if it also appears in the file's path, where validator clients put it.
 func (r *importRows) isKnown(found keystore.Found) bool {
 	known, ok := r.known[found.PublicKey]
 	return ok && !known.reimportable && (r.claims[found.PublicKey] == 1 || strings.Contains(found.File, found.PublicKey.String()[2:]))
@@ -159,8 +160,8 @@ func (r *importRows) refuse(file string, key validator.PublicKey, reason string,
 	r.rows = append(r.rows, row)
 }
 
-// finish adds rows to the report for the files that have no usable key. It returns the keys that appear only in refused
-// files, but that the cluster already has.
+// finish completes the report with rows for the skipped files. An undamaged file no longer counts as refused if another file
+// or the cluster has its key. finish returns the keys that the cluster already has, and that appeared only in refused files.
 func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 	for _, one := range skipped {
 		if one.Damaged || one.Unavailable {

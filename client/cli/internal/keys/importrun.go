@@ -123,8 +123,8 @@ func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// The cluster accepts slashing protection only for keys that it already has, so two requests are needed. Cancellation is
-	// ignored from here on, so that it cannot separate the two.
+	// Ignore cancellation from here on, so that an interruption cannot leave keys without their slashing protection. The
+	// protection needs a second request, because the cluster accepts it only for keys that it already has.
 	ctx = context.WithoutCancel(ctx)
 	if fresh := r.withResult(keys, resultWould); r.flags.dryRun {
 		r.previewDeposits(ctx, fresh)
@@ -139,8 +139,8 @@ func (r *importRun) withResult(keys []batchKey, results ...string) []batchKey {
 	return slices.DeleteFunc(slices.Clone(keys), func(key batchKey) bool { return !slices.Contains(results, r.rows[key.row].Result) })
 }
 
-// previewDeposits marks the keys without a deposit in a dry run. A failed lookup is only reported, because it would not
-// stop a real import either.
+// previewDeposits flags the report rows of keys that have no deposit. Only a dry run calls it. If the lookup fails, it prints
+// a message and continues, because that failure would not stop a real import either.
 func (r *importRun) previewDeposits(ctx context.Context, keys []batchKey) {
 	if len(keys) == 0 {
 		return

@@ -22,8 +22,8 @@ type initFlags struct {
 	out string
 	yes bool
 
-	// earlier is the fingerprint of the seed that earlier versions of this program derived from the same mnemonic and
-	// passphrase files. It is empty if those versions derived the same seed as this one.
+	// earlier is the fingerprint of the seed that results from using every byte of the passphrase file, as older releases do.
+	// It is empty if that makes no difference to the seed.
 	earlier string
 }
 

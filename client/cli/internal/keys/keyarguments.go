@@ -96,7 +96,8 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) (names []keyName, e
 			files = append(files, arg)
 			continue
 		}
-		// If FILE is in UTF-16, the shell drops the zero bytes from $(cat FILE) but keeps the byte-order mark.
+		// Remove a UTF-16 byte-order mark. An argument such as $(cat FILE) can begin with one, because the shell drops only
+		// the zero bytes of a UTF-16 file.
 		more, err := splitKeys(strings.TrimPrefix(arg, "\xff\xfe"), fmt.Sprintf("argument %d", i+1), use)
 		if err != nil {
 			return nil, err
@@ -179,7 +180,8 @@ func splitKeys(text, where string, use keyUse) ([]keyName, error) {
 	return names, nil
 }
 
-// withoutCharacter returns an error that gives the position of an invalid character, but does not show the character.
+// withoutCharacter replaces the parse error of word with one that gives only the position of the invalid character, because
+// word could be a secret. It returns err unchanged if all digits are hexadecimal.
 func withoutCharacter(err error, word string) error {
 	digits := strings.TrimPrefix(word, "0x")
 	if i := strings.IndexFunc(digits, func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }); i >= 0 {
@@ -266,9 +268,9 @@ func (l *keyLookup) one(name keyName) (_ string, err error) {
 
 var errNoIndex = errors.New("no key of the cluster has the validator index")
 
-// ofIndex returns the key that has the given validator index. A number without the prefix "index:" is refused if it is
-// ambiguous. It could also be the first digits of another public key, which "keys show" accepts, or the derivation index of
-// another key, which "keys list" prints.
+// ofIndex returns the key that has the validator index in text. Without the prefix "index:", it refuses a number that could
+// also mean another key: as the first digits of its public key (see "keys show"), or as its derivation index (see "keys
+// list").
 func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
 	if err := l.load(ctx); err != nil {
 		return "", fmt.Errorf("look up validator indexes: %w", err)

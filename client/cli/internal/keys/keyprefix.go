@@ -24,7 +24,7 @@ var shortKey = regexp.MustCompile(`^(?:0x)?([0-9a-f]{4,95})(?:(?:…|\.\.\.)([0-
 
 // keysWithPrefix returns up to a page of the keys that begin with these hex digits.
 func keysWithPrefix(ctx context.Context, c *client.Client, digits string) (keys []wire.Key, more bool, err error) {
-	// A cursor is the public key after which a page begins.
+	// Pad the prefix with zeros to get a cursor, which is the public key after which the page begins.
 	from := digits[:min(len(digits), cursorDigits)]
 	page, err := c.KeyPage(ctx, "", "0x"+from+strings.Repeat("0", publicKeyDigits-len(from)))
 	keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !strings.HasPrefix(key.Pubkey, "0x"+digits) })

@@ -40,7 +40,7 @@ func AssignmentsCommand(a *kit.App) *cobra.Command {
 
 var assignmentStates = []string{string(wire.KeyStateHeld), string(wire.KeyStateShared), string(wire.KeyStateResting)}
 
-// assignmentState returns the state of a pod's keys, in the words of keys list.
+// assignmentState returns the state of a pod's keys, under the name that the command "keys list" shows for it.
 func assignmentState(a wire.Allocation) string {
 	if a.Shared {
 		return string(wire.KeyStateShared)
@@ -149,7 +149,8 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 // hasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not make.
 func hasFoundDeposit(key wire.Key) bool { return key.Adopted != wire.Stake{} }
 
-// isAdopted is false for a key that was generated for another party to pay.
+// isAdopted reports whether the key was derived from the seed and turned out to have a deposit on the chain already. Keys that
+// were generated for an external payer do not count.
 func isAdopted(key wire.Key) bool { return hasFoundDeposit(key) && !key.External }
 
 func foundDepositRows(g *kit.Grid, key wire.Key) {

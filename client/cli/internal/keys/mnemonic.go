@@ -50,8 +50,8 @@ func (f *mnemonicFlags) mnemonic() (validator.Mnemonic, error) {
 	return mnemonic, nil
 }
 
-// passphrase has two interpretations of a passphrase file. text is the decoded text. earlier has the exact bytes, which
-// earlier versions used. If the two differ, they produce different seeds.
+// passphrase is the content of a BIP-39 passphrase file, read in two ways. The field text is the decoded text. The field
+// earlier contains the undecoded bytes, which older releases use. If the two differ, they produce different seeds.
 type passphrase struct{ text, earlier string }
 
 // passphrase reads --mnemonic-passphrase-file. Without that flag, it returns the zero value.

@@ -107,8 +107,8 @@ func poolRows(g *kit.Grid, key wire.Key) {
 	}
 }
 
-// requirePool fails if --pool is missing. [kit.RequireFlags] would suggest an environment variable, which this flag does
-// not read.
+// requirePool fails if --pool is missing. It does not use [kit.RequireFlags], whose error suggests an environment variable
+// that --pool ignores.
 func requirePool(name string) error {
 	if name == "" {
 		return kit.Usagef("--pool is required: see keysteward pools list")

@@ -112,7 +112,7 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 	if err != nil {
 		return nil, err
 	}
-	// PowerShell writes a list with one element as that element alone.
+	// Accept a single object as a list of one, because PowerShell writes such a list without brackets.
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		text = fmt.Appendf(nil, "[%s]", text)
 	}

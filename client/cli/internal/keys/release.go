@@ -97,7 +97,8 @@ func (f *releaseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	return nil
 }
 
-// removeFromPool releases a pod that has neither an allocation nor a request. It can still be in a shared pool.
+// removeFromPool removes the pod from its shared pool. It is tried for a pod that has neither an allocation nor a waiting
+// request.
 func (f *releaseFlags) removeFromPool(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	err := c.Release(ctx, client.ReleaseOptions{Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, Fence: f.fence})
 	switch {

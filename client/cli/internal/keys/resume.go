@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// reasonStopped is the reason code that means that deposits are stopped until an operator runs "deposits resume". That
-// command does not help if deposits are waiting for any other reason.
+// reasonStopped is the reason code of deposits that wait for an operator to run "deposits resume". That command has no effect
+// on deposits with any other reason code.
 const reasonStopped = "stopped"
 
 type resumeFlags struct {

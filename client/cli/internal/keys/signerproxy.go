@@ -149,8 +149,8 @@ func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
 		if f.pod == "" {
 			return kit.Usagef("--pod is required with --pool, unless --token-file is the service-account token of a pod")
 		}
-		// The UID is derived from the names of the pool, the namespace and the pod. A restarted proxy thus has the same UID,
-		// and gets the same share of the pool's keys.
+		// Derive the default UID from the names of the pool, the namespace and the pod. A restarted proxy then has the same
+		// UID, and is assigned the same keys.
 		f.podUID = cmp.Or(f.podUID, fmt.Sprintf("%.16x", sha256.Sum256([]byte(f.share.Pool+"/"+f.namespace+"/"+f.pod))))
 		return client.CheckPod(f.namespace, f.pod)
 	case f.TokenFile == "":

@@ -120,8 +120,8 @@ func showStake(cmd *cobra.Command, p wire.StakePreview) {
 	}
 }
 
-// printTransaction prints the transaction for the owner's wallet. Without --print it also returns an error, so that no
-// script assumes that the change was made.
+// printTransaction prints the transaction, for the validator's owner to send from a wallet. Unless the user asked for this
+// with --print, it also returns an error, so that no script assumes that the change was made.
 func (f *stakeFlags) printTransaction(cmd *cobra.Command, tx wire.WalletTransaction) error {
 	if err := json.NewEncoder(cmd.OutOrStdout()).Encode(tx); err != nil || f.print {
 		return err

@@ -27,7 +27,7 @@ type App struct {
 	CompletionTimeout time.Duration
 }
 
-// ReadsTerminal reports whether a person can answer a question.
+// ReadsTerminal reports whether the input is a terminal, so that a person can answer a prompt.
 func (a *App) ReadsTerminal(in io.Reader) bool {
 	file, isFile := in.(io.Writer)
 	return isFile && a.Terminal(file)

@@ -90,8 +90,8 @@ func commandExists(cmd *cobra.Command, path []string) error {
 	return SubcommandOnly(found, rest)
 }
 
-// RejectEmptyLimits fails if one of the flags is given with an empty value. These flags restrict something, and an unset
-// shell variable would otherwise silently remove the restriction.
+// RejectEmptyLimits fails if one of the named flags is given with an empty value. Use it for flags where no value means no
+// restriction, so that an unset shell variable cannot silently lift the restriction.
 func RejectEmptyLimits(cmd *cobra.Command, flags ...string) error {
 	for _, name := range flags {
 		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {

@@ -12,7 +12,7 @@ type Candidates map[string]string
 // CommandLine is what the user has typed before the Tab key.
 type CommandLine struct {
 	Word string
-	// Names has the values that were already typed, by kind of object, such as "NAMESPACE".
+	// Names maps a kind of object, such as "NAMESPACE", to the name that the user has already typed for it.
 	Names map[string]string
 }
 

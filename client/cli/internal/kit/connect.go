@@ -90,7 +90,7 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 			return nil, err
 		}
 	}
-	// The client retries without a limit of its own, until --timeout ends the context.
+	// A negative duration makes the client retry until --timeout ends the context.
 	retryFor := time.Duration(-1)
 	if n.NoRetries {
 		retryFor = time.Nanosecond
@@ -108,7 +108,8 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 	return client.New(config)
 }
 
-// kubernetesDialTimeout allows for an exec plugin, and for the hops through the API server and the kubelet.
+// kubernetesDialTimeout limits the time to connect to a member through a Kubernetes port forward. It leaves time to run the
+// kubeconfig's exec plugin, and to pass through the API server and the kubelet.
 const kubernetesDialTimeout = 10 * time.Second
 
 func (n *Connection) throughKubernetes(ctx context.Context, config *client.Config) error {

@@ -1,2 +1,2 @@
-// Package kit has what all commands share: connections, contexts, flags, tables and progress.
+// Package kit contains the code that all commands share: connections, saved contexts, flags, tables and progress output.
 package kit

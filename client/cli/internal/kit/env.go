@@ -10,9 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// RenameToOut adds --out as the new name of an existing flag for an output file. The parameter released is the flag's old
-// name. The old name and its environment variable keep working. KEYSTEWARD_OUT is ignored, because scripts set it for
-// "allocate".
+// RenameToOut renames a flag for an output file to --out. The old name, passed in "released", keeps working, and so does its
+// environment variable. The new flag ignores KEYSTEWARD_OUT, because scripts set that variable for "keysteward allocate".
 func RenameToOut(cmd *cobra.Command, released string) {
 	old := cmd.Flags().Lookup(released)
 	cmd.Flags().AddFlag(&pflag.Flag{Name: "out", Value: old.Value, DefValue: old.DefValue, Usage: old.Usage})

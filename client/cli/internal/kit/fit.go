@@ -30,10 +30,10 @@ func Abbreviated(text string) string {
 // datePart matches the date at the start of a timestamp. A line break is allowed after the date.
 var datePart = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)T`)
 
-// narrowestText is the width below which wrapped sentences are hard to read.
+// narrowestText is the preferred minimum width of a column with wrapped sentences. Narrower text is hard to read.
 const narrowestText = 20
 
-// fitted is a table for a terminal.
+// fitted is a table whose columns are sized to fit the width of a terminal.
 type fitted struct {
 	titles []string
 	rows   [][]string
@@ -46,9 +46,9 @@ type fitted struct {
 	below bool
 }
 
-// Fit makes a table narrow enough for width. It stops as soon as the table fits: first it abbreviates keys, then it hides
-// optional and empty columns, then it wraps the last column or moves it below its row, and finally it wraps the widest
-// columns. Fit modifies the slice rows.
+// Fit narrows a table to the given width. It takes these steps in order until the table fits: abbreviate keys, hide optional
+// and empty columns, wrap the last column or move it below its row, and wrap the widest columns. Fit modifies the rows in
+// place.
 func Fit(titles []string, rows [][]string, width int) *fitted {
 	t := &fitted{titles: titles, rows: rows, width: width}
 	t.measure()
@@ -128,8 +128,8 @@ func (t *fitted) hideOptional() {
 	}
 }
 
-// nextToNarrow returns the column to narrow next, usually the widest. The first column has the names that users copy, so
-// it may keep half of the total width.
+// nextToNarrow returns the index of the column to narrow next, usually the widest. It prefers to leave the first column up to
+// half of the table's width, because users copy names from that column.
 func (t *fitted) nextToNarrow() int {
 	if others := t.widths[1:]; len(others) > 0 && t.widths[0] <= t.width/2 && slices.Max(others) > narrowestText/2 {
 		return 1 + slices.Index(others, slices.Max(others))

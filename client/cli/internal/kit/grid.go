@@ -22,7 +22,7 @@ type Grid struct {
 	// rowsOnly omits titles and notes.
 	rowsOnly  bool
 	namesOnly bool
-	// NameCells is the number of cells at the start of a row that form its name.
+	// NameCells is the number of leading cells in each row that --output name prints, joined by slashes.
 	NameCells int
 	// visit, if set, receives the rows, which are then not printed.
 	visit func(titles, row []string)

@@ -23,7 +23,7 @@ type Listing struct {
 	Watching bool
 	// perKey means that the list grows with the number of keys, so that reading it can be slow.
 	perKey bool
-	// Appends means that with --watch each run prints only what is new.
+	// Appends is true if each update of --watch prints only new rows, instead of the whole list.
 	Appends bool
 	// OnEvent, if set, receives the events during --watch. It runs concurrently with the command.
 	OnEvent func(wire.Event)
@@ -36,7 +36,8 @@ func (l *Listing) Command(a *App, use, short string, args cobra.PositionalArgs, 
 	return cmd
 }
 
-// List is like [Listing.Command], for a table whose rows begin with a name. With --watch, run is called repeatedly.
+// List returns a command that prints a list of objects. Each row must begin with the object's name, for --output name. The
+// command also has the flag --watch, which calls run repeatedly.
 func (l *Listing) List(a *App, use, short string, args cobra.PositionalArgs, run clientFunc) *cobra.Command {
 	cmd := l.Watchable(a, l.Command(a, use, short, args, run), run)
 	cmd.PreRunE = func(*cobra.Command, []string) error { return cmp.Or(l.checkState(), l.checkPod()) }
@@ -110,13 +111,15 @@ func (l *Listing) HasPod(namespace, pod string) bool {
 	return l.InNamespace(namespace) && (l.OnlyPod == "" || l.OnlyPod == pod)
 }
 
-// HasKey reports whether a pod that the flags select has the key, or waits for it.
+// HasKey reports whether a key passes the filters --namespace and --pod. It passes if a matching pod has the key or has
+// reserved it.
 func (l *Listing) HasKey(key wire.Key) bool {
 	namespace, pod, _ := strings.Cut(key.ReservedBy, "/")
 	return l.HasPod(namespace, pod) || slices.ContainsFunc(PodsOf(key), func(p wire.Pod) bool { return l.HasPod(p.Namespace, p.Pod) })
 }
 
-// PodsOf returns the pods that serve a key. For a key in quarantine, and from older servers, it returns the holder.
+// PodsOf returns the pods that serve a key. If the server sent no such list, it returns the key's holder. That happens for a
+// key in quarantine, and with older servers.
 func PodsOf(key wire.Key) []wire.Pod {
 	switch {
 	case key.Pods != nil:

@@ -27,7 +27,7 @@ func (a *App) Meter(w io.Writer, quiet bool) *Meter {
 	return &Meter{w: w, Terminal: a.Terminal(w), quiet: quiet, printed: -1}
 }
 
-// Show reports that done of total items are done; label names the items.
+// Show displays progress such as "keys imported: 3 of 10", where label is the text before the colon.
 func (m *Meter) Show(label string, done, total int) {
 	if m.quiet {
 		return

@@ -49,7 +49,8 @@ func FlagError(cmd *cobra.Command, err error) error {
 	return BadUsage{err}
 }
 
-// valueError returns the error for an invalid value of the flag or variable called name. The error says what is expected.
+// valueError returns an error that says what kind of value a flag expects. The parameter name is the flag or environment
+// variable that had the invalid value.
 func valueError(name string, err *pflag.InvalidValueError) error {
 	expected := map[string]string{
 		"duration": "a duration, such as 30s or 10m", "bool": "true or false",

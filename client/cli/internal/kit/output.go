@@ -54,7 +54,8 @@ func (o *Output) AddTo(cmd *cobra.Command) {
 	})
 }
 
-// AddListFlags adds the flags for a table whose rows begin with a name. Call it after [Output.AddTo].
+// AddListFlags adds --no-headers and --output name to a list command. Each row of its table must begin with the object's name.
+// Call it after [Output.AddTo].
 func (o *Output) AddListFlags(cmd *cobra.Command) {
 	o.isList = true
 	cmd.Flags().Lookup("output").Usage += ", " + OutputName

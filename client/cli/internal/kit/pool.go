@@ -40,8 +40,8 @@ func (l *Listing) ByPool(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// HeaderWithPool is like Header, and adds a last column POOL for [PoolName]. The column is omitted if all rows are in the
-// default pool.
+// HeaderWithPool sets the column titles, and appends the title POOL. Each row must then end with a [PoolName]. The column is
+// omitted if all rows are in the default pool.
 func (g *Grid) HeaderWithPool(titles ...any) {
 	g.Header(append(titles, "POOL")...)
 	g.OmitIfAll("POOL", client.DefaultPool)

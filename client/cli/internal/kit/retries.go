@@ -16,8 +16,9 @@ const (
 	outageEnds = time.Minute
 )
 
-// RetryReport returns a callback for [client.Config].Trouble. The callback passes to say the reason why no server answers.
-// It does so at the first failure, whenever the reason changes, and otherwise once per reportEvery.
+// RetryReport returns a callback for [client.Config].Trouble that tells the user why a request is being retried. The callback
+// calls the function "say" with one line of text: at the first failure, whenever the reason changes, and otherwise once per
+// reportEvery.
 func (n *Connection) RetryReport(say func(line string)) func(error) {
 	again := "trying again"
 	if n.Timeout > 0 {

@@ -29,7 +29,8 @@ func OneLine(text string) string {
 
 func InETH(wei string) string { return Decimal(wei, format.ETHDigits) }
 
-// Decimal is like [format.Decimal], but takes the number as text, as servers send it. It returns invalid text unchanged.
+// Decimal formats an integer divided by 10^places, for example to show wei as ETH. It takes the integer as text, as servers
+// send it, and returns invalid text unchanged.
 func Decimal(wei string, places int) string {
 	n, ok := new(big.Int).SetString(wei, 10)
 	if !ok {

@@ -55,8 +55,8 @@ func AddContextFlag(cmd *cobra.Command) {
 	released.Usage = added.Usage + "; with --server: the same as --kube-context"
 }
 
-// KeepKubeContext treats --context as --kube-context if a server is given too. This keeps existing scripts working: in
-// released versions, --context selected the context of a kubeconfig, and a server was always required.
+// KeepKubeContext treats --context as --kube-context if --server is given too. This keeps scripts for older releases working,
+// in which --context selected a kubeconfig context and --server was required.
 func KeepKubeContext(cmd *cobra.Command) error {
 	flags := cmd.Flags()
 	if flags.Lookup(FlagKubeContext) == nil || flags.Changed(FlagKubeContext) || !flags.Changed("server") || !flags.Changed(FlagContext) {

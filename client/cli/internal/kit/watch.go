@@ -22,8 +22,8 @@ const (
 	// watchPoll is how often the output is updated if no event arrives. Some changes, such as a member becoming unreachable,
 	// cause no event, and older servers send no events at all.
 	watchPoll = 2 * time.Second
-	// Lists that are slow to read are updated less often. The time that the last read took is multiplied by these factors.
-	// Each result is used in place of watchThrottle or watchPoll if it is longer.
+	// These factors make slow lists update less often. The minimum time between updates is at least throttleFactor times the
+	// duration of the last read. The polling interval is at least pollFactor times that duration.
 	throttleFactor = 2
 	pollFactor     = 20
 )
@@ -47,7 +47,8 @@ func WatchFor(w io.Writer, values ...any) {
 	}
 }
 
-// watchRows calls [WatchFor] with the cells of a table, except for the columns AGE and LAG.
+// watchRows makes --watch print a table again when one of its cells changes. It ignores the columns AGE and LAG, which change
+// constantly.
 func watchRows(w io.Writer, table func(*Grid)) {
 	if _, ok := w.(*frame); !ok || table == nil {
 		return
@@ -148,8 +149,8 @@ func hasEnded(ctx context.Context) bool {
 	return ctx.Err() != nil || limited && time.Now().After(deadline)
 }
 
-// cost returns how long a run took, so that large lists can be updated less often. It returns 0 if the list does not grow
-// with the number of keys, or if a request has failed, because the size of the list is then not the cause of a delay.
+// cost returns the duration of the last run, which is used to update large lists less often. It returns 0 if the duration says
+// nothing about the size of the list: after a failed request, or for a list that does not grow with the number of keys.
 func (w *watcher) cost(began time.Time) time.Duration {
 	if !w.perKey || w.stale.Load() {
 		return 0

@@ -26,7 +26,8 @@ func Wrap(text string, width int) []string {
 	return lines
 }
 
-// wrapAnywhere is like Wrap, but also splits words that are too long. It prefers to split them after punctuation.
+// wrapAnywhere splits a text into lines of at most width columns. Unlike Wrap, it also splits words that are too long,
+// preferably after punctuation.
 func wrapAnywhere(text string, width int) (lines []string) {
 	for _, line := range Wrap(text, width) {
 		for line != "" {

@@ -31,7 +31,8 @@ func printYAML(w io.Writer, value any) error {
 	return encoder.Close()
 }
 
-// escaped replaces the non-ASCII characters in JSON, which can only occur inside strings, by YAML escapes.
+// escaped replaces the non-ASCII characters in a JSON text with YAML escape sequences. This is safe because such characters
+// occur only inside strings.
 func escaped(text []byte) []byte {
 	var safe []byte
 	for _, r := range string(text) {

@@ -224,7 +224,7 @@ func (a *archive) stream(r io.Reader) error {
 
 func (a *archive) tar(r io.Reader) error {
 	const block = 512
-	// This limit also bounds the tar headers, which the limit on file content does not count.
+	// Limit the size of the whole tar stream, because the limit on file content does not count the tar headers.
 	counted := &io.LimitedReader{R: r, N: 4 * a.limits.unpacked}
 	members := tar.NewReader(counted)
 	for {

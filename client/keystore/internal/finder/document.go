@@ -37,7 +37,8 @@ func (d *document) read(text []byte) error {
 	return err
 }
 
-// entry returns the name of the next entry.
+// entry counts the next entry of the file and returns its name, such as FILE#2. If the entry is the whole file, the name has
+// no number.
 func (d *document) entry() string {
 	d.entries++
 	if d.single {
@@ -65,7 +66,7 @@ func (d *document) inline(password any) []Source {
 	return []Source{inMemory(d.file.Name, []byte(textOf(password)))}
 }
 
-// visit searches a value for keys. The argument password applies to the keystores in the value, and may be nil.
+// visit searches a JSON or YAML value for keys. If password is not nil, it is assigned to the keystores that are found.
 func (d *document) visit(value, password any) {
 	if d.count > d.limits.files {
 		return

@@ -34,15 +34,16 @@ var (
 		`^\{\s*"(metadata"\s*:\s*\{\s*"(interchange_format|genesis_validators_root)|data"\s*:\s*\[\s*\{\s*"(pubkey|signed_))`)
 	// answerStart matches the start of the keymanager API's answer to DELETE, which contains slashing protection but no keystores.
 	answerStart = regexp.MustCompile(`^\{\s*"data"\s*:\s*\[\s*\{\s*"(status|message)"`)
-	// keyFragments matches the fragments of keys in a file that cannot be parsed.
+	// keyFragments matches text that is typical of keystores, key configurations and slashing protection. It identifies such
+	// files even if they cannot be parsed.
 	keyFragments = regexp.MustCompile(`^[\[{\s]+"(cry|keystores"|voting_keystore)|"crypto"\s*:\s*\{\s*($|"(k|c))|"kdf\\?"\s*:|` +
 		`"interchange_format_version\\?"\s*:|` +
 		`(?s:checksum.*aes-128-ctr|aes-128-ctr.*checksum)|(?m:^[\s-]*(voting_public_key|voting_keystore_path|keystorefile|` +
 		`privatekey):|^\s*type:\W*file-)`)
 )
 
-// markers are strings that hint at keys or their configuration. If document.visit can find anything in a file, the file
-// contains at least one marker. A file without a marker is parsed only if its name suggests keys or JSON.
+// markers are substrings that show that a file is worth parsing for keys or their configuration. The list must cover every
+// format that document.visit recognizes. A file without a marker is parsed only if its name suggests keys or JSON.
 var markers = []string{
 	`"cry`, "crypto:", "kdf", "aes-128-ctr", `"keystores"`, `"uuid"`, "voting_", "interchange_format", "public_shares",
 	"type:", `"type"`, "privatekey", "keystorefile", `"remote`, `"url"`, "kind:", `"kind"`,
@@ -65,7 +66,8 @@ func foldASCII(raw []byte) []byte {
 
 func hasMarker(folded []byte) bool {
 	if bytes.Count(folded, []byte{1}) > 16 {
-		// The file is binary, and binary data contains short markers by chance.
+		// Many 0x01 bytes indicate a binary file. Look only for one long marker, because binary data contains short ones by
+		// chance.
 		return bytes.Contains(folded, []byte("aes-128-ctr"))
 	}
 	return slices.ContainsFunc(markers, func(m string) bool { return bytes.Contains(folded, []byte(m)) })
@@ -163,7 +165,8 @@ func hasLaterMarker(rest io.Reader) bool {
 	return false
 }
 
-// examineDocument parses a file. The argument named is true if the file's name implies valid JSON or YAML.
+// examineDocument parses a file as JSON or YAML, and adds its entries to the result. The parameter "named" is true if the
+// file's name implies one of these formats, so that a parse error must be reported.
 func (f *finder) examineDocument(one file, named bool, folded []byte) {
 	base := filepath.Base(one.Name)
 	text, err := one.Text()

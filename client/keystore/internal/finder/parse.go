@@ -80,7 +80,8 @@ func parseJSON(text []byte) ([]any, error) {
 	}
 }
 
-// parseYAML is like parseJSON. It keeps scalars as strings, because a value such as 007 can be a password.
+// parseYAML returns all YAML documents in a text. After an error, it also returns the documents that precede the error. It
+// keeps scalars as strings, because a value such as 007 can be a password.
 func parseYAML(text []byte) ([]any, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var values []any

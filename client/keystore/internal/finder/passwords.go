@@ -15,8 +15,8 @@ const (
 
 var (
 	passwordEndings = []string{".txt", ".password", ".pass", ".passwd", ".passphrase", ".pwd", ".pw", ".secret"}
-	// passwordName matches names that suggest a password, without their file extension. Such a name belongs to a password
-	// folder, or to a file whose password may apply to all nearby keys.
+	// passwordName matches the name of a folder of passwords, or of a password file that may apply to all nearby keys. The
+	// name's extension must be removed first.
 	passwordName   = regexp.MustCompile(`(pass(word|phrase|wd)s?[^.]*|(^|[-_.]|wallet|keystore)(pass|pwd?|secrets)|^secret)$`)
 	passwordFolder = regexp.MustCompile(`(^|[-_.])(pass(word|phrase|wd)?s?|pwd?|secrets?)$`)
 )
@@ -28,7 +28,8 @@ type passwordIndex struct {
 	folders []string
 }
 
-// stem returns the part of a name that a keystore and its password file have in common.
+// stem returns a file name in lower case, without the prefix 0x and without the extensions of keystores and password files. A
+// keystore is matched with a password file that has the same stem.
 func stem(name string) string {
 	name = strings.ToLower(name)
 	for {
@@ -63,8 +64,8 @@ func (f *finder) completeKeys() {
 		}
 	}
 	for i, other := range f.Others {
-		// A file that is used as a password is reported as one. This includes KEYSTORE.json.txt beside KEYSTORE.json, although its
-		// name looks like that of a damaged keystore.
+		// Report a skipped file as a password file if a key uses it. This includes KEYSTORE.json.txt beside KEYSTORE.json,
+		// which would otherwise be reported as a damaged keystore.
 		if used[other.Name] && (other.Reason == reasonNoKey || isKey[strings.TrimSuffix(other.Name, ".txt")]) {
 			f.Others[i] = Other{Name: other.Name, Reason: reasonPassword}
 		}

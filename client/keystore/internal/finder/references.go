@@ -32,7 +32,8 @@ type resolver struct {
 	guessed map[string]string
 }
 
-// followReferences gives keys their configured passwords, and adds keystores in other folders.
+// followReferences processes the configuration entries that point to keystores. It gives each keystore the password from its
+// entry, and adds keystores that are outside the searched path to the result.
 func (f *finder) followReferences() {
 	if len(f.references) == 0 {
 		return
@@ -87,7 +88,8 @@ func (r *resolver) keys(ref reference) []*Key {
 	if keys := r.byPublicKey[ref.publicKey]; len(keys) > 0 || ref.outside {
 		return keys
 	}
-	// Outside the searched path, a matching file name alone is too little evidence to import a file. Its folder must match too.
+	// Outside the searched path, require two path elements to match: the file name and its folder. The file name alone is too
+	// little evidence to import a key.
 	s, ok := r.locate(ref.file, ref.keystore, 2)
 	if !ok {
 		return nil
