@@ -50,8 +50,8 @@ func New(cfg Config) (*httpserver.Server, error) {
 	return s, err
 }
 
-// NewWithHolders is like [New], and also returns the authenticator for the remote signer, which accepts the same credentials
-// as the API.
+// NewWithHolders creates the API server, as [New] does. It also returns the authenticator for the remote signer, which accepts
+// the same credentials as the API.
 func NewWithHolders(cfg Config) (*httpserver.Server, *access.Holders, error) {
 	s, gate, err := newAPI(cfg)
 	if err != nil {

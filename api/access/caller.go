@@ -61,9 +61,11 @@ type Caller struct {
 	state func() *fsm.View // state is used to look up the pools of pods and keys.
 }
 
-// forPod restricts a caller whose access token has the role "pod" to one pod: the pod with the given name in the token's
-// only namespace. Callers with other roles are returned unchanged. The restricted caller gets no keystores. Its token is not
-// tied to a pod UID, so it could otherwise claim another UID to switch its keys between keystores and the remote signer.
+// forPod restricts a caller whose access token has the role "pod" to the named pod in the token's only namespace. Callers with
+// other roles are returned unchanged.
+//
+// The restricted caller gets no keystores, because its token is not tied to a pod UID. If keystores were allowed, the caller
+// could claim another UID to switch its keys between keystores and the remote signer.
 func (c Caller) forPod(name string, maxKeys int) Caller {
 	if c.Role == RolePod {
 		c.Pod = &podtoken.Pod{Namespace: c.Namespaces[0], Name: name}

@@ -10,13 +10,15 @@ import (
 )
 
 const (
-	// noticeShare makes the last sixth of a credential's life the time in which its expiry is announced.
+	// noticeShare is the divisor for the warning period: an expiry is announced during the last 1/6 of a credential's
+	// lifetime.
 	noticeShare = 6
-	// inUseShare makes a token count as in use for a third of its life after each request. With 90 days, that covers a monthly job.
+	// inUseShare is the divisor for how long a token counts as in use after a request: 1/3 of its lifetime. A 90-day token
+	// therefore stays in use between the runs of a monthly job.
 	inUseShare = 3
-	// shortLife is the longest life of a token that is meant to run out, such as one for a day's work.
+	// shortLife is the lifetime up to which a token counts as temporary, which means that its owner expects it to expire.
 	shortLife = 24 * time.Hour
-	// fileTokenLife is assumed for the tokens of the token file, which does not say when they were created.
+	// fileTokenLife is the lifetime assumed for tokens from the token file, because that file has no creation times.
 	fileTokenLife = 90 * 24 * time.Hour
 	// dutyGap is the longest time between two requests of a running validator client. It is more than an epoch.
 	dutyGap = 10 * time.Minute
@@ -82,8 +84,8 @@ func (t accessToken) life() time.Duration {
 
 func (t accessToken) notice() time.Time { return t.expires.Add(-t.life() / noticeShare) }
 
-// isNeeded reports whether the token's expiry would surprise somebody. A pod's token counts as in use until it expires,
-// because a pod that is stopped now needs it at its next start.
+// isNeeded reports whether the token is still in use, so that its expiry deserves a warning. A pod's token counts as in use
+// even without requests, because a stopped pod needs the token at its next start.
 func (t accessToken) isNeeded(use TokenUse, now time.Time) bool {
 	inUse := func(last time.Time) bool { return now.Sub(last) < max(t.life()/inUseShare, dutyGap) }
 	switch {

@@ -91,7 +91,7 @@ type Gate struct {
 	cookies *Cookies
 	origins http.CrossOriginProtection
 
-	uses *useTable // uses decides which expiring credentials are announced.
+	uses *useTable // uses records when credentials were used, so that only those in use get expiry warnings.
 }
 
 // NewGate creates a gate that accepts the access tokens in the token file and in the replicated state.

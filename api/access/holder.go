@@ -89,7 +89,8 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	return Holder{caller: caller, named: named, gate: h.gate, state: h.state}, nil
 }
 
-// authenticateHolder also accepts a token as the password of HTTP Basic authentication.
+// authenticateHolder identifies a caller of the remote signer. Besides the usual credentials, it accepts a token as the
+// password of HTTP Basic authentication.
 func (g *Gate) authenticateHolder(r *http.Request, rule Rule) (Caller, error) {
 	if _, password, _ := r.BasicAuth(); password != "" {
 		return g.authenticateToken(r.Context(), password, remoteOf(r), rule)
@@ -97,9 +98,9 @@ func (g *Gate) authenticateHolder(r *http.Request, rule Rule) (Caller, error) {
 	return g.authenticate(r, remoteOf(r), rule)
 }
 
-// AdmitJoin authenticates the caller again if its pod has not joined a shared pool, and reports whether it did. Kubernetes
-// must accept a pod token now, because a deleted pod could otherwise join and take keys from the pods that work. A pod that
-// has joined never waits for Kubernetes.
+// AdmitJoin authenticates the caller again before pod p joins a shared pool. A pod token gets a fresh review by Kubernetes,
+// because a deleted pod could otherwise join and take keys from running pods. If p has already joined, AdmitJoin returns false
+// and no error, without waiting for Kubernetes.
 func (h Holder) AdmitJoin(r *http.Request, p *fsmpb.Pod) (admitted bool, err error) {
 	if h.state().PoolPod(p) != nil {
 		return false, nil
@@ -150,8 +151,8 @@ func (h Holder) MayOperate(rule Rule, pubkey []byte) error {
 	return h.gate.checkRole(h.caller, rule)
 }
 
-// PodIn is like [Holder.Pod], but also accepts a pod that the state does not know yet because it is joining a shared pool.
-// The caller must give the full name of such a pod.
+// PodIn returns the pod for which the caller signs, and checks that the caller may use the pool. Unlike [Holder.Pod], it
+// accepts a pod that is joining a shared pool and is not in the state yet. The caller must give the full name of such a pod.
 func (h Holder) PodIn(pool string) (*fsmpb.Pod, error) {
 	p := h.named
 	switch {
@@ -182,7 +183,7 @@ func podOfUser(user string) (p *fsmpb.Pod, valid bool) {
 	return nil, false
 }
 
-// LogDenied is [Gate.LogDenied].
+// LogDenied logs err if it comes from a denied request. See [Gate.LogDenied].
 func (h *Holders) LogDenied(err error, requestID string, log *slog.Logger) {
 	h.gate.LogDenied(err, requestID, log)
 }
@@ -230,8 +231,8 @@ func (h Holder) Pod() (*fsmpb.Pod, error) {
 		ErrAmbiguous, h.named.GetUid())
 }
 
-// PodFor is like [Holder.Pod] for a request about one key. If several pods have the caller's UID, it chooses the one that
-// holds the key. An error mentions the pod that currently holds the key only if the caller has access to that pod.
+// PodFor returns the pod for which the caller signs with the given key. If several pods have the caller's UID, it chooses the
+// pod that holds the key. An error names the key's current holder only if the caller has access to that pod.
 func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 	pods := h.pods()
 	if len(pods) == 1 {

@@ -8,22 +8,24 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// These limits keep one credential from using up what all callers of a node share. None depends on a UID, because a caller can
-// choose it. Callers that work correctly stay below them.
+// These limits keep one credential from exhausting the resources of a node. No limit is counted per pod UID, because a caller
+// can make up UIDs. Callers that work correctly stay below the limits.
 const (
 	// CredentialMemory is how many bytes the open requests of one credential may use on one node. It is enough for the
 	// largest block, together with the attestations of a slot.
 	CredentialMemory = 96 << 20
-	// RequestMemory is the estimate for a request without its body: headers, buffers and stack. It allows a credential fewer
-	// open requests than a server has connections by default.
+	// RequestMemory is the estimated number of bytes that a request needs for its headers, buffers and stack. At this size, a
+	// credential reaches [CredentialMemory] before its requests can occupy a server's default number of connections.
 	RequestMemory = 32 << 10
 
-	// A signer-proxy reports once a second, and when its keys change. Each report is a request to the leader.
+	// These constants limit the status reports of pods, because each report is a request to the leader. A signer-proxy
+	// normally reports once a second, and whenever its keys change.
 	reportsPerSecond = 10
 	reportsBurst     = 30
 	reportingPods    = 200
 
-	// A change is a log entry. A pod makes a few when it starts and stops, and renews a lease ten times within its duration.
+	// These constants limit the changes that pods make, because each change is a Raft log entry. A pod normally makes a few
+	// changes when it starts and stops, and ten renewals per lease duration.
 	changesPerSecond = 1
 	changesBurst     = 100
 	changesPerLease  = 20
@@ -55,11 +57,11 @@ func newLimits(lease time.Duration) limits {
 	}
 }
 
-// BodyMemory is the estimate for a body of this length, which exists both as text and in parsed form.
+// BodyMemory estimates the bytes of memory needed for a body of the given length. The body is held twice: as text and parsed.
 func BodyMemory(length int64) int64 { return 2 * length }
 
-// AnswerMemory is the estimate for an answer of this length, which stays in memory until the caller has read it. It is capped, so
-// that an answer of any length can be sent.
+// AnswerMemory estimates the bytes of memory that an answer of the given length occupies until the caller has read it. The
+// estimate is capped below [CredentialMemory], so that an answer of any length can be sent.
 func AnswerMemory(length int64) int64 { return min(BodyMemory(length), CredentialMemory/3) }
 
 // Reserve charges memory to the caller's credential, or denies the request if the credential has too little left. After a
@@ -85,7 +87,7 @@ func (g *Gate) LimitChanges(c Caller, o Object) error {
 	return nil
 }
 
-// Reserve is [Gate.Reserve] for a caller of the remote signer.
+// Reserve charges memory to the credential of the remote signer's caller. See [Gate.Reserve].
 func (h Holder) Reserve(bytes int64) (release func(), err error) {
 	return h.gate.Reserve(h.caller, bytes)
 }
@@ -103,7 +105,7 @@ func (h Holder) LimitReports(p *fsmpb.Pod) error {
 	return nil
 }
 
-// LimitOf returns the reason if err says that a credential has exceeded a limit, and otherwise "".
+// LimitOf returns the name of the exceeded limit that caused err, such as "too-many-reports". It returns "" for other errors.
 func LimitOf(err error) string {
 	var denied *deniedRequest
 	if !errors.As(err, &denied) {

@@ -23,7 +23,8 @@ type Rule struct {
 	reviewAgain bool
 }
 
-// isForValidator reports whether a validator's duties depend on the caller's request: it asks the remote signer, or renews a lease.
+// isForValidator reports whether a validator's duties depend on the caller's request. That is true of requests to the remote
+// signer and of lease renewals.
 func (r Rule) isForValidator(c Caller) bool {
 	return (r.signing || r.RecallPods) && slices.Contains(holderRule.Roles, c.Role)
 }

@@ -17,11 +17,12 @@ type PodTokens interface {
 	CheckClaims(token string) error
 	// Review asks Kubernetes to verify a token, and returns the pod that the token belongs to.
 	Review(ctx context.Context, token string) (podtoken.Pod, error)
-	// ReviewAgain is like Review, but never answers from an earlier acceptance.
+	// ReviewAgain asks Kubernetes to verify a token, even if an earlier successful review is still cached.
 	ReviewAgain(ctx context.Context, token string) (podtoken.Pod, error)
 	// Recall returns the pod of a token that was reviewed before and has not expired.
 	Recall(token string) (podtoken.Pod, bool)
-	// Presume is like Recall, but also accepts a token by its signature. It is for tokens whose review got no answer.
+	// Presume returns the pod of a token that was reviewed before, or whose signature is valid. It is the fallback for when
+	// Kubernetes does not answer a review.
 	Presume(token string) (podtoken.Pod, bool)
 	// Refresh asks Kubernetes to verify a remembered token again, if it is time for another review. It does not wait for the
 	// result.
@@ -66,11 +67,13 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 	return g.callerOfPod(pod, remote)
 }
 
-// dutyReviewWait is how long a request to the signer waits for Kubernetes before the token's signature decides.
+// dutyReviewWait is how long a request to the signer waits for Kubernetes to review a pod token. After that time, the node
+// checks the token's signature itself.
 const dutyReviewWait = 300 * time.Millisecond
 
-// presume starts the review of a token that this node has not seen yet, as after a fail-over or a rotation of the token. If
-// Kubernetes does not answer in time, presume accepts the token by its signature. Otherwise the review decides.
+// presume lets a pod sign while Kubernetes is unavailable, although its token is new to this node (as after a failover or a
+// token rotation). It starts a review, and accepts the token by its signature if Kubernetes does not answer in time. If
+// presume returns false, the caller must use the result of a normal review.
 func (g *Gate) presume(ctx context.Context, token, remote string) (podtoken.Pod, bool) {
 	if g.logins.reviewWait(remote, token) > 0 {
 		return podtoken.Pod{}, false
@@ -78,7 +81,7 @@ func (g *Gate) presume(ctx context.Context, token, remote string) (podtoken.Pod,
 	brief, cancel := context.WithTimeout(ctx, dutyReviewWait)
 	defer cancel()
 	_, err := g.cfg.PodTokens.Review(brief, token)
-	// A caller that has disconnected says nothing about Kubernetes.
+	// Fall back only if Kubernetes was unavailable. A review that ended because the caller disconnected does not show that.
 	if !errors.Is(err, podtoken.ErrUnavailable) || ctx.Err() != nil {
 		return podtoken.Pod{}, false
 	}

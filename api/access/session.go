@@ -43,7 +43,7 @@ func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, erro
 	return g.beginSession(r, s)
 }
 
-// SignInUser is [Gate.SignIn] for a user whom the OIDC provider has authenticated.
+// SignInUser starts a session for a user whom the OIDC provider has authenticated, and returns the session's cookie.
 func (g *Gate) SignInUser(r *http.Request, u User) (Caller, *http.Cookie, error) {
 	u.Groups = g.cfg.Users.knownGroups(u.Groups) // Hundreds of groups would not fit into a cookie.
 	return g.beginSession(r, session{User: &u})
@@ -93,8 +93,8 @@ func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
 	return g.sessionOfCookie(r)
 }
 
-// sessionOfCookie is separate from sessionOf because its result escapes to the heap. Requests with a bearer token should not
-// pay for that allocation.
+// sessionOfCookie returns the session in the request's cookie, and whether it is valid. It is a separate function because s
+// escapes to the heap, and requests with a bearer token should not pay for that allocation.
 func (g *Gate) sessionOfCookie(r *http.Request) (s session, valid bool) {
 	if !g.cookies.Read(r, SessionCookie, &s) || !failpoint.Now().Before(s.Expires) {
 		return session{}, false

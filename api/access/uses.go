@@ -10,10 +10,11 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// maxSharedUses limits the tokens, and the certificates, that a member reports to the others. It keeps the report small.
+// maxSharedUses keeps a member's report to the other members small: it lists at most this many tokens and this many
+// certificates.
 const maxSharedUses = 300
 
-// Uses says which credentials were sent lately, as far as their expiry matters. Members of different versions exchange it,
+// Uses lists the recently used credentials that may need an expiry warning. Members of different versions exchange this list,
 // so its JSON must stay compatible.
 type Uses struct {
 	Tokens       []TokenUse       `json:"tokens,omitempty"`
@@ -24,7 +25,7 @@ type Uses struct {
 type TokenUse struct {
 	ID   string    `json:"id"`
 	Last time.Time `json:"last"`
-	// ByValidator is the last request to the remote signer or for a lease. It is zero if there was none.
+	// ByValidator is when the token was last sent to the remote signer or to renew a lease. It is zero if that never happened.
 	ByValidator time.Time `json:"byValidator,omitzero"`
 }
 
@@ -36,8 +37,9 @@ type CertificateUse struct {
 	Last    time.Time `json:"last"`
 }
 
-// useTable is a node's memory of the uses. Each member passes on the uses of tokens that it has learned from the others, so
-// they are lost only if all members stop at once. They are not in the Raft log, because reads would then cause writes.
+// useTable records in memory when each credential was last used. It is not in the Raft log, because every read would then
+// cause a write. Instead the members pass the token records on to each other, so those are lost only if all members stop at
+// once.
 type useTable struct {
 	mu           sync.Mutex
 	tokens       map[string]TokenUse
@@ -68,7 +70,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// useMatters reports whether requests with the token are recorded. A pod's valid token counts as in use without them.
+// useMatters reports whether requests with the token must be recorded for expiry warnings. A pod's unexpired token needs no
+// records, because it always counts as in use.
 func (t accessToken) useMatters(now time.Time) bool {
 	return !t.expires.IsZero() && (t.caller.Role != RolePod || t.hasExpired(now))
 }
@@ -93,7 +96,8 @@ func (u *useTable) noteCertificate(c *x509.Certificate, caller Caller, rule Rule
 	u.certificates[caller.Credential] = CertificateUse{Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now}
 }
 
-// Uses returns what this node reports to the members. It forgets the uses that can no longer lead to a notice.
+// Uses returns the recently used credentials that this node reports to the other members. It also deletes the records that can
+// no longer lead to an expiry warning.
 func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	obsolete := g.uses.all()
 	var uses Uses
@@ -111,8 +115,8 @@ func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	return uses
 }
 
-// forget deletes the given uses of tokens, unless there was a newer one since, and the certificates that validators have
-// stopped sending. It returns the remaining certificates.
+// forget deletes the token records in obsolete, except for tokens that have been used again since. It also deletes the records
+// of certificates that validators have stopped sending, and returns the remaining certificate records.
 func (u *useTable) forget(obsolete map[string]TokenUse, now time.Time) []CertificateUse {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -40,9 +40,8 @@ var nothingToDo = map[fsmpb.ActOnCloud_Action][]wire.CloudState{
 	fsmpb.ActOnCloud_ACTION_UPDATE:    {wire.CloudStateCreated, wire.CloudStateTerminated},
 }
 
-// cloudIf returns the cloud that the request path refers to if it meets the condition, and nil otherwise. Before it returns
-// a cloud, it confirms that this node is still the leader and tests the condition again, because a former leader may have
-// outdated state.
+// cloudIf returns the cloud named in the request path if holds is true for that cloud, and nil otherwise. A former leader may
+// have outdated state, so cloudIf confirms this node's leadership and calls holds again before it returns a cloud.
 func cloudIf(c *httpserver.Call, holds func(*fsmpb.LogicalCloud) bool) (*fsmpb.LogicalCloud, error) {
 	find := func() *fsmpb.LogicalCloud {
 		if k := c.Node().View().Cloud(c.Param(projectParam), c.Param(cloudParam)); holds(k) {

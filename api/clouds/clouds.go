@@ -26,7 +26,8 @@ type Secrets interface {
 	// PutCluster encrypts the kubeconfig and adds it to the Kubernetes cluster in put. It then proposes put on behalf of the
 	// caller, and returns the stored object. It does not zero the kubeconfig.
 	PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
-	// PutProvider is like PutCluster, for a cluster provider and the settings of its connection to EMCO's rsync.
+	// PutProvider encrypts config, the settings for connecting to EMCO's rsync service, and adds it to the cluster provider in
+	// put. It then proposes put on behalf of the caller, and returns the stored object.
 	PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
 	// NextKey generates the cloud's next private key if the action starts a new generation of the cloud. This lets one log
 	// entry contain both the action and the key. If NextKey returns nil, the leader's controller generates the key later.

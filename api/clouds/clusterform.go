@@ -56,7 +56,7 @@ func readClusterForm(w http.ResponseWriter, r *http.Request) (clusterForm, error
 	return form, err
 }
 
-// readParts reads the parts in any order.
+// readParts reads the form parts "metadata" and "file", which may arrive in either order.
 func readParts(parts *multipart.Reader) (form clusterForm, err error) {
 	defer func() {
 		if err != nil {

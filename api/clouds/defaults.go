@@ -23,8 +23,8 @@ func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 			if !slices.Contains([]string{"cpu", "memory", "ephemeral-storage"}, name) {
 				o.Fail(problem.QuoteName(name), "expected cpu, memory or ephemeral-storage")
 			}
-			// Kubernetes rounds amounts up to a multiple of 1m. The rounded value would differ from the stored one and look
-			// like drift.
+			// Reject amounts that Kubernetes would round up to a multiple of 1m. The rounded value would differ from the
+			// stored value and look like drift.
 			if amount := readQuantity(o, name, all[name]); !amount.RoundUp(resource.Milli) {
 				o.Fail(name, "%s is more precise than 1m", problem.Quote(all[name]))
 			}

@@ -29,8 +29,8 @@ const (
 // tokenTimeout limits the total time to request the tokens of one kubeconfig.
 const tokenTimeout = 10 * time.Second
 
-// answerKubeconfig answers with the kubeconfig. held means that the request had to wait. In that case the caller's access is
-// checked again.
+// answerKubeconfig answers with the kubeconfig. If held is true, the request has been waiting, so the caller's access is
+// checked again first.
 func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState, held bool) (httpserver.Answer, error) {
 	if held {
 		if err := c.AdmitAgain(); err != nil {

@@ -31,7 +31,7 @@ type kubeconfigRequest struct {
 // kubeconfigState is the data from the replicated state that is needed to answer a kubeconfigRequest. The kubeconfig is
 // ready if pending is nil.
 type kubeconfigState struct {
-	// cloud is the planned version of the logical cloud, as it applies to the requested user.
+	// cloud is the logical cloud with the requested user's name, generation and key. See [fsm.View.CloudFor].
 	cloud    *fsmpb.LogicalCloud
 	rows     []*fsmpb.Certificate
 	clusters []*fsmpb.KubernetesCluster

@@ -57,8 +57,8 @@ func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) e
 	})
 }
 
-// match rejects a resource or role name that can never be valid in any of the cloud's reachable clusters. It uses the cached
-// catalogs of the clusters. Before it rejects a name, it fetches fresh catalogs and checks again.
+// match checks resource or role names against the cloud's reachable clusters. It rejects a name only if find reports it as
+// permanently invalid in all of them. It uses the clusters' cached catalogs first, and confirms a rejection with fresh ones.
 func (s *Service) match(c *httpserver.Call, project, cloud, field string, find matcher) error {
 	ctx, cancel := context.WithTimeout(c.Context(), matchTimeout)
 	defer cancel()

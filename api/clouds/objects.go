@@ -25,12 +25,12 @@ type objects[P described, W any] struct {
 	// above lists the path parameters of the parent objects, outermost first. own is the path parameter of the object itself.
 	above []string
 	own   string
-	// all iterates over the objects of a parent in the order of their names. one returns a single object, or nil if it does
-	// not exist.
+	// The function all iterates over the objects of a parent, sorted by name. The function one returns a single object, or nil
+	// if the object does not exist.
 	all func(v *fsm.View, above []string) iter.Seq[P]
 	one func(v *fsm.View, above []string, name string) P
-	// of unwraps a stored object and returns its message of type P. row creates a new object in which only the names of the
-	// parents and the metadata are set.
+	// The function "of" extracts the message of type P from a stored object. The function "row" creates an object that has
+	// only its metadata and the names of its parents.
 	of  func(*fsmpb.Object) P
 	row func(above []string, m *fsmpb.Metadata) *fsmpb.Object
 	// spec reads all fields of the request body except the metadata.

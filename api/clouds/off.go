@@ -5,7 +5,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// TurnedOff returns routes that refuse every request with the reason.
+// TurnedOff replaces each route with one that refuses every request, saying that logical clouds are turned off.
 func TurnedOff(routes []httpserver.Route) (off []httpserver.Route) {
 	refuse := func(*httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, problem.New(problem.TurnedOff,

@@ -78,8 +78,8 @@ func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStat
 	return list
 }
 
-// clusterStatus returns the status of a cloud in one cluster. It shows the step and the reason of the first user whose
-// credential is not ready. If all users are ready, it shows the step and the reason of the cloud's objects.
+// clusterStatus returns the status of a cloud in one cluster. Its Step and Reason come from the first user whose credential is
+// not ready. If all users are ready, they describe the rollout of the cloud's Kubernetes objects.
 func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, now time.Time) wire.CloudClusterStatus {
 	w := wire.CloudClusterStatus{
 		Reference: main.GetReference(), ClusterProvider: main.GetProvider(), Cluster: main.GetCluster(),

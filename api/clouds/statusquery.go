@@ -47,7 +47,7 @@ func excludes(filter []string, name string) bool {
 	return len(filter) > 0 && !slices.Contains(filter, name)
 }
 
-// complete filters a status and adds EMCO's fields to it.
+// complete applies the query's filters to the status w, and fills in the fields that EMCO clients expect.
 func (q statusQuery) complete(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	w.States = stateHistory(v, w)
 	w.Name = w.Cloud

@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// detailOf returns a record's detail for people. Some records have lists of NAME=VALUE, which cannot change because they are hashed.
+// detailOf returns the detail of an audit record as readable text. Some records store a NAME=VALUE list, which is converted to
+// sentences here. The stored format cannot change, because it is hashed.
 func detailOf(a *fsmpb.Audit) string {
 	switch {
 	case refusalOf(a) != "":
@@ -28,7 +29,7 @@ func detailOf(a *fsmpb.Audit) string {
 	return timeInDetail.ReplaceAllStringFunc(a.GetDetail(), readableTime)
 }
 
-// timeInDetail matches a time that a record has as milliseconds since 1970.
+// timeInDetail matches a Unix time in milliseconds in the detail of an audit record.
 var timeInDetail = regexp.MustCompile(`\b\d{13} ms\b`)
 
 func readableTime(text string) string {
@@ -36,7 +37,7 @@ func readableTime(text string) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04 UTC")
 }
 
-// valuesOf reads a list of NAME=VALUE. It also returns the words that are not part of it.
+// valuesOf parses the NAME=VALUE pairs in the detail of an audit record. It returns all other words separately.
 func valuesOf(detail string) (values map[string]string, words []string) {
 	values = map[string]string{}
 	for word := range strings.FieldsSeq(detail) {
@@ -49,7 +50,8 @@ func valuesOf(detail string) (values map[string]string, words []string) {
 	return values, words
 }
 
-// poolSentences leaves out what is not set, and what the record lacks because it was truncated.
+// poolSentences turns the pool settings in an audit record's detail into sentences. It skips settings that are unset, or that
+// are missing because the detail was truncated.
 func poolSentences(detail string) string {
 	detail, graffiti, _ := strings.Cut(detail, " graffiti=")
 	values, _ := valuesOf(detail)
@@ -81,7 +83,8 @@ func poolSentences(detail string) string {
 	return strings.Join(sentences, " ")
 }
 
-// addressIn returns the address at the end of hexadecimal digits, or "".
+// addressIn formats the last 20 bytes of a hex string as an Ethereum address. It returns "" if the string is invalid or too
+// short.
 func addressIn(digits string) string {
 	var address [20]byte
 	bytes, err := hex.DecodeString(digits)
@@ -97,7 +100,8 @@ func inETH(gwei string) string {
 	return strconv.FormatFloat(amount/1e9, 'f', -1, 64)
 }
 
-// stakeSentence rewrites "ID: KIND_TOP_UP gwei=… target=…" and "ID: STATE_FINAL transaction=… REASON".
+// stakeSentence turns the audit detail of a stake change into a sentence. The detail has the form "ID: KIND_TOP_UP gwei=…
+// target=…" or "ID: STATE_FINAL transaction=… REASON".
 func stakeSentence(detail string) string {
 	id, rest, _ := strings.Cut(detail, ": ")
 	values, words := valuesOf(rest)

@@ -18,15 +18,15 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// audience says which callers see an event. Admins without limits see all events. Other callers without limits see all
-// events except those with the audience admins.
+// audience says which callers see an event. A caller that is not limited to namespaces, projects or pools sees every event,
+// except that the audience "admins" also requires the admin role.
 type audience int
 
 const (
-	admins    audience = iota // Only admins see it. This is the default for unknown actions.
-	unlimited                 // No limited caller sees it.
+	admins    audience = iota // Only admins see the event. This is the default for unknown actions.
+	unlimited                 // Only callers with access to the whole cluster see the event.
 	ofPod                     // The object is a pod. Callers that see the pod see the event.
-	ofKey                     // The object is a key. Callers that see the key now see the event.
+	ofKey                     // The object is a key. Callers that currently have access to the key see the event.
 	ofPool                    // The object is a pool. Callers with access to the pool see the event.
 	ofProject                 // The object is in a project. Callers that see the project see the event.
 	everybody

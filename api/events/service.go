@@ -31,7 +31,8 @@ type encoded struct {
 	frame  []byte
 }
 
-// New creates the service and registers the metric of open streams. The function attention is called for every heartbeat.
+// New creates the service and registers the metric of open streams. For every heartbeat of a stream, the service calls
+// attention to get the leader and the number of items that need the caller's attention.
 func New(server httpserver.Config, attention func(access.Caller) (leader string, items int)) (*Service, error) {
 	s := &Service{attention: attention, nodeID: sync.OnceValue(func() string { return server.Node.Status().NodeID })}
 	return s, server.Registry.Register(prometheus.NewGaugeFunc(

@@ -16,8 +16,8 @@ import (
 // MaxBody is the maximum size of a body in bytes.
 const MaxBody = 1 << 20
 
-// reserveMemory charges the request and its body to the credential of a limited caller. That also keeps such a caller from
-// using up all connections, or all places for held requests.
+// reserveMemory counts the request and its body against the memory quota of a limited caller's credential. The quota also
+// keeps such a caller from occupying all connections or all slots for long polls.
 func (c *Call) reserveMemory() (release func(), err error) {
 	if !c.Caller.Limited() {
 		return func() {}, nil
@@ -29,7 +29,8 @@ func (c *Call) reserveMemory() (release func(), err error) {
 	return c.server.gate.Reserve(c.Caller, access.RequestMemory+access.BodyMemory(length))
 }
 
-// reserveAnswer charges the answer of a read to the credential of a limited caller. The answer of a change is always sent.
+// reserveAnswer counts the answer to a GET request against the memory quota of a limited caller's credential. Other methods
+// are exempt, so that the answer to a change is always sent.
 func (c *Call) reserveAnswer(length int) (release func(), err error) {
 	if !c.Caller.Limited() || c.route.Method != http.MethodGet {
 		return func() {}, nil

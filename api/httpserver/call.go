@@ -46,8 +46,8 @@ type Call struct {
 // Context returns the request's context, which is canceled when the client disconnects.
 func (c *Call) Context() context.Context { return c.echo.Request().Context() }
 
-// UntilShutdown is like [Call.Context], but also ends when the server stops. It is meant for endless answers, such as event
-// streams.
+// UntilShutdown returns a context that is canceled when the client disconnects or the server stops. It is meant for endless
+// answers, such as event streams.
 func (c *Call) UntilShutdown() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(c.Context())
 	forget := context.AfterFunc(c.server.holds.stopping, cancel)
@@ -74,13 +74,13 @@ func (c *Call) Node() Node { return c.server.cfg.Node }
 // disabled.
 func (c *Call) Shares() *shares.Shares { return c.server.cfg.Shares }
 
-// PodsOf returns the pods that serve a key, as far as the caller sees them.
+// PodsOf returns the pods that a key is assigned to. It leaves out the pods that the caller may not see.
 func (c *Call) PodsOf(k *fsmpb.Key) []*fsmpb.Pod {
 	return slices.DeleteFunc(c.Shares().PodsOf(k), func(p *fsmpb.Pod) bool { return !c.Caller.Sees(p.GetNamespace(), p.GetName()) })
 }
 
-// Lists reports whether the caller's lists have a key. Besides its own keys, those are the shared keys that its pods serve. That
-// gives it no right to act on them.
+// Lists reports whether key k appears when the caller lists keys. The list has the keys that the caller has access to, and the
+// keys of shared pools that are assigned to the caller's pods. Being listed gives the caller no right to act on a key.
 func (c *Call) Lists(k *fsmpb.Key) bool {
 	return c.Caller.SeesKey(k) || c.Caller.InPool(c.View.PoolOf(k)) && len(c.PodsOf(k)) > 0
 }

@@ -16,8 +16,8 @@ import (
 // invokedKey is the context key under which [Call.Invoke] stores the caller of the outer request.
 type invokedKey struct{}
 
-// admit authenticates the caller. A read that [Call.Invoke] runs does not count toward the rate limit, because the outer
-// request has been counted.
+// admit authenticates the caller. An internal GET request made by [Call.Invoke] does not count toward the rate limit, because
+// the outer request has already been counted.
 func (c *Call) admit(r *Route) (access.Caller, error) {
 	if outer, invoked := c.Context().Value(invokedKey{}).(access.Caller); invoked && r.Method == http.MethodGet && r.access.Open == nil {
 		return c.server.gate.AdmitAgain(c.Request(), r.access.Rule, outer)

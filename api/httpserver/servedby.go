@@ -18,7 +18,7 @@ type servedBy int
 const (
 	// OnLeader routes run on the leader. They make changes, or read data that only the leader has.
 	OnLeader servedBy = iota + 1
-	// Reads routes are linearizable by default. The caller can ask for a stale read instead.
+	// Reads marks routes whose reads are linearizable by default. The caller can ask for a stale read instead.
 	Reads
 	// StaleReads routes answer from possibly stale state by default. The caller can ask for a linearizable read instead.
 	StaleReads
@@ -115,7 +115,8 @@ func (c *Call) use(view *fsm.View, ageMs int64) {
 // Barrier confirms that this node is still the leader and that its state is up to date. It gives up after barrierTimeout.
 func (c *Call) Barrier() error { return c.confirm(Node.Barrier) }
 
-// ReadBarrier is like [Call.Barrier] for an answer that leads to no change. It usually adds no log entry.
+// ReadBarrier confirms that this node is still the leader and has applied all committed entries. It usually adds no log entry.
+// Use [Call.Barrier] instead if the result of the read leads to a change.
 func (c *Call) ReadBarrier() error { return c.confirm(Node.ReadBarrier) }
 
 func (c *Call) confirm(barrier func(Node, context.Context) error) error {

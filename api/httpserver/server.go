@@ -52,18 +52,19 @@ type Config struct {
 type Node interface {
 	// Status returns what the node knows about itself and the leader.
 	Status() node.Status
-	// Leads returns the same as Status().IsLeader, but is much faster.
+	// Leads reports whether this node is the leader. It is much faster than Status().IsLeader.
 	Leads() bool
 	// AwaitLeader waits for the result of a leader election if one has just begun.
 	AwaitLeader(ctx context.Context) (changed <-chan struct{})
-	// LastContact returns the same as Status().LastContact, but is much faster.
+	// LastContact returns the time since the last contact with a leader. It is much faster than Status().LastContact.
 	LastContact() time.Duration
 	// View returns the state that this node has applied so far.
 	View() *fsm.View
 	// ReadBarrier returns once this node has applied everything that was committed before the call. It returns
 	// [node.ErrNotLeader] if this node is not the leader.
 	ReadBarrier(ctx context.Context) error
-	// Barrier is like ReadBarrier, but also waits for entries that are not committed yet.
+	// Barrier returns once this node has applied all earlier log entries. Unlike ReadBarrier, it also waits for entries that
+	// are not committed yet.
 	Barrier(ctx context.Context) error
 	// Propose replicates a command and returns its result. It fills in the command's version, leadership session and wall
 	// clock time. Errors wrap [fsm.Refusal], or are [node.ErrNotLeader], [node.ErrUnknownOutcome] or [node.ErrTooLarge].

@@ -13,7 +13,7 @@ func (c *Call) SignIn(token string) error {
 	return c.beginSession(c.server.gate.SignIn(c.Request(), token))
 }
 
-// SignInUser is [Call.SignIn] for a user of the OIDC provider.
+// SignInUser begins a browser session for a user whom the OIDC provider has authenticated, and sets c.Caller.
 func (c *Call) SignInUser(u access.User) error {
 	return c.beginSession(c.server.gate.SignInUser(c.Request(), u))
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// This file converts values of the state to values of answers.
+// This file converts values from the replicated state to the types used in API answers.
 
 // Int converts a number to int64, which the API uses. Larger numbers become the maximum.
 func Int(n uint64) int64 { return int64(min(n, math.MaxInt64)) }

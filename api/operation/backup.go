@@ -30,9 +30,10 @@ const (
 	listTimeout = 20 * time.Second
 )
 
-// getSnapshot streams a backup. The audit record is written before the first byte is sent. The secrets in a backup are
-// encrypted, so the backup does not count as a disclosure of keys. With a stale read, any node can create a backup, even
-// without a leader. A node that is not the leader writes no audit record, only a message in its own log.
+// getSnapshot streams a backup. The secrets in a backup are encrypted, so it does not count as a disclosure of keys.
+//
+// The leader writes an audit record before it sends the first byte. With a stale read, any other node can also create a
+// backup, even if there is no leader. Such a node only writes a message to its own log.
 func (s *Service) getSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	creator := create.Creator{KeySource: s.cfg.Seal, Node: c.Node().Status().NodeID, Program: s.cfg.Version}
 	b, err := creator.Prepare(c.View, time.Now())

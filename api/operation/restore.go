@@ -43,7 +43,8 @@ func (s *Service) restoreStored(c *httpserver.Call) (httpserver.Answer, error) {
 	return s.restoreFrom(c, in)
 }
 
-// restoreFrom changes nothing before the whole backup is received and checked.
+// restoreFrom restores a backup from the given reader. It changes nothing until the whole backup has been received and
+// checked.
 func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answer, error) {
 	force, err := c.Flag("forceOlder")
 	if err != nil {

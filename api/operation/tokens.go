@@ -75,8 +75,8 @@ func expiryWallMs(expires time.Time) (int64, error) {
 	return expires.UnixMilli(), nil
 }
 
-// extendTokens postpones the expiry of tokens. Only admins without limits may call it. They could create each of these tokens
-// with any expiry, including their own, so an extension gives them nothing new.
+// extendTokens postpones the expiry of tokens. Only admins without limits may call it. Such an admin may even extend its own
+// token, because it could just as well create a new token with any expiry.
 func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (httpserver.Answer, error) {
 	switch {
 	case len(body.IDs) == 0 || len(body.IDs) > fsm.MaxTokens:

@@ -104,8 +104,8 @@ func seesPod(namespace, name string) func(*access.Caller) bool {
 	return func(c *access.Caller) bool { return c.Sees(namespace, name) }
 }
 
-// due returns the items that have lasted longer than their grace period. An item without a start time gets the time at which
-// this node first noticed it.
+// due returns the attention items that have lasted at least their grace period. An item without a start time gets the time at
+// which this node first noticed it.
 func (s *Service) due(now time.Time, items []item) (due []item) {
 	seen := make(map[itemKey]time.Time, len(items))
 	for _, it := range items {

@@ -12,11 +12,12 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// blockMemory is how long an item about a block is listed.
+// blockMemory is how long a lost or wrongly paid block stays on the attention list.
 const blockMemory = time.Hour
 
-// lostBlockItems names the pods of shared pools that had a block signed which the chain lacks. Such a pod wins races without
-// publishing, so the other copies of its keys do not help. An item ends when its pod leaves or is paused.
+// lostBlockItems returns an attention item for each pod of a shared pool whose signed block never reached the chain. Other
+// pods with the same key cannot step in, because only the first block requested for a slot is signed. The item disappears when
+// the pod leaves the pool or is paused.
 func (s *snapshot) lostBlockItems(view *fsm.View) (items []item) {
 	if s.chain == nil {
 		return nil
@@ -42,7 +43,7 @@ func (s *snapshot) lostBlockItems(view *fsm.View) (items []item) {
 	return items
 }
 
-// signersOf returns the pods for which any member has signed a block of the slot, if they are still in their pool.
+// signersOf returns the pods that got a block signature for the slot from any member. It skips pods that have left their pool.
 func (s *snapshot) signersOf(view *fsm.View, slot uint64) (pods []*fsmpb.PoolPod) {
 	for _, member := range s.cluster.Members {
 		for _, b := range s.reports[member.ID].Blocks {
@@ -67,8 +68,8 @@ func lostBlockItem(p *fsmpb.Pod, lost []beacon.Proposal) item {
 	return it
 }
 
-// mispaid returns the blocks that paid another address than their pool's. For a shared pool it adds the pod for which the block
-// was signed, if a member still remembers that.
+// mispaid returns the blocks whose fees did not go to their pool's fee recipient. For a block of a shared pool, it fills in
+// the pod that requested the signature, if a member's report still lists the block.
 func (s *snapshot) mispaid() []beacon.Proposal {
 	list := slices.Clone(s.chain.Mispaid)
 	for i := range list {
@@ -84,7 +85,8 @@ func (s *snapshot) mispaid() []beacon.Proposal {
 	return list
 }
 
-// mispaidItems has one item for each pod or pool, about its latest block that paid another address.
+// mispaidItems returns attention items for recent blocks that paid their fees to the wrong address. Each pod or pool gets one
+// item, about its latest such block.
 func (s *snapshot) mispaidItems() (items []item) {
 	if s.chain == nil {
 		return nil

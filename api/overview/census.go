@@ -41,7 +41,8 @@ type census struct {
 	// unplaced counts the adopted keys that an admin has not yet assigned to a pool. A key is adopted if it derives from the
 	// seed and its deposit was found on the chain.
 	unplaced int
-	// returned lists the keys that were offered to another party to pay for, were retired, and then got a deposit anyway.
+	// returned lists the keys that were retired while they waited for another party's deposit, and then got that deposit
+	// anyway.
 	returned []*fsmpb.Key
 	// contradicted lists, by pool ID, the quarantined keys that signed after an operator had confirmed that their validator
 	// client was stopped.
@@ -51,7 +52,8 @@ type census struct {
 type namespaceCounts struct {
 	name              string
 	pods, waitingPods int
-	// served counts the distinct keys that the pods serve. keys has no shared keys, because several namespaces can serve one.
+	// served counts the distinct keys that are assigned to the namespace's pods. The keys field below leaves out keys in the
+	// shared state, because pods of several namespaces can use the same shared key.
 	served   int
 	keys     [fsmpb.KeyState_KEY_STATE_SHARED + 1]uint64
 	deposits [fsmpb.DepositState_DEPOSIT_STATE_FINAL]uint64

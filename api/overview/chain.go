@@ -68,8 +68,8 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	return append(items, s.silence.items...)
 }
 
-// findSilence finds the keys without a recent attestation. The argument since is the start of the epoch before the previous
-// one. Pods that got their keys after that time are skipped. A new key that has never signed is counted, but raises no
+// findSilence finds the remote signer's keys that have not attested in epoch-2 or later. The argument since is the start of
+// epoch-2, and pods that got their keys after that time are skipped. A new key that has never signed is counted, but raises no
 // attention item, because its validator may still wait for activation.
 func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
 	found := silence{epoch: epoch}
@@ -163,7 +163,8 @@ func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
 
 const hoursOfDay = 24
 
-// poolDays sums up the hours from first on for each pool of the caller.
+// poolDays sums up the done and missed duties of each pool that the caller has access to. It covers 24 hours, starting at the
+// time first.
 func (s *snapshot) poolDays(c *access.Caller, first time.Time) []wire.PoolDay {
 	days := map[string]wire.PoolDay{}
 	for _, h := range s.chain.Hours {
@@ -185,14 +186,16 @@ func (s *snapshot) poolDays(c *access.Caller, first time.Time) []wire.PoolDay {
 	return slices.SortedFunc(maps.Values(days), func(a, b wire.PoolDay) int { return cmp.Compare(a.Pool, b.Pool) })
 }
 
-// addDay adds the totals of the hours from first on, and says which period they cover.
+// addDay adds the duty counts of 24 hours to d, starting at the time first. It also records when the data begins, and how many
+// epochs since then were not read from the chain.
 func (s *snapshot) addDay(d *wire.ChainDuties, first time.Time) {
 	for i := range hoursOfDay {
 		d.Hours = append(d.Hours, wire.ChainHour{Start: first.Add(time.Duration(i) * time.Hour)})
 	}
 	var day beacon.Counts
 	read := 0
-	// Version 9b7ab5f5 does not say which epochs an hour includes.
+	// exact becomes false if an hour does not say which epochs it includes, as in reports from version 9b7ab5f5. The unread
+	// epochs cannot be counted then.
 	exact := true
 	for _, h := range s.chain.Hours {
 		i := int(h.Start.Sub(first) / time.Hour)

@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// settingsGrace is how long members may differ in their settings, so that a rolling update raises no item.
+// settingsGrace is how long members may have different settings for confirming attestations before an attention item appears.
+// It leaves time for a rolling update.
 const settingsGrace = 5 * time.Minute
 
 // signers iterates over the names and reports of the reachable members that have a remote signer.
@@ -43,7 +44,8 @@ func (s *snapshot) confirmations() (list []wire.Confirmation) {
 	return list
 }
 
-// confirmationItems has the items about the confirmation of attestations, except for refusals, which [snapshot.refusalItems] has.
+// confirmationItems returns the attention items about checking attestations against beacon nodes before signing. Attestations
+// that the check refused are reported by [snapshot.refusalItems] instead.
 func (s *snapshot) confirmationItems() (items []item) {
 	differing := make(map[string]beacon.View)
 	bySettings := make(map[string][]string)

@@ -89,7 +89,8 @@ func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
 	it.title = "Funding account is low"
 	it.grace = 0
 	it.action = "Send ETH to the funding account. Deposits then continue automatically."
-	// The missing amount can be zero, because the stored balance can be older than the report that funds are insufficient.
+	// Show the missing amount only if it is positive. It can be zero, because the stored balance can be older than the report
+	// that funds are insufficient.
 	if missing := wei(f.GetMissingWei()); missing.Sign() > 0 {
 		it.text = format.Count(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."
 		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.",

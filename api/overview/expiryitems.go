@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// maxNamedTokens is how many tokens an item names.
+// maxNamedTokens is the maximum number of tokens that one attention item lists by name.
 const maxNamedTokens = 5
 
 // tokenGroup has the tokens that share an attention item, in the order of their expiry.
@@ -66,7 +66,7 @@ func (g tokenGroup) item(now time.Time) item {
 	return it
 }
 
-// choose returns the wording for one token or that for several.
+// choose returns the singular wording if the group has one token, and the plural wording otherwise.
 func (g tokenGroup) choose(one, several string) string {
 	if len(g) == 1 {
 		return one
@@ -101,7 +101,8 @@ func (g tokenGroup) action() string {
 		"Extend them: their holders need no change. Revoke those that are no longer needed.")
 }
 
-// command returns the command that extends the tokens. Only the tokens of pods in one namespace can be too many to name.
+// command returns the CLI command that extends the group's tokens, or "" for a token from the token file. A group with too
+// many tokens to list always belongs to the pods of one namespace, so the command then selects that namespace.
 func (g tokenGroup) command(expired bool) string {
 	words := []string{"keysteward", "tokens", "extend"}
 	switch {
@@ -119,7 +120,8 @@ func (g tokenGroup) command(expired bool) string {
 	return shell(words...)
 }
 
-// concerns shows a limited caller the item about its own token, and the items about pods that it sees.
+// concerns reports whether a limited caller sees the group's attention item. Every token in the group must be the caller's
+// own, or belong to a pod that the caller sees.
 func (g tokenGroup) concerns(c *access.Caller) bool {
 	return !slices.ContainsFunc(g, func(t access.ExpiringToken) bool {
 		pod := t.Caller.Pod
@@ -127,7 +129,8 @@ func (g tokenGroup) concerns(c *access.Caller) bool {
 	})
 }
 
-// blameTokens rewrites the advice of an item about a pool that lacks clients, if expired tokens keep its pods out.
+// blameTokens checks whether expired tokens may explain why a pool lacks working validator clients. If so, it changes the
+// pool's attention item to advise extending those tokens.
 func (s *snapshot) blameTokens(it *item, view *fsm.View, pool string) {
 	var refused tokenGroup
 	for _, t := range s.tokens {
@@ -146,11 +149,12 @@ func (s *snapshot) blameTokens(it *item, view *fsm.View, pool string) {
 	}
 }
 
-// clientCertificateItems returns one item for each expiring certificate that validators send, even if several members got it.
+// clientCertificateItems returns an attention item for each expiring client certificate that a validator uses. A certificate
+// is listed once, even if several members report it.
 func (s *snapshot) clientCertificateItems() (items []item) {
 	bySerial := make(map[string]access.CertificateUse)
 	for _, m := range s.cluster.Members {
-		// The last report of an unreachable member is never replaced, so its certificates would stay listed.
+		// Skip an unreachable member. Its last report is never replaced, so the certificates in it would stay listed.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}

@@ -101,8 +101,8 @@ func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools [
 	}
 }
 
-// addShares counts what the scan of the state cannot attribute to a limited caller: the shared keys that its pods serve, and the
-// pods of its pools.
+// addShares adds shared pools to the figures of a limited caller. It counts the shared keys that are assigned to the caller's
+// pods, and the pods in the caller's pools. The cached scan of the state cannot attribute either to a caller.
 func addShares(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, all *shares.Shares) {
 	if !caller.Limited() {
 		return

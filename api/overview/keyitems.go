@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	// quarantineGrace is how long keys may be in quarantine without proof that their pod has stopped before that is listed.
-	// A pod normally terminates in less time.
+	// quarantineGrace is how long quarantined keys may wait for proof that their pod has stopped. After that time, an
+	// attention item appears. A pod normally terminates sooner.
 	quarantineGrace = 2 * time.Minute
-	// requestGrace is how long a pod may wait for keys before that is listed. A deposit is normally finalized in less time.
+	// requestGrace is how long a pod may wait for keys before an attention item appears. A deposit is normally finalized
+	// sooner.
 	requestGrace = time.Hour
-	// conflictGrace is how long a pod's signing requests may be refused before that is listed. A pod that is being deleted
-	// briefly goes on using its former keys.
+	// conflictGrace is how long a pod's signing requests may be refused before an attention item appears. Brief refusals are
+	// normal, because a pod that is being deleted keeps using its former keys for a moment.
 	conflictGrace = time.Minute
 )
 
@@ -81,7 +82,7 @@ func (c *census) unconfirmedItems() []item {
 func (s *snapshot) conflictItems() (items []item) {
 	pods := make(map[string]Conflict)
 	for _, m := range s.cluster.Members {
-		// The last report of an unreachable member is never replaced, so its conflicts would never expire.
+		// Skip an unreachable member. Its last report is never replaced, so the conflicts in it would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}

@@ -31,9 +31,9 @@ type Config struct {
 	Reports   *Reports
 	// Pools lists a caller's pools.
 	Pools func(*fsm.View, access.Caller, *shares.Shares, []shares.Coverage) []wire.Pool
-	// Gate knows the credentials: which of them expire, and which can take keys from several pools.
+	// Gate reports which credentials are expiring, and which can take keys from several pools.
 	Gate *access.Gate
-	// LearnBackup is told of the newest scheduled backup that each member knows of.
+	// LearnBackup is called for each member's report, with the newest scheduled backup in that report.
 	LearnBackup func(wire.ScheduledBackup)
 	// MaxExitsPerDay is the daily limit of exits for each pool. 0 means no limit.
 	MaxExitsPerDay uint32

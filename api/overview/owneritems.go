@@ -87,7 +87,7 @@ func broadGrantItem(g access.BroadGrant) item {
 func (s *snapshot) refusedExitItems() (items []item) {
 	latest := make(map[[2]string]RefusedExit)
 	for _, m := range s.cluster.Members {
-		// The last report of an unreachable member is never replaced, so its refusals would never expire.
+		// Skip an unreachable member. Its last report is never replaced, so the refusals in it would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// These are the times for which a shared pool may lack pods before that is listed. They are longer than normal
-// interruptions: a pod starts within seconds, and is replaced within minutes.
+// These constants say how long a shared pool may lack working pods before an attention item appears. They are longer than
+// normal interruptions: a pod starts within seconds, and is replaced within minutes.
 const (
 	unservedGrace = 30 * time.Second
 	copiesGrace   = 5 * time.Minute

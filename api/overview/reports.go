@@ -38,7 +38,7 @@ type Report struct {
 	Snapshot           time.Time `json:"snapshot,omitzero"`
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
 	CertificateWarning string    `json:"certificateWarning,omitempty"`
-	// HoldsLevel is true if --max-feature-level keeps the member from raising the cluster to the level that it supports.
+	// HoldsLevel is true if --max-feature-level stops the member from raising the cluster's feature level as far as it could.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// Failing maps the name of each failing readiness check to its detail.
 	Failing map[string]string   `json:"failing,omitempty"`
@@ -59,9 +59,10 @@ type Report struct {
 	BeaconUsable   int             `json:"beaconUsable,omitempty"`
 	// Chain summarizes the duties on the chain. It dates from the last time that this member was the leader.
 	Chain *beacon.Summary `json:"chain,omitempty"`
-	// Confirmation is zero if the member does not confirm attestations.
+	// Confirmation describes how the member checks attestations against beacon nodes before signing. It is zero if that check
+	// is off.
 	Confirmation beacon.ConfirmReport `json:"confirmation,omitzero"`
-	// Uses is added by [Reports].
+	// Uses lists the recently used credentials that may need an expiry warning. [Reports] fills it in.
 	Uses access.Uses `json:"uses,omitzero"`
 }
 

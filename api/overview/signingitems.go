@@ -17,7 +17,7 @@ import (
 func (s *snapshot) refusals() []wire.SigningRefusals {
 	sums := make(map[[4]string]wire.SigningRefusals)
 	for _, m := range s.cluster.Members {
-		// The last report of an unreachable member is never replaced, so its refusals would never expire.
+		// Skip an unreachable member. Its last report is never replaced, so the refusals in it would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
@@ -49,16 +49,17 @@ var refusalGraces = map[string]time.Duration{
 	"too-many-reports": conflictGrace, "too-many-changes": conflictGrace,
 }
 
-// isOver reports whether the cause of refusals has ended, or has its own item.
+// isOver reports whether the refused signing requests in r no longer need an attention item. That is so if their cause has
+// ended, or if the cause is a restore, which has its own item.
 func (s *snapshot) isOver(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
 	duringRestore := view.RestoreOpen() || r.Last.UnixMilli() < view.Meta().GetRestore().GetConfirmedWallMs()
 	quiet := s.at.Sub(r.Last)
 	// A client that is still affected is refused again at its next attestation, which is less than two epochs later.
 	cured := epoch > 0 && quiet > max(2*epoch, conflictGrace)
 	switch r.Reason {
-	case "fee-recipient": // A client repeats its registrations only now and then.
+	case "fee-recipient": // A quiet period proves nothing, because clients rarely repeat their registrations.
 		return false
-	case "no-share": // A proxy reports every second.
+	case "no-share": // A short quiet period is enough, because a signer-proxy sends its report every second.
 		return duringRestore || quiet > conflictGrace
 	case "not-in-share", "unknown-key", "unauthenticated":
 		return duringRestore || cured

@@ -83,7 +83,7 @@ func ignoredItem(a *fsmpb.Audit) item {
 
 func (s *snapshot) beaconItems() (items []item) {
 	for _, m := range s.cluster.Members {
-		// The last report of an unreachable member is never replaced, so its problems would never expire.
+		// Skip an unreachable member. Its last report is never replaced, so the problems in it would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}

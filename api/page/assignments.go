@@ -15,7 +15,7 @@ const (
 	// pageKeys ends a page of pods early, as soon as the listed pods hold this many keys in total. It bounds the work for
 	// one page, because each table row sums up all keys of its pod.
 	pageKeys = 5000
-	// fewKeys decides whether pods are expanded by default. They are if the page has no more than this number of keys.
+	// fewKeys is the number of keys on a page up to which the pods' rows are expanded by default.
 	fewKeys = 12
 )
 
@@ -32,7 +32,8 @@ type assignmentList struct {
 type group struct {
 	Name                string
 	Pods, Keys, Waiting int
-	// counted has the keys of named pools, because only those can be in several pods.
+	// counted remembers the keys already counted. Only keys of named pools are tracked, because only those can be in several
+	// pods.
 	counted map[string]bool
 }
 

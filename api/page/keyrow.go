@@ -54,7 +54,8 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 	return row
 }
 
-// podsOf returns the names of the pods that serve a key, or else that of the pod for which it is quarantined or reserved.
+// podsOf returns the names of the pods that a key is assigned to. If there are none, it returns the pod that held the key
+// before its quarantine, or the pod that has reserved it.
 func (v *visit) podsOf(k *fsmpb.Key) (names []string) {
 	for _, p := range v.call.PodsOf(k) {
 		names = append(names, podName(p))

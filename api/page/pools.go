@@ -27,7 +27,8 @@ type poolSection struct {
 
 	Total  int64
 	States []keyCount
-	// PodCount includes the pods that have allocations. MorePods counts the pods of a shared pool that are not listed.
+	// PodCount counts all pods of the pool, both those with their own allocation and those that share keys. MorePods is the
+	// number of sharing pods that do not fit in the list.
 	PodCount, MorePods int
 	Day                wire.PoolDay
 	Upcoming           []wire.Proposal
@@ -35,7 +36,7 @@ type poolSection struct {
 	MayPause           bool
 }
 
-// keyCount is the number of a pool's keys in one state, with the address that lists them.
+// keyCount is the number of a pool's keys in one state, with a link to the list of those keys.
 type keyCount struct {
 	State, Link string
 	Count       int64

@@ -49,7 +49,7 @@ func (v *visit) search() *search {
 type pod struct {
 	*fsmpb.Pod
 
-	// holding is zero if the pod only waits.
+	// holding describes the pod's keys. It is zero if the pod has only a pending request.
 	holding shares.Holding
 	request *fsmpb.Request
 }

@@ -62,8 +62,8 @@ func signOut(c *httpserver.Call) (httpserver.Answer, error) {
 
 var pageAddress = regexp.MustCompile(`^/(assignments|allocations|(ui|actions)/[a-z]+)(\?[!-~]*)?$`)
 
-// localAddress returns the URL next if it points into Keysteward's own web page. Otherwise it returns the home page. That
-// keeps a link to the sign-in form from redirecting to another site.
+// localAddress returns its argument if that URL points into Keysteward's own web page, and the home page otherwise. This keeps
+// a link to the sign-in form from redirecting to another site.
 func localAddress(next string) string {
 	if pageAddress.MatchString(next) {
 		return next

@@ -31,7 +31,7 @@ func (v *visit) showSigning(row *podRow, p pod) {
 			break
 		}
 	}
-	if !p.holding.Remote || len(p.holding.Keys) == 0 { // A pod's share of a shared pool can be empty.
+	if !p.holding.Remote || len(p.holding.Keys) == 0 { // A pod of a shared pool can have no keys assigned.
 		return
 	}
 	row.MayPause = v.May("pause")

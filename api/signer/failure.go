@@ -53,7 +53,8 @@ func (s *Server) authenticate(r *http.Request) (access.Holder, error) {
 		}
 	}
 	if err != nil && hasCredentials(r) && !errors.Is(err, access.ErrUnknownToken) {
-		// A valid credential can seem expired by a wrong clock. A server error makes the proxy ask another node.
+		// If this node's clock is wrong, report that instead, because a valid credential can then seem expired. The resulting
+		// server error makes signer-proxy try another node.
 		err = cmp.Or(s.cfg.Signer.CheckClock(), err)
 	}
 	return holder, err
@@ -72,7 +73,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 	if limit := limitOf(err); limit != "" {
 		f.Reason = limit
 		status = http.StatusInternalServerError
-		if f.Type == shareRequest { // Only signer-proxy sends reports, and it knows this status.
+		if f.Type == shareRequest { // Status reports come only from signer-proxy, which understands 429.
 			status = http.StatusTooManyRequests
 		}
 	}
@@ -88,8 +89,8 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 		f.Reason = "no-share"
 	}
 	f.Err = err
-	// Count every failure except server errors (5xx) for the status reports of a signer-proxy. The proxy repeats its report
-	// every second.
+	// Count the failure, unless it is a server error (5xx) in answer to a signer-proxy's status report. The proxy repeats that
+	// report every second anyway.
 	if f.Type != shareRequest || status < http.StatusInternalServerError {
 		s.cfg.Signer.Failed(f)
 	}

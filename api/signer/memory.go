@@ -9,14 +9,15 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 )
 
-// smallBody is a length in bytes that only requests with an execution payload, and long lists of keys, exceed.
+// smallBody is the size in bytes of the largest request body that [Server.parse] caches. Only requests with an execution
+// payload or a long list of keys are larger.
 const smallBody = 64 << 10
 
 // These estimates in bytes are charged to the caller's credential; see [access.Gate.Reserve].
 const (
-	// batchedMemory is for the goroutine of one request in a batch.
+	// batchedMemory is the memory for the goroutine that handles one request of a batch.
 	batchedMemory = 8 << 10
-	// valueMemory is for one parsed JSON value. In a list, two bytes of text can become a struct.
+	// valueMemory is the memory for one parsed JSON value. Even a list element of two bytes can be parsed into a whole struct.
 	valueMemory = 128
 )
 
@@ -41,8 +42,8 @@ func readBody(w http.ResponseWriter, r *http.Request, holder access.Holder, limi
 	}, nil
 }
 
-// readText reads a body whose length is negative if it is unknown. Such a body is charged as one of the maximum length, unless it
-// ends within the memory that every request is charged.
+// readText reads a request body, and charges its memory to the caller's credential. A negative length means that the size is
+// unknown. Such a body is charged as if it had limit bytes, unless it is small enough for [access.RequestMemory] to cover it.
 func readText(from io.Reader, length int64, holder access.Holder, limit int64) (body []byte, release func(), err error) {
 	const probe = access.RequestMemory / 2
 	if length < 0 {
@@ -68,10 +69,11 @@ func readText(from io.Reader, length int64, holder access.Holder, limit int64) (
 	return body, release, nil
 }
 
-// valuesMemory estimates the memory for the values of a JSON text, beyond their length.
+// valuesMemory estimates the extra memory that parsing a JSON text needs. It assumes one value for each comma.
 func valuesMemory(text []byte) int64 { return valueMemory * int64(bytes.Count(text, []byte(","))) }
 
-// answerKeys sends an answer that lists this many keys, and charges it to the caller's credential meanwhile.
+// answerKeys sends body as JSON, and charges its memory to the caller's credential while sending. The argument keys is the
+// number of public keys in body, from which the memory is estimated.
 func answerKeys(w http.ResponseWriter, holder access.Holder, keys int, body any) error {
 	release, err := holder.Reserve(access.AnswerMemory(int64(keys) * keyLength))
 	if err != nil {
