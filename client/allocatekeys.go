@@ -13,7 +13,8 @@ import (
 
 const (
 	defaultHold = 20 * time.Second
-	// pollPause is the shortest pause before the next request if a server answers before the hold time has ended.
+	// pollPause is the minimum pause between requests for pending keys. It applies if a server answers early instead of
+	// keeping the request open (see AllocateOptions.Hold).
 	pollPause    = 250 * time.Millisecond
 	maxPollPause = 10 * time.Second
 )
@@ -69,10 +70,10 @@ func (e *PendingError) Error() string {
 // Unwrap returns the context's error.
 func (e *PendingError) Unwrap() error { return e.Cause }
 
-// AllocateKeys repeats a request until the pod has its keys or ctx ends, and decrypts their secrets. It checks the secrets
-// against the public keys and the answer against the request, and reports a mismatch as ErrAnswer. The error is a
-// PendingError if keys were pending when ctx ended, and wraps ErrRefused if nothing was requested. The caller must zero the
-// keys.
+// AllocateKeys requests keys for a pod, waits until the pod has them or ctx ends, and decrypts their secrets. The caller
+// must zero the keys after use. The error wraps ErrAnswer if the answer does not match the request, or a secret does not
+// match its public key. It is a PendingError if keys were pending when ctx ended, and wraps ErrRefused if the cluster
+// recorded no request.
 func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, progress func(Progress)) (*KeySet, error) {
 	if options.KEM == 0 {
 		options.KEM = wire.KEMMLKEM768X25519
@@ -111,8 +112,8 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 	return set, nil
 }
 
-// AllocateToSigner is like AllocateKeys, but the pod uses the keys through the remote signer. It returns no secrets, and
-// ignores the options KEM, Has and SlashingProtection.
+// AllocateToSigner requests keys that the pod uses through the remote signer, and waits until the pod has them or ctx ends.
+// Unlike AllocateKeys, it returns no secrets, and ignores the options KEM, Has and SlashingProtection.
 func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, progress func(Progress)) (*wire.Allocation, error) {
 	request := options.request()
 	request.RemoteSigner = true

@@ -20,9 +20,9 @@ const (
 	maxWait = time.Minute
 )
 
-// Allocate requests keys for a pod once. While keys are pending, the server may delay its answer by up to wait, but by at
-// most a minute. Exactly one of the three results is non-nil. Repeat the call while the allocation is pending. The secrets
-// stay encrypted: use AllocateKeys to decrypt them.
+// Allocate sends one request for a pod's keys. Exactly one of the three results is non-nil. Repeat the call while the
+// allocation is pending. The argument wait is how long the server may delay its answer while keys are pending, at most a
+// minute. The secrets stay encrypted: use AllocateKeys to decrypt them.
 func (c *Client) Allocate(
 	ctx context.Context, request wire.AllocationRequest, wait time.Duration,
 ) (*wire.Allocation, *wire.PendingAllocation, error) {
@@ -35,11 +35,11 @@ type allocationAnswer struct {
 	allocation *wire.Allocation
 	pending    *wire.PendingAllocation
 	retryAfter time.Duration
-	// uncertain means that an earlier attempt may have succeeded. It is also set if allocate returns an error.
+	// uncertain means that an earlier attempt may have succeeded. This field is valid even if allocate returns an error.
 	uncertain bool
 }
 
-// allocate is like Allocate, but takes its retry options from q.
+// allocate sends one request for a pod's keys, with the retry options from q. See [Client.Allocate].
 func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, wait time.Duration, q call) (allocationAnswer, error) {
 	var answer allocationAnswer
 	if err := checkRequest(request); err != nil {
@@ -126,8 +126,8 @@ func (c *Client) Release(ctx context.Context, o ReleaseOptions) error {
 	return nil
 }
 
-// wasReleased is called if the answer to one release attempt was lost and the server rejected the retry. It returns nil if
-// the earlier attempt released the keys. Otherwise it returns the rejection.
+// wasReleased checks whether a release succeeded although its answer was lost. The argument refusal is the error of the
+// retry. wasReleased returns nil if the earlier attempt released the keys, and refusal otherwise.
 func (c *Client) wasReleased(ctx context.Context, o ReleaseOptions, refusal error) error {
 	switch {
 	case IsType(refusal, TypeNotFound):
@@ -142,8 +142,8 @@ func (c *Client) wasReleased(ctx context.Context, o ReleaseOptions, refusal erro
 	if err != nil {
 		return errors.Join(refusal, err)
 	}
-	// Keys in quarantine show that the earlier attempt succeeded, unless ConfirmStopped is set: such a release skips the
-	// quarantine.
+	// Keys in quarantine show that the earlier attempt succeeded. With ConfirmStopped that is not enough, because the keys
+	// may be in quarantine without the confirmation.
 	if status.Allocation.State == wire.AllocationStateResting && !o.ConfirmStopped {
 		return nil
 	}
@@ -156,7 +156,7 @@ func (c *Client) Allocation(ctx context.Context, namespace, pod string) (wire.Po
 	return c.podStatus(ctx, namespace, pod, call{})
 }
 
-// podStatus is like Allocation, but takes retry options.
+// podStatus fetches a pod's allocation and its pending request for keys, with the given retry options.
 func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOptions call) (wire.PodStatus, error) {
 	q, err := podCall(http.MethodGet, namespace, pod)
 	if err != nil {
@@ -177,7 +177,7 @@ func (c *Client) Assignments(ctx context.Context, consistency wire.Consistency) 
 	return c.Pool("").Assignments(ctx, consistency)
 }
 
-// Assignments is like [Client.Assignments], but covers only this pool.
+// Assignments returns the keys that each pod has from this pool. See [Client.Assignments].
 func (p Pool) Assignments(ctx context.Context, consistency wire.Consistency) (wire.Assignments, error) {
 	q := p.listCall(pathAssignments, "consistency", string(consistency))
 	q.limit = maxList

@@ -84,8 +84,8 @@ func (c *Client) RestoreBackup(
 	return c.restore(ctx, w, call{method: http.MethodPut, path: pathSnapshot, contentType: backup.MediaType, stream: &stream{openBody: open}})
 }
 
-// RestoreStoredBackup is like [Client.RestoreBackup], but the leader reads the backup from its bucket or folder. The name is
-// one from [Client.StoredBackups].
+// RestoreStoredBackup replaces the cluster's state with a backup that the leader reads from its backup bucket or folder.
+// [Client.StoredBackups] lists the valid names. For errors, see [Client.RestoreBackup].
 func (c *Client) RestoreStoredBackup(ctx context.Context, w RestoreOptions, name string) (wire.RestoredBackup, error) {
 	return c.restore(ctx, w, call{method: http.MethodPost, path: pathBackups + "/" + url.PathEscape(name) + "/restore"})
 }
@@ -116,12 +116,14 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 	return b, nil
 }
 
-// BackupsWithFiles is like Backups, but also lists the backup files and their key-encryption keys.
+// BackupsWithFiles returns the status of scheduled backups, and lists this cluster's backup files with their key-encryption
+// keys.
 func (c *Client) BackupsWithFiles(ctx context.Context) (wire.Backups, error) {
 	return c.listBackups(ctx, "files")
 }
 
-// StoredBackups is like BackupsWithFiles, but also lists the files that other clusters wrote to the bucket or folder.
+// StoredBackups returns the status of scheduled backups, and lists all backup files in the bucket or folder, including those
+// of other clusters.
 func (c *Client) StoredBackups(ctx context.Context) (wire.Backups, error) {
 	return c.listBackups(ctx, "allClusters")
 }

@@ -23,7 +23,7 @@ type Client struct {
 	servers []*url.URL
 	// transport is used instead of an http.Client, because it follows no redirects and keeps no cookies.
 	transport Transport
-	// silentAfter has the value of the constant silentAfter, except in tests.
+	// silentAfter is how long the client waits for a server before it tries the next one. Only tests change it.
 	silentAfter time.Duration
 
 	mu sync.Mutex
@@ -87,8 +87,8 @@ func (c Config) parseServers() (servers []*url.URL, err error) {
 	return servers, nil
 }
 
-// Connect is like [Config.Open], but for short-lived use: the transport does not reload its CAs or replace its connections
-// when files change.
+// Connect checks a configuration and returns its servers and a transport for short-lived use. Unlike the transport from
+// [Config.Open], it does not reload its CAs or replace its connections when files change.
 func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 	c = c.complete()
 	servers, err := c.parseServers()

@@ -91,7 +91,7 @@ func (c *Client) actOnce(ctx context.Context, project, cloud string, action Clou
 	return now, nil
 }
 
-// started reports whether the status lists the action with a revision greater than the argument after.
+// started reports whether the action was started at a revision later than the given one.
 func started(s wire.LogicalCloudStatus, action CloudAction, after int64) bool {
 	for _, a := range s.Actions {
 		if a.Action == string(action) && a.Revision > after {

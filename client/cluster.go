@@ -27,9 +27,9 @@ func (c *Client) Cluster(ctx context.Context) (wire.Cluster, error) {
 	return cluster, err
 }
 
-// ClusterOfLeader is like Cluster, but prefers the leader's answer, because only the leader knows how far the other members
-// lag. If the leader is not available, it returns another node's answer. A node that belongs to no cluster may have lost its
-// disk, so its answer is used only if no other server reports a cluster.
+// ClusterOfLeader returns the members as the leader sees them, because only the leader knows how far each member lags. If
+// the leader is not available, it returns another node's answer. A node that belongs to no cluster may have lost its disk,
+// so its answer is used only if no other server reports a cluster.
 func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	cluster, from, err := c.clusterAndServer(ctx, call{})
 	if err == nil && cluster.ClusterID == "" {
@@ -87,7 +87,7 @@ func (c *Client) leaderIn(cluster wire.Cluster) *url.URL {
 	return nil
 }
 
-// clusterAndServer is like Cluster, but also returns the base URL of the server that answered.
+// clusterAndServer fetches the cluster's members and leader. It also returns the base URL of the server that answered.
 func (c *Client) clusterAndServer(ctx context.Context, q call) (wire.Cluster, *url.URL, error) {
 	q.method = http.MethodGet
 	q.path = pathCluster

@@ -28,13 +28,14 @@ type Config struct {
 	CertFile, KeyFile string
 	// Certificate and Key contain a client certificate and its private key directly, in PEM. They override CertFile and KeyFile.
 	Certificate, Key []byte
-	// Dial replaces direct TCP connections, such as by a tunnel. TLS runs over the connection that it returns. It may be nil.
+	// Dial opens the connections to the servers, for example through a tunnel. TLS runs over the connection that it returns.
+	// If Dial is nil, the client connects directly over TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// DialTimeout is the timeout for the TCP connection, and again for the TLS handshake. The default is 3 s.
 	DialTimeout time.Duration
 	// RequestTimeout is the timeout of one request to one server. The default is 10 s. A long-polling request gets its wait
-	// time in addition. If a server does not answer for 2 s, the client tries the other servers before it waits the full
-	// time, unless the request must not be repeated.
+	// time in addition. If a request is safe to repeat, the client first gives each server only 2 s to answer, and allows
+	// the full timeout on later attempts.
 	RequestTimeout time.Duration
 	// RetryFor bounds a call with all its attempts. The default is 30 s. If it is negative, only the context ends the call.
 	RetryFor time.Duration
@@ -43,9 +44,9 @@ type Config struct {
 	BackoffMin, BackoffMax time.Duration
 	// Logger logs retries and redirects; it may be nil.
 	Logger *slog.Logger
-	// Trouble receives the reasons why a call is delayed. It is called when a server does not answer for 2 s. It is also
-	// called, with all their errors, each time that all servers have been tried and have failed. It must be safe for
-	// concurrent use if calls run concurrently. It may be nil.
+	// Trouble is an optional callback that receives the reasons why a call is delayed. It is called when a server does not
+	// answer for 2 s. It also gets the joined errors after each round of attempts in which all servers failed. It must be
+	// safe for concurrent use if calls run concurrently.
 	Trouble func(error)
 	// Clock defaults to the system clock.
 	Clock Clock

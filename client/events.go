@@ -10,9 +10,9 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// ClusterOfAll is like ClusterOfLeader, but also asks each member for the progress of its deposit index, which only that
-// member knows. The progress is empty for unreachable members. The deposit index is a member's local copy of the deposit
-// contract's logs. If the answer of ClusterOfLeader shows no such index, no other member is asked.
+// ClusterOfAll returns the cluster's members (see ClusterOfLeader) with the progress of each member's deposit index, its
+// local copy of the deposit contract's logs. Each member must be asked for its own progress, so the progress is empty for
+// unreachable members. If the first answer shows no deposit index, no other member is asked.
 func (c *Client) ClusterOfAll(ctx context.Context) (wire.Cluster, error) {
 	cluster, err := c.ClusterOfLeader(ctx)
 	if err != nil || !slices.ContainsFunc(cluster.Nodes, hasDepositIndex) {

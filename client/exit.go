@@ -52,8 +52,9 @@ func exitPath(pubkey validator.PublicKey) string { return pathKeys + "/" + pubke
 // MaxExitBatch is the maximum number of keys for [Client.PreviewExits] and [Client.SignExits].
 const MaxExitBatch = 500
 
-// PreviewExits is like [Client.PreviewExit], but for several keys. The servers need only a few requests to their beacon node
-// for the whole batch. Servers that lack this operation answer with a [Problem] of [TypeNotFound].
+// PreviewExits describes the effects that voluntary exits of several validators would have. The servers need only a few
+// requests to their beacon node for the whole batch. Servers that lack this operation answer with a [Problem] of
+// [TypeNotFound].
 func (c *Client) PreviewExits(ctx context.Context, batch wire.ExitBatch) (wire.ExitPreviews, error) {
 	previews, err := get[wire.ExitPreviews](ctx, c, call{method: http.MethodPost, path: "/v1/exit-previews", json: batch})
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 // maxEventLine bounds a line of the event stream in bytes.
 const maxEventLine = 1 << 20
 
-// Follow calls changed for each change from now on, until the context ends or a server rejects the request. If its server
-// fails, it continues on another server, after the last event that it received. An event without an ID means that changes
-// may have been missed. The first event never has an ID.
+// Follow streams the cluster's change events to the callback, until the context ends or a server rejects the request. If a
+// server fails, Follow resumes on another one after the last event that it received. An event without an ID means that
+// changes may have been missed. The first event never has an ID.
 func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
 	// This request makes the client learn the other members, which it needs if the configured servers fail later. Its error can
 	// be ignored, because the request below reports a rejection too.

@@ -70,13 +70,13 @@ func (c *Client) ExportHistory(ctx context.Context, keys []validator.PublicKey, 
 	return c.exportHistory(ctx, keys, wire.HistoryExport{Force: force})
 }
 
-// HistoryOfExport is like ExportHistory, but for keys that ExportKeys has just exported under this ID. Call it before the
-// keys sign elsewhere. If a key has only ever signed through the remote signer, its history is then exact, so its validator
-// misses no duties.
+// HistoryOfExport returns the slashing protection of keys that ExportKeys has just exported under the given ID. Call it
+// before the keys sign elsewhere. If a key has only ever signed through the remote signer, the result is its exact history,
+// so its validator misses no duties.
 func (c *Client) HistoryOfExport(ctx context.Context, keys []validator.PublicKey, id string) (*signinghistory.File, error) {
 	file, err := c.exportHistory(ctx, keys, wire.HistoryExport{ExportID: id})
 	if p := (*Problem)(nil); errors.As(err, &p) && p.Status == http.StatusBadRequest {
-		// Older servers do not know the field ExportID.
+		// Retry without ExportID, because older servers reject that field.
 		return c.ExportHistory(ctx, keys, false)
 	}
 	return file, err

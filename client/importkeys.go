@@ -25,7 +25,8 @@ func (c *Client) ImportKeys(ctx context.Context, secrets []*validator.SecretKey,
 	return c.Pool("").ImportKeys(ctx, secrets, progress)
 }
 
-// ImportKeys is like [Client.ImportKeys], but imports into the pool. Keys that the cluster already knows stay in their pools.
+// ImportKeys imports the keys of existing validators into this pool. Keys that the cluster already knows stay in their
+// pools. See [Client.ImportKeys].
 func (p Pool) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, progress func(done int)) ([]wire.ImportedKey, error) {
 	done := make([]wire.ImportedKey, 0, len(secrets))
 	for len(done) < len(secrets) {
@@ -121,8 +122,8 @@ func (c *Client) ConfirmStopped(ctx context.Context, pubkey validator.PublicKey,
 	return c.confirmStopped(ctx, pubkey, wire.StoppedKey{Fence: fence})
 }
 
-// ConfirmStoppedWithoutDeposit is like ConfirmStopped, but also allows pods to get an imported key for which the chain has
-// no deposit.
+// ConfirmStoppedWithoutDeposit confirms that no other validator client uses an imported key, and lets pods get the key even
+// if the chain has no deposit for it. See [Client.ConfirmStopped].
 func (c *Client) ConfirmStoppedWithoutDeposit(ctx context.Context, pubkey validator.PublicKey, fence int64) error {
 	return c.confirmStopped(ctx, pubkey, wire.StoppedKey{Fence: fence, WithoutDeposit: true})
 }

@@ -45,8 +45,8 @@ func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, 
 	return lease, nil
 }
 
-// confirmCluster checks that a refusal comes from the same cluster as earlier answers. If it does, confirmCluster returns
-// the refusal, and otherwise a different error. A different cluster does not know the pod, so its refusal does not mean that
+// confirmCluster returns the refusal of a lease only if it comes from the same cluster as earlier answers. Otherwise it
+// returns an error that does not wrap the refusal. Another cluster does not know the pod, so its refusal does not mean that
 // the pod has lost its keys.
 func (c *Client) confirmCluster(ctx context.Context, refusal error) error {
 	c.mu.Lock()

@@ -62,7 +62,8 @@ func checkRequest(r wire.AllocationRequest) error {
 }
 
 // CheckObject checks the name of an object under /v2: 1 to 128 letters, digits, dashes, underscores and dots, with a letter
-// or digit at both ends. The error wraps ErrRequest, and uses the argument what as the kind of object, such as "project".
+// or digit at both ends. The first argument is the kind of object for the error message, such as "project". Errors wrap
+// ErrRequest.
 func CheckObject(what, name string) error {
 	if len(name) > maxObject || !object.MatchString(name) {
 		return fmt.Errorf("%w: %s name %.80q: expected 1 to %d letters, digits, dashes, underscores and dots, "+

@@ -61,9 +61,9 @@ func (p Pool) depositData(ctx context.Context, what string, page func(from int64
 	}
 }
 
-// Register adds keys to the pool whose deposit data was generated earlier. Keys that the cluster already has are left
-// unchanged. If a batch contains keys that are not derived from the cluster's seed, Register stops and returns those keys.
-// The function progress may be nil.
+// Register takes deposit data that was generated earlier, and adds its keys to the pool. Keys that the cluster already has
+// are left unchanged. If a batch contains keys that are not derived from the cluster's seed, Register stops and returns
+// those keys. The function progress may be nil.
 func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progress func(done int)) (missing []string, err error) {
 	done := 0
 	for batch := range slices.Chunk(deposits, registrationBatch) {

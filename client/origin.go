@@ -21,7 +21,7 @@ const (
 func parseServer(text string) (*url.URL, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
 	if err != nil {
-		// The error of url.Parse repeats the text, which may contain a password.
+		// Leave out the error of url.Parse, because it quotes the URL, which may contain a password.
 		return nil, fmt.Errorf("%w: not a URL: expected one such as https://node-1:8443", ErrServer)
 	}
 	if u.User != nil {

@@ -31,7 +31,7 @@ func (c *Client) KeyPage(ctx context.Context, state wire.KeyState, cursor string
 	return c.Pool("").KeyPage(ctx, state, cursor)
 }
 
-// KeyPage is like [Client.KeyPage], but covers only this pool.
+// KeyPage returns one page of this pool's keys. See [Client.KeyPage].
 func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (wire.KeyPage, error) {
 	page, err := get[wire.KeyPage](ctx, p.c, p.listCall(pathKeys, "state", string(state), "cursor", cursor))
 	if err != nil {
@@ -45,7 +45,7 @@ func (c *Client) Keys(ctx context.Context, state wire.KeyState) iter.Seq2[wire.K
 	return c.Pool("").Keys(ctx, state)
 }
 
-// Keys is like [Client.Keys], but covers only this pool.
+// Keys iterates over this pool's keys. See [Client.Keys].
 func (p Pool) Keys(ctx context.Context, state wire.KeyState) iter.Seq2[wire.Key, error] {
 	return allPages(func(cursor string) ([]wire.Key, string, error) {
 		page, err := p.KeyPage(ctx, state, cursor)
@@ -68,7 +68,7 @@ func (c *Client) DepositPage(ctx context.Context, state wire.DepositState, curso
 	return c.Pool("").DepositPage(ctx, state, cursor)
 }
 
-// DepositPage is like [Client.DepositPage], but covers only this pool.
+// DepositPage returns one page of this pool's deposits. See [Client.DepositPage].
 func (p Pool) DepositPage(ctx context.Context, state wire.DepositState, cursor string) (wire.DepositPage, error) {
 	page, err := get[wire.DepositPage](ctx, p.c, p.listCall(pathDeposits, "state", string(state), "cursor", cursor))
 	if err != nil {
@@ -83,7 +83,7 @@ func (c *Client) Deposits(ctx context.Context, state wire.DepositState) iter.Seq
 	return c.Pool("").Deposits(ctx, state)
 }
 
-// Deposits is like [Client.Deposits], but covers only this pool.
+// Deposits iterates over this pool's deposits. See [Client.Deposits].
 func (p Pool) Deposits(ctx context.Context, state wire.DepositState) iter.Seq2[wire.Deposit, error] {
 	return allPages(func(cursor string) ([]wire.Deposit, string, error) {
 		page, err := p.DepositPage(ctx, state, cursor)

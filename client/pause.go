@@ -37,7 +37,8 @@ func (c *Client) Pauses(ctx context.Context) (wire.Pauses, error) {
 	return answer, nil
 }
 
-// ConfirmStoppedWith is like ConfirmStopped, but lets the caller set every field of the request.
+// ConfirmStoppedWith confirms that no other validator client uses a key. Unlike [Client.ConfirmStopped], it lets the caller
+// set every field of the request.
 func (c *Client) ConfirmStoppedWith(ctx context.Context, pubkey validator.PublicKey, stopped wire.StoppedKey) error {
 	return c.confirmStopped(ctx, pubkey, stopped)
 }

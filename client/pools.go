@@ -85,8 +85,8 @@ func (p Pool) CheckMove(ctx context.Context, pubkeys []string) (wire.MoveEffects
 	return effects, nil
 }
 
-// do sends a call whose path is relative to the pool's path. Errors begin with the argument what, which describes the
-// operation, and the pool's name.
+// do sends a call whose path is relative to the pool's path. It prefixes errors with "<what> pool <name>", as in "delete
+// pool lido".
 func (p Pool) do(ctx context.Context, what string, q call) (reply, error) {
 	if !object.MatchString(p.name) {
 		return reply{}, refused{fmt.Errorf("%w: pool %.80q: expected lower-case letters, digits and dashes", ErrRequest, p.name)}

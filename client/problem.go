@@ -43,8 +43,8 @@ const (
 var (
 	// ErrUnavailable is wrapped when no server could answer in time.
 	ErrUnavailable = errors.New("no server could answer")
-	// ErrOutcomeUnknown is wrapped when a change may or may not have happened. Repeating
-	// the call is safe, except for [Client.RestoreBackup].
+	// ErrOutcomeUnknown is wrapped when a change may or may not have happened. Repeating the call is safe, except for
+	// restoring a backup, [Client.Act], and [Client.Transfer] without a target.
 	ErrOutcomeUnknown = errors.New("the outcome is unknown")
 	// ErrRedirect is wrapped when a server redirects to an origin that is not a member, or
 	// from https to http. Nothing was sent there.

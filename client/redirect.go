@@ -24,9 +24,8 @@ func (c *Client) attempt(ctx context.Context, base *url.URL, q call) (reply, err
 	visited := map[string]bool{}
 	for range maxRedirects + 1 {
 		visited[target.String()] = true
-		// If the target already failed to answer quickly during this call, it now gets the full RequestTimeout. This also
-		// applies to a leader that other servers still redirect to. Those servers still hear from the leader, so it is
-		// probably just slow.
+		// Give the target the full RequestTimeout if it was already too slow once during this call. This includes a leader
+		// that other servers redirect to: they still hear from it, so it is probably just slow.
 		one := q
 		one.skipSilent = q.skipSilent && !q.silent[origin(target)]
 		r, err := c.sendReported(ctx, target, one)

@@ -21,14 +21,16 @@ func (c *Client) Restore(ctx context.Context) (wire.Restore, error) {
 	return r, nil
 }
 
-// ConfirmRestore confirms, after a restore, that no validator uses the cluster's keys except in the pods that they are
-// allocated to. If noDeposits is true, the call also confirms that no deposit was ever made for the cluster's seed. The
-// cluster then resumes operation. A Problem of type restore-incomplete says what is missing. Repeating the call is safe.
+// ConfirmRestore lets the cluster resume operation after the restore with the given number. The caller confirms that none of
+// the cluster's keys is in use outside the pod that it is allocated to. If noDeposits is true, the caller also confirms that
+// no deposit was ever made for the cluster's seed. A Problem of type restore-incomplete says what is missing. Repeating the
+// call is safe.
 func (c *Client) ConfirmRestore(ctx context.Context, number int64, noDeposits bool) error {
 	return c.ConfirmRestoreWith(ctx, wire.RestoreWord{Number: number, ValidatorsStopped: true, NoDeposits: noDeposits})
 }
 
-// ConfirmRestoreWith is like [Client.ConfirmRestore], but can also skip the check on the beacon chain.
+// ConfirmRestoreWith confirms a restore, so that the cluster resumes operation. Unlike [Client.ConfirmRestore], it lets the
+// caller set every field, for example to skip the check on the beacon chain.
 func (c *Client) ConfirmRestoreWith(ctx context.Context, confirmation wire.RestoreWord) error {
 	if _, err := c.do(ctx, call{method: http.MethodPost, path: pathRestore + "/confirm", json: confirmation}); err != nil {
 		return fmt.Errorf("confirm restore %d: %w", confirmation.Number, err)

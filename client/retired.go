@@ -54,8 +54,8 @@ func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.
 	return true, nil
 }
 
-// addRetiredMeanwhile adds to r the caller's keys that were retired while the caller waited for its allocation. It ignores
-// keys that are missing from the allocation for another reason: the caller must detect those.
+// addRetiredMeanwhile finds the caller's keys that were retired while it waited for its allocation, and adds them to r. If a
+// key is missing from the allocation for another reason, the caller must detect that itself.
 func (c *Client) addRetiredMeanwhile(
 	ctx context.Context, r *Retired, has []validator.PublicKey, a wire.Allocation, retryOptions call,
 ) error {

@@ -19,9 +19,9 @@ import (
 
 const (
 	maxRetryAfter = time.Minute
-	// Followers notice within milliseconds that the leader's process has ended. They then keep requests waiting until a new
-	// leader is elected. So if a redirect leads to a leader that is down, the client retries after only quickPause instead
-	// of the usual backoff. It does so at most quickRounds times per call.
+	// If a redirect leads to a leader that is down, the client retries after quickPause instead of the usual backoff, at
+	// most quickRounds times per call. The short pause is enough, because followers notice within milliseconds that the
+	// leader's process has ended. They then keep requests waiting until a new leader is elected.
 	quickRounds = 3
 	quickPause  = 2 * time.Millisecond
 )
@@ -143,8 +143,8 @@ func endedByTimeout(ctx context.Context, err error) bool {
 	return errors.Is(ctx.Err(), context.DeadlineExceeded) && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
 }
 
-// keepReason handles an attempt that had only just started when the caller's deadline passed. Such an attempt says nothing
-// about the server, so keepReason makes the server's previous failure the call's error. It returns false if there is no
+// keepReason makes the server's previous failure the error of the call. It is used when the caller's deadline ends an
+// attempt that has only just started, because that attempt says nothing about the server. It returns false if there is no
 // previous failure, or if that failure no longer applies.
 func (t *callState) keepReason(server string, connected bool) bool {
 	reason := t.reasons[server]
@@ -152,8 +152,8 @@ func (t *callState) keepReason(server string, connected bool) bool {
 		return false
 	}
 	if connected {
-		// The server accepted this connection, so its previous failure still applies only if that failure was an error
-		// answer. For a request that must not be repeated, the outcome of this attempt is always reported.
+		// The server accepted this connection, so an earlier network error is outdated. Only an earlier error answer still
+		// applies. A request that must not be repeated always reports the outcome of its latest attempt.
 		if _, answered := errors.AsType[*Problem](reason); !answered || t.q.once {
 			return false
 		}

@@ -39,7 +39,7 @@ type call struct {
 	limit int64
 	// retryForever makes the call retry until the context ends, regardless of Config.RetryFor.
 	retryForever bool
-	// trouble replaces Config.Trouble, unless it is nil.
+	// trouble receives the reasons why this call is delayed. If trouble is nil, Config.Trouble receives them.
 	trouble func(error)
 	// accepts reports whether a status other than 2xx counts as success. It may be nil.
 	accepts func(status int) bool

@@ -18,12 +18,12 @@ const silentAfter = 2 * time.Second
 // another server, if there is one and the request may be repeated.
 var ErrSilent = errors.New("no answer yet")
 
-// errNoConnection replaces errNoAnswer if the server certainly did not receive the request.
+// errNoConnection means that a request timed out before it had a connection, so the server certainly did not receive it.
 var errNoConnection = errors.New("no connection in time")
 
-// sendReported is like send, but calls the failure reporter once if the server does not answer within silentAfter. If
-// q.skipSilent is set, it also cancels the request at that point. The reporter is never called after sendReported has
-// returned.
+// sendReported sends a request and detects a slow server. If no answer begins within silentAfter plus q.wait, it reports
+// ErrSilent once to the call's trouble callback. If q.skipSilent is set, it also cancels the request at that point. The
+// callback is never called after sendReported has returned.
 func (c *Client) sendReported(ctx context.Context, target *url.URL, q call) (reply, error) {
 	report := c.failureReporter(q)
 	if report == nil && !q.skipSilent {

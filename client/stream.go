@@ -17,7 +17,8 @@ type stream struct {
 	openBody func() (content io.ReadCloser, size int64, err error)
 }
 
-// sendStream is like send, but for a stream. RequestTimeout limits how long the transfer may stall, not its total time.
+// sendStream sends a request whose body or answer is streamed. RequestTimeout limits how long the transfer may stall, not
+// its total time.
 func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply, error) {
 	watched, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

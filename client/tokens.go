@@ -119,7 +119,7 @@ func (c *Client) RevokeToken(ctx context.Context, id string) error {
 	return c.revokeToken(ctx, pathTokens, id)
 }
 
-// RevokeCloudToken is like [Client.RevokeToken], but revokes a token of a logical cloud's user. Operators may call it.
+// RevokeCloudToken revokes an access token of a logical cloud's user. Unlike [Client.RevokeToken], it is open to operators.
 func (c *Client) RevokeCloudToken(ctx context.Context, project, cloud, id string) error {
 	if err := checkNames(cloudNames(project, cloud)...); err != nil {
 		return err

@@ -83,7 +83,7 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 		return nil, err
 	}
 	tokens, err := client.Exchange(p.withClient(ctx), code, oauth2.VerifierOption(a.Verifier))
-	// The error is not wrapped, because its text can repeat the client secret.
+	// A rejection is reported in a new error instead of being wrapped, because its text can contain the client secret.
 	if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		return nil, fmt.Errorf("the provider rejected the code with status %d and error %s: check --oidc-client-id and --oidc-client-secret-file",
 			rejected.Response.StatusCode, providerError(rejected.ErrorCode, rejected.ErrorDescription, client.ClientSecret))
@@ -108,7 +108,7 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	switch {
 	case err != nil: // This is not fatal, because the ID token may be enough for a role.
 		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)
-	case info.Subject != token.Subject || info.Claims(&more) != nil: // Section 5.3.2 requires this check.
+	case info.Subject != token.Subject || info.Claims(&more) != nil: // See OpenID Connect Core, section 5.3.2.
 		return nil, errors.New("the provider's UserInfo is about another subject than its ID token")
 	}
 	id.complete(more)

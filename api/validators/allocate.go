@@ -66,8 +66,8 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	return stillWaiting(c, body, view, fresh || slot.Stopping())
 }
 
-// request proposes the allocation command, unless keystores must be withheld. done is false if the request is still pending,
-// and true if there is an answer or an error.
+// request makes one attempt to get the pod's keys. It proposes the allocation command, unless the pod must not get its
+// keystores now. done is true if there is an answer or an error, and false if the pod has to keep waiting.
 func (s *Service) request(
 	c *httpserver.Call, view *fsm.View, body allocationBody, held bool,
 ) (answer httpserver.Answer, done bool, err error) {
@@ -89,8 +89,9 @@ func (s *Service) request(
 	return answer, true, err
 }
 
-// checkAgain runs just before the command that can disclose keys. If the request has been waiting (held), it authorizes the
-// caller again. It also rate-limits repeated requests for the same keys.
+// checkAgain checks that the caller may still get keys, just before the command that can disclose them. held means that the
+// HTTP request was kept open to wait. In that case the caller is authorized again. checkAgain also rate-limits repeated
+// requests for the same keys.
 func (s *Service) checkAgain(c *httpserver.Call, view *fsm.View, body allocationBody, held bool) error {
 	if held {
 		if err := c.AdmitAgain(); err != nil {
@@ -100,9 +101,8 @@ func (s *Service) checkAgain(c *httpserver.Call, view *fsm.View, body allocation
 	return s.limitRepeats(c, view, body)
 }
 
-// reasonChanged reports whether the reason why the request is waiting differs from *known, and stores the current reason in
-// *known. It compares only the reason codes, not their texts. Moving from generating keys to depositing does not count as a
-// change.
+// reasonChanged reports whether the request now waits for a different reason than at the previous call. It keeps the reason
+// code in *known between calls, and ignores the reason's text. Generating keys and depositing count as the same reason.
 func reasonChanged(view *fsm.View, body allocationBody, known *string) bool {
 	now := reasonCode(view, view.Request(body.Namespace, body.Pod))
 	if now == reasonGenerating {
@@ -113,8 +113,9 @@ func reasonChanged(view *fsm.View, body allocationBody, known *string) bool {
 	return old != "" && old != now
 }
 
-// stillWaiting answers 202. fresh means that view needs no check. Otherwise stillWaiting confirms the leadership and reads
-// the state again, because this node may be a former leader with an outdated state.
+// stillWaiting answers 202 with the status of the pending request. If fresh is true, it reads the status from view.
+// Otherwise it confirms the leadership and reads the state again, because this node may be a former leader with an outdated
+// state.
 func stillWaiting(c *httpserver.Call, body allocationBody, view *fsm.View, fresh bool) (httpserver.Answer, error) {
 	if !fresh {
 		if err := c.ReadBarrier(); err != nil {
@@ -186,8 +187,8 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// Check again whether signing is paused, because a pause may have begun after the command was applied. Also, the state
-	// machine does not check for pauses while the cluster's feature level is below fsm.SafeguardLevel.
+	// Withhold the keystores if signing is paused. The state machine's own check is not enough: a pause may have begun after
+	// the command was applied, and that check is skipped at feature levels below fsm.SafeguardLevel.
 	latest := c.Node().View()
 	if refusal := latest.WithholdsKeystores(a); refusal != nil {
 		return answerWithheld(latest, body, refusal)

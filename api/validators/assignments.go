@@ -23,8 +23,9 @@ func assignments(c *httpserver.Call) (httpserver.Answer, error) {
 	return a, nil
 }
 
-// writeLines writes one line for each key and pod that serves it. A pod's name is prefixed with its namespace unless that is "default". The
-// prefix does not depend on which other pods exist, so a line stays the same when they change.
+// writeLines writes a line "pod=0xpubkey" for every key that a pod serves. The pod's name is prefixed with its namespace,
+// except in the namespace "default". The prefix does not depend on other pods, so a line stays the same when pods come and
+// go.
 func (r reading) writeLines(w io.Writer) error {
 	for h := range r.holdings() {
 		if !h.Serves() {

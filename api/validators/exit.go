@@ -70,9 +70,9 @@ type exitTerms struct {
 	obstacle     string
 }
 
-// exitEpoch returns the epoch to put into an exit. That is the current epoch, or the previous epoch during the first quarter
-// of the current one. Teku and Nimbus reject an exit for the current epoch until that epoch has its first block. An earlier
-// epoch does not change the exit's effect.
+// exitEpoch returns the epoch to put into a voluntary exit, normally the current one. During the first quarter of an epoch
+// it returns the previous epoch, because Teku and Nimbus reject an exit for an epoch that has no block yet. An earlier epoch
+// does not change the exit's effect.
 func (c Chain) exitEpoch(now time.Time) uint64 {
 	return c.epochAt(now.Add(-time.Duration(c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second / 4))
 }
@@ -221,8 +221,8 @@ func (x plannedExit) signed() wire.SignedExit {
 	}
 }
 
-// sign signs the exits. Before it signs, it proposes commands that count and record them. This way no exit is signed without
-// an audit record or beyond the daily limit.
+// sign signs the exits and stores the signatures in the slice. It first records the exits in the Raft log, so that no exit
+// is signed without an audit record or beyond the daily limit.
 func (s *Service) sign(c *httpserver.Call, chain *Chain, exits []plannedExit) error {
 	allow := &fsmpb.AllowExits{MaxPerDay: s.cfg.MaxExitsPerDay}
 	exiting := make([]*fsmpb.Key, len(exits))

@@ -7,8 +7,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// fundsOf converts the funds to their form in the API. It returns the zero value, which JSON omits, until the leader has
-// seen the funding account.
+// fundsOf converts the status of the funding account to its API type. If the leader has not read the account yet, it returns
+// the zero value, which is omitted from JSON.
 func fundsOf(f *fsmpb.Funds) wire.Funds {
 	if len(f.GetAccount()) == 0 {
 		return wire.Funds{}

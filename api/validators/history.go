@@ -19,8 +19,8 @@ import (
 const (
 	// maxExportedKeys is the maximum number of keys in one request.
 	maxExportedKeys = 1000
-	// maxImportAttempts limits how often an import is tried. An attempt fails if a key is allocated between the check and the
-	// command.
+	// maxImportAttempts limits how often the import of a slashing protection file is tried. An attempt fails if a pod gets
+	// one of the keys after the file was checked, but before the import command is applied.
 	maxImportAttempts = 5
 )
 

@@ -59,7 +59,8 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	return httpserver.OK(list), nil
 }
 
-// checkReturningKeys keeps a caller that is limited to pools from taking over a retired key of another pool.
+// checkReturningKeys refuses to import a key that was retired in a pool that the caller has no access to. Otherwise the
+// caller could take over another owner's key.
 func checkReturningKeys(c *httpserver.Call, pubkeys []validator.PublicKey) error {
 	view := c.Node().View()
 	for _, pubkey := range pubkeys {
@@ -70,7 +71,8 @@ func checkReturningKeys(c *httpserver.Call, pubkeys []validator.PublicKey) error
 	return nil
 }
 
-// readImport checks each secret key against its public key. The caller must zero the returned secrets, even after an error.
+// readImport parses the decrypted key pairs of an import, and checks each secret key against its public key. The caller must
+// zero the returned secrets, even after an error.
 func readImport(plaintext []byte) (secrets []*validator.SecretKey, pubkeys []validator.PublicKey, err error) {
 	n, records, err := wire.ImportRecords(plaintext)
 	if err != nil {
@@ -128,7 +130,8 @@ func pathOf(k *fsmpb.Key) string {
 	return validator.SigningPath(k.GetIndex())
 }
 
-// showImported adds the fields of keys that came from outside the cluster.
+// showImported fills in the fields of w that describe an import, a deposit made outside the cluster, and a quarantine that
+// is not tied to a pod.
 func showImported(w *wire.Key, k *fsmpb.Key) {
 	w.Imported = k.GetImported()
 	w.Returned = k.GetReturned()

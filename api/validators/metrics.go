@@ -106,8 +106,8 @@ type census struct {
 	took                   time.Duration
 }
 
-// censusReuse determines how long the result of a scan is reused: for censusReuse times the duration of the scan. With a
-// million pods, a scan takes a noticeable fraction of a second, so frequent scrapes must not repeat it.
+// censusReuse limits the time spent on scanning the state: if a scan took d, its result is cached for censusReuse * d. With
+// a million pods, a scan takes a noticeable fraction of a second, so frequent scrapes must not repeat it.
 const censusReuse = 50
 
 func (c *keyCollector) count(view *fsm.View, now time.Time) census {

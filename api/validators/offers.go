@@ -23,10 +23,10 @@ import (
 const (
 	// offerPage is the number of keys in one page. Deriving and signing that many takes less than a second.
 	offerPage = 250
-	// These constants limit the requests that register deposit data from an earlier offer. One request has at most
-	// maxRegistration deposits. To find the derivation index of each deposit's key, the server derives keys one after the
-	// other, about registrationStep keys per request. It gives up registrationGap indexes after the last index that is known
-	// to be in use.
+	// These constants limit the requests that register previously issued deposit data. One request has at most
+	// maxRegistration deposits. To find the derivation index of each deposit's key, the server derives keys in order, about
+	// registrationStep keys per request. The search ends when it is registrationGap indexes past the last index known to be
+	// in use.
 	maxRegistration  = 100
 	registrationStep = 2048
 	registrationGap  = 5 * fsm.MaxOffer
@@ -34,9 +34,9 @@ const (
 
 var batchID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
 
-// offeredKeys is the lock for requests that offer keys to another party to pay for. They must run one at a time, because the
-// derivation indexes of an offer depend on the state. offeredKeys also caches the index of each public key that was derived
-// while registering deposit data.
+// offeredKeys serializes the requests that offer keys. To offer a key is to issue its deposit data, so that another party
+// can pay the deposit. The requests must run one at a time, because each takes its derivation indexes from the current
+// state. offeredKeys also caches the index of each public key that findIndexes has derived.
 type offeredKeys struct {
 	sync.Mutex
 
@@ -123,9 +123,9 @@ func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error 
 	return nil
 }
 
-// maxUnpaidOffers limits the offered keys of one pool whose deposits are not paid yet. All pools take their
-// offered keys from one range of derivation indexes, and unpaid keys leave a gap in that range. After a restore, a longer
-// gap would prevent other pools from registering their deposit data again.
+// maxUnpaidOffers limits how many keys of one pool can wait for another party to pay their deposits. Admins of the whole
+// cluster may exceed it. All pools take such keys from one range of derivation indexes, in which unpaid keys leave a gap.
+// After a restore, the search for keys stops at a long gap, so other pools could not register their deposit data again.
 const maxUnpaidOffers = 2 * fsm.MaxOffer
 
 func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error {

@@ -23,7 +23,7 @@ func cursor(c *httpserver.Call) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(after, 0), nil // With a zero byte appended, it sorts directly after the key.
+	return append(after, 0), nil // The key plus a zero byte is the first value that sorts after the key.
 }
 
 func queryFence(c *httpserver.Call) (uint64, error) {
@@ -109,8 +109,8 @@ func poolOfImport(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Pool: cmp.Or(body.Pool, fsm.DefaultPool)}, nil
 }
 
-// poolOfKey returns an Access.Object for routes about one key: the object is the key's pool. A caller that is limited to
-// other pools gets the same answer as for a key that does not exist.
+// poolOfKey returns the Access.Object function for a route about one key. That function finds the key's pool, to which the
+// caller needs access. A caller that is limited to other pools gets the same answer as for a key that does not exist.
 func poolOfKey(key func(*httpserver.Call) (string, error)) func(*httpserver.Call) (access.Object, error) {
 	return func(c *httpserver.Call) (access.Object, error) {
 		if len(c.Caller.Pools) == 0 {

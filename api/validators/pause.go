@@ -106,15 +106,14 @@ func denyPause(c *httpserver.Call, t *fsmpb.PauseTarget) error {
 	return c.DenyAccess("the pause of " + problem.Quote(fsm.TargetName(t)))
 }
 
-// limitsPodPauses reports whether a pod pause by this caller must be restricted to the keys of the caller's own pools. The
-// restriction is needed because a pod pause also applies to later pods with the same name, and those may belong to another
-// owner.
+// limitsPodPauses reports whether this caller, when it pauses a pod, pauses only the keys of its own pools. The restriction
+// is needed because the pause also applies to later pods with the same name, which may belong to another owner.
 func limitsPodPauses(c access.Caller, view *fsm.View) bool {
 	return len(c.Pools) > 0 && view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel
 }
 
-// targetsToPause checks the caller's access to the named targets. For a caller that is limited to pools, it replaces each
-// pod by one target for each pool of that pod.
+// targetsToPause returns the targets for a pause command, after checking the caller's access to the named ones. If the
+// caller is limited to pools, each named pod becomes one target per pool that the pod uses.
 func targetsToPause(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
 	view := c.Node().View()
 	for _, t := range named {
@@ -139,8 +138,8 @@ func MayResume(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	return MayPause(c, view, t) && (!inEveryPool || !limitsPodPauses(c, view))
 }
 
-// targetsToResume checks the caller's access to the named targets. Naming a pod selects all pauses of that pod that the
-// caller can end.
+// targetsToResume returns the targets for a resume command, after checking the caller's access to the named ones. A pod can
+// have one pause per pool. Naming the pod selects each of its pauses that the caller may end.
 func targetsToResume(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
 	view := c.Node().View()
 	inPools := make(map[string][]*fsmpb.PauseTarget)
@@ -184,8 +183,8 @@ func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer
 	return httpserver.OK(answer), nil
 }
 
-// Unstoppable counts the keys that would keep signing if the targets were paused. A pause cannot stop a key whose keystore a
-// pod may still have. Unstoppable also returns the names of some of these pods.
+// Unstoppable counts the keys that would keep signing if the targets were paused. These are the keys for which a pod may
+// still have a keystore, and so does not need the remote signer. Unstoppable also returns the names of some of these pods.
 func Unstoppable(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods []string) {
 	const maxNamed = 20
 	named := make(map[string]bool, len(targets))

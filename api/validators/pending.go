@@ -38,8 +38,8 @@ func pending(view *fsm.View, body allocationBody) wire.PendingAllocation {
 	return p
 }
 
-// awaitsConfirmation reports whether there are imported or adopted keys that wait for an operator to confirm that no other
-// validator uses them.
+// awaitsConfirmation reports whether any key waits for an operator to confirm that no other validator uses it. This applies
+// to imported keys, and to keys whose deposit was found on the chain (adopted keys).
 func awaitsConfirmation(view *fsm.View) bool {
 	for k := range view.QuarantinedWithoutPod() {
 		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {

@@ -22,8 +22,8 @@ import (
 // maxMove is the maximum number of keys that one request can move.
 const maxMove = 1000
 
-// namedPool returns "" for the default pool, which is how commands and answers refer to it. It returns other names
-// unchanged.
+// namedPool converts a pool's name to the form used in commands and answers: "" for the default pool, and otherwise the name
+// itself.
 func namedPool(name string) string {
 	if name == fsm.DefaultPool {
 		return ""

@@ -26,7 +26,8 @@ func restCode(a *fsmpb.Allocation) string {
 	return a.GetCode()
 }
 
-// deletionOf returns why a pod that is being deleted still holds its keys. For other pods it returns the zero value.
+// deletionOf explains why an allocation is still held although its pod is being deleted. It returns the zero value if the
+// pod is not being deleted.
 func deletionOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
 	if a.GetCode() == "" {
 		return wire.Rest{}

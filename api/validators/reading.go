@@ -45,7 +45,8 @@ func (r reading) inPool(id uint32) bool {
 	return pool == "" || pool == r.View.PoolName(id)
 }
 
-// holdings iterates over the allocations and shares that the caller can read.
+// holdings iterates over the sets of keys assigned to pods, both from allocations and from shared pools. It skips those that
+// the caller may not read, or that the query parameter "pool" excludes.
 func (r reading) holdings() iter.Seq[shares.Holding] {
 	return filter(r.Shares().Holdings(r.View), func(h shares.Holding) bool {
 		return r.inPool(h.Pool) && r.Caller.Sees(h.Pod.GetNamespace(), h.Pod.GetName())
@@ -64,7 +65,8 @@ func (r reading) key(pubkey []byte) *fsmpb.Key {
 	return nil
 }
 
-// ownsKey reports whether the caller may read what was paid for a key. Serving a shared key is not enough for that.
+// ownsKey reports whether the caller may read a key's deposit. It is not enough that one of the caller's pods signs with the
+// key as part of a shared pool.
 func (r reading) ownsKey(pubkey []byte) bool {
 	k := r.key(pubkey)
 	return k != nil && r.Caller.SeesKey(k)

@@ -18,7 +18,8 @@ func allocationOf(view *fsm.View, a *fsmpb.Allocation) wire.Allocation {
 	return holdingOf(view, shares.Allocated(a))
 }
 
-// holdingOf converts an allocation or a share. The API has one type for both, in which a share is held and has the fence 0.
+// holdingOf converts the keys assigned to a pod to their form in the API. Keys from a shared pool have no allocation, so
+// they are shown as one with the state "held" and the fencing token 0.
 func holdingOf(view *fsm.View, h shares.Holding) wire.Allocation {
 	m := view.Meta()
 	pool := view.PoolByID(h.Pool)

@@ -26,8 +26,9 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: body}})
 }
 
-// poolPodToRelease returns the pod of a shared pool that a release removes, or nil. Such a pod has no fencing token. A pending
-// request of the same pod is withdrawn first.
+// poolPodToRelease returns the pod that the release r should remove from a shared pool, or nil if r is an ordinary release.
+// A release with a fencing token is ordinary, because the pods of a shared pool have none. So is the release of a pod with a
+// pending request for keys, because that request must be withdrawn first.
 func poolPodToRelease(view *fsm.View, r *fsmpb.Release) *fsmpb.PoolPod {
 	named := func(p *fsmpb.Pod) bool { return p != nil && (r.GetPodUid() == "" || r.GetPodUid() == p.GetUid()) }
 	if r.GetFence() != 0 || named(view.Request(r.GetNamespace(), r.GetPod()).GetPod()) {

@@ -36,9 +36,9 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	return httpserver.OK(keyOf(c, c.Node().View(), c.Node().View().Key(pubkey))), nil
 }
 
-// checkCopies refuses to retire an imported key, because the mnemonic cannot restore its secret. A key is marked as imported
-// when it is first stored, so the result of this check cannot change before the command is applied. The check cannot be in
-// the state machine, because members that run an older version lack it and would diverge.
+// checkCopies refuses to retire an imported key, because the mnemonic cannot restore its secret. The check runs outside the
+// state machine, because members with an older version lack it and would diverge. This causes no race, because a key is
+// marked as imported when it is first stored.
 func checkCopies(c *httpserver.Call, pubkey []byte) error {
 	if err := c.Barrier(); err != nil {
 		return err

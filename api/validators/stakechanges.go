@@ -28,7 +28,8 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
 	}
-	// A repeated request is not checked again, because the first request may already have changed the validator.
+	// Answer a repeated request with the stored change. Do not check it again, because the first request may already have
+	// changed the validator.
 	if old := c.Node().View().StakeChange(id); !fsm.CanPlanAgain(old) && operationOf(old.GetOperation()) == operationOf(op) {
 		return httpserver.OK(stakeChangeOf(old)), nil
 	}

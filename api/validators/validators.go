@@ -88,11 +88,11 @@ type Config struct {
 	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon node. If it is set, an
 	// operator's confirmation alone does not end a key's quarantine: the chain must also show that the key is inactive.
 	KeyDuties func(index uint64) (beacon.KeyDuties, bool)
-	// QueueObstacle checks whether the beacon chain currently ignores all requests of this kind of operation. It returns the
-	// reason if so, and "" otherwise. It is nil without a beacon node.
+	// QueueObstacle returns why the beacon chain currently ignores all operations of the given kind, or "" if the chain
+	// accepts them. The function is nil without a beacon node.
 	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)
-	// JustifiedEpoch returns the source epoch of attestations in the epoch that begins with firstSlot. It is nil without a
-	// beacon node.
+	// JustifiedEpoch returns the justified epoch that attestations use as their source. firstSlot is the first slot of the
+	// epoch in which they are made. The function is nil without a beacon node.
 	JustifiedEpoch func(ctx context.Context, firstSlot uint64) (uint64, error)
 	// MissingDeposits returns the given keys that have no deposit on the chain. It is nil without an execution client.
 	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)

@@ -31,9 +31,9 @@ func (c Chain) slotAt(t time.Time) int64 {
 	return max(0, int64(t.Sub(c.GenesisTime)/time.Second)/c.SecondsPerSlot)
 }
 
-// signedUntil returns a slot that is high enough to serve as the low watermark for a signing history. The watermark must
-// cover the last block, and the target and source epochs of the last attestation. A watermark uses the epoch before its slot
-// as the source epoch. So the slot must be at least one epoch after the last attestation's source.
+// signedUntil returns a slot that is high enough to serve as the low watermark for the history h. The slot covers the last
+// block and the last attestation's target epoch. It is also at least one epoch after that attestation's source epoch,
+// because a watermark in epoch N covers source epochs only up to N-1.
 func (c Chain) signedUntil(h *fsmpb.SigningHistory) int64 {
 	last := h.GetAttestation()
 	epoch := last.GetTarget()
@@ -78,10 +78,10 @@ func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Alloc
 // justifiedTimeout is how long an allocation request waits for the beacon node to report the justified epoch.
 const justifiedTimeout = 2 * time.Second
 
-// sourceEpoch returns an upper bound on the source epoch of the attestations that previous holders of the keys signed up to
-// the given slot. The bound is the justified epoch, or the highest source epoch in the keys' histories if that is higher.
-// sourceEpoch returns nil if the justified epoch is unknown. The new holder then assumes the highest possible source epoch.
-// That is safe, but the holder cannot attest while the chain fails to justify new epochs.
+// sourceEpoch returns the source epoch for the low watermarks. No previous holder of the keys can have attested with a
+// higher source up to the given slot. The result is the justified epoch or the highest source epoch in the keys' histories,
+// whichever is higher. It is nil if the justified epoch is unknown. The new holder then assumes the highest possible source
+// epoch. That is safe, but the holder cannot attest while the chain fails to justify new epochs.
 func (s *Service) sourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.Allocation, slot int64) *int64 {
 	if s.cfg.JustifiedEpoch == nil {
 		return nil

@@ -15,9 +15,8 @@ var recentlySigned = wire.Reason{
 	Detail: "the remote signer used these keys in this epoch or the one before: wait, or request slashing protection",
 }
 
-// withheldKeystores returns why a request for keystores cannot succeed now, or nil if it can. It is called before a command
-// is proposed, so that a pod that is waiting for a signing pause to end takes no keys, causes no deposit and adds no log
-// entries.
+// withheldKeystores returns why a request for keystores cannot succeed now, or nil if it can. It runs before any command is
+// proposed. This way, a pod takes no keys, causes no deposit and adds no Raft log entries while signing is paused.
 func withheldKeystores(view *fsm.View, body allocationBody) *fsm.Refusal {
 	if body.Recipient == nil {
 		return nil

@@ -35,7 +35,8 @@ func AppendImport(plaintext []byte, pubkey [importPubkey]byte, secret []byte) ([
 	return append(append(plaintext, pubkey[:]...), secret...), nil
 }
 
-// ImportRecords reads what AppendImport wrote. The yielded secrets are not copies: they point into plaintext.
+// ImportRecords parses a plaintext that [AppendImport] built. It returns the number of keys, and an iterator over each
+// public key and its secret. The secrets are not copies: they point into plaintext.
 func ImportRecords(plaintext []byte) (n int, records iter.Seq2[[importPubkey]byte, []byte], err error) {
 	n = len(plaintext) / ImportRecord
 	if n == 0 || n > MaxImport || len(plaintext)%ImportRecord != 0 {

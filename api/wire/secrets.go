@@ -74,7 +74,7 @@ func (s AllocationSecrets) Encode() ([]byte, error) {
 	return b, nil
 }
 
-// DecodeSecrets reads what Encode wrote.
+// DecodeSecrets parses a plaintext that [AllocationSecrets.Encode] produced.
 func DecodeSecrets(plaintext []byte) (AllocationSecrets, error) {
 	var s AllocationSecrets
 	if err := json.Unmarshal(plaintext, &s); err != nil {

@@ -48,8 +48,9 @@ func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report,
 	return report, err
 }
 
-// unmatched returns the expected heads (sequence numbers and hashes) that caused err because no record of the cluster
-// matched them. Each is either a saved head, or the last record of a gapless run in the audit files.
+// unmatched returns the heads (sequence numbers and hashes) that made the verification fail with err. These heads were
+// expected in the cluster's audit log, but no record there matched them. Each was either saved by the user, or ends a run of
+// consecutive records in the audit files.
 func (w *walk) unmatched(err error) []audit.Head {
 	if broken, ok := errors.AsType[*audit.BrokenError](err); ok {
 		return slices.DeleteFunc(w.chain.Unseen(), func(h audit.Head) bool { return h.Seq != broken.Seq })
@@ -144,7 +145,8 @@ func (w *walk) end(page wire.AuditPage) error {
 	return nil
 }
 
-// conclude handles the expected heads that matched no record of the cluster. Each one results in an error or a note.
+// conclude reports the records that were expected in the cluster's audit log but not found there. Each one results in an
+// error or a note.
 func (w *walk) conclude(s *Shipped) error {
 	var errs []error
 	for _, h := range w.chain.Unseen() {

@@ -14,8 +14,8 @@ import (
 // ErrIncomplete is wrapped if records are missing from the files, but the records that are present are unchanged.
 var ErrIncomplete = errors.New("the audit files are incomplete")
 
-// fresh is how old a record may be and still be missing from the end of the audit files. Nodes write a record within a
-// second. The rest of the time allows for clock skew.
+// fresh is the grace period for a new record to appear in the audit files. Nodes write a record within a second. The rest of
+// the period allows for clock skew.
 const fresh = 5 * time.Second
 
 // Bounds say which records may be missing from the audit files.

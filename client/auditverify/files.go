@@ -30,7 +30,7 @@ func (f File) text() io.Reader {
 
 // Shipped is the verified content of audit files.
 type Shipped struct {
-	// history is the newest part of the files. The parts that restores have replaced are in the field replaced.
+	// history has the records of the current audit log. The field replaced has the earlier logs, which restores discarded.
 	history
 	replaced []replacedHistory
 	files    int
@@ -143,7 +143,7 @@ func (r *reader) record(rec audit.Record, begin bool) error {
 		// The files begin after the cluster's first record.
 		r.begin(audit.Head{Seq: rec.Seq - 1})
 	case begin && r.begun && rec.Seq == 1:
-		// A new node wrote this file.
+		// The sequence numbers start over because a new node wrote this file, so begin a new history.
 		r.replace(&audit.BrokenError{Seq: want, Why: "found record 1 instead"}, false)
 	case begin && rec.Seq > want:
 		r.gaps = append(r.gaps, audit.Gap{First: want, Last: rec.Seq - 1, Reason: "no file has these records"})

@@ -57,8 +57,8 @@ type replacedHistory struct {
 	announced bool
 }
 
-// checkReplaced checks that a restore record exists for each place where the sequence numbers start over. The record can be
-// in any later history, not only in the next one, because the log of an empty cluster may lie in between.
+// checkReplaced checks that a restore explains each place in the files where the sequence numbers start over. The restore's
+// record need not be in the history that follows directly, because the log of an empty cluster may lie in between.
 func (s *Shipped) checkReplaced() error {
 	next := &s.history
 	// restored is the nearest later history that contains a restore. It starts as the last history.
@@ -80,7 +80,8 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 	i := slices.IndexFunc(later.restores, func(r restore) bool { return !old.has(r.head()) })
 	if i < 0 {
 		if old.announced && len(later.restores) > 0 && later.has(old.runs[len(old.runs)-1].last) {
-			// A node with a new disk writes the restored history a second time.
+			// No new restore is needed to explain this case: a node that got a new disk wrote the restored history a second
+			// time.
 			return nil
 		}
 		return old.unexplained
@@ -97,8 +98,9 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 	return nil
 }
 
-// explainByRestore looks for the most recent restore that may have discarded the record of one of the heads, and mentions
-// that restore in the error. The result is still an error, because otherwise a restore could remove records unnoticed.
+// explainByRestore adds a hint to the error cause if a restore may have discarded a record that one of the heads identifies.
+// The hint names the most recent such restore. The result is still an error, because otherwise a restore could remove
+// records unnoticed.
 func explainByRestore(ctx context.Context, source Source, heads []audit.Head, cause error) error {
 	page, err := source.AuditPage(ctx, client.AuditFilter{Action: restoreAction}, 0)
 	if err != nil {

@@ -134,7 +134,7 @@ func candidatesFor(a *kit.App, cmd *cobra.Command, subject string, args []string
 	if completers[subject] == nil || cmd.Flags().Lookup("server") == nil {
 		return nil, nil
 	}
-	// During completion, cobra does not run the hooks of the command, which would call prepare.
+	// Call prepare here, because cobra does not run the command's hooks during completion.
 	if err := prepare(a, cmd); err != nil {
 		return nil, err
 	}

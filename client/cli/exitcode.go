@@ -111,7 +111,8 @@ func Run(ctx context.Context, root *cobra.Command) int {
 		}
 		stderr := root.ErrOrStderr()
 		if isService(cmd) {
-			// A service must exit even if nobody reads its output. Otherwise it would never be restarted.
+			// Write the error through a queue, so that a service exits even if nobody reads its output. A blocked service
+			// would never be restarted.
 			queue := logqueue.New(stderr, logqueue.Text(slog.LevelError))
 			defer queue.Flush()
 			stderr = queue

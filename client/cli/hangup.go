@@ -24,10 +24,10 @@ func isService(cmd *cobra.Command) bool {
 func handleHangups(ctx context.Context, service bool, interrupt func()) {
 	var terminals []*os.File
 	if service {
-		// SIGHUP may end the program that reads the log, such as tee. The resulting SIGPIPE must not end the service.
+		// Catch SIGPIPE, so that the service survives if SIGHUP ends the program that reads its log, such as tee.
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	} else if !signal.Ignored(syscall.SIGHUP) {
-		// A command that was started with SIGHUP ignored, as by nohup, keeps running after its terminal is closed.
+		// Watch the terminals only if SIGHUP is not ignored. A command started by nohup must outlive its terminal.
 		terminals = slices.DeleteFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, func(f *os.File) bool { return !kit.IsTerminal(f) })
 	}
 	hangups := make(chan os.Signal, 1)

@@ -99,8 +99,8 @@ func addConventions(a *kit.App, parent *cobra.Command) {
 	}
 }
 
-// prepare runs after the flags are parsed. It sets flags from environment variables, and supports scripts that still use
-// --context in the sense of --kube-context.
+// prepare sets flags from environment variables, after the command line is parsed. It also supports scripts that pass a
+// kubeconfig's context as --context instead of --kube-context.
 func prepare(a *kit.App, cmd *cobra.Command) error {
 	if err := kit.BindEnv(cmd, a.LookupEnv); err != nil {
 		return err

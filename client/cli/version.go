@@ -5,8 +5,8 @@ import "runtime/debug"
 // revisionDigits is the length of an abbreviated commit hash, as in Go's pseudo-versions.
 const revisionDigits = 12
 
-// ProgramVersion returns stamped, which is the version that the linker may have set (-ldflags "-X main.version=…"). If
-// stamped is empty, it returns the version from Go's build information.
+// ProgramVersion returns the program's version. It prefers stamped, the version set by the linker (-ldflags "-X
+// main.version=…"). If stamped is empty, it uses Go's build information.
 func ProgramVersion(stamped string) string {
 	if stamped != "" {
 		return stamped

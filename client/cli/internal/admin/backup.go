@@ -54,7 +54,8 @@ places. Names, counts and public keys are readable in the file.
 }
 
 func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
-	// --output names a file here, but a format in list commands. KEYSTEWARD_OUTPUT may have been set for those commands.
+	// Reject a file name that looks like an output format, such as "json". In list commands --output selects a format, and
+	// KEYSTEWARD_OUTPUT may have been set for those commands.
 	isFormat := slices.Contains(kit.Outputs, f.out) ||
 		!kit.OnCommandLine(cmd, "output") && (f.out == kit.OutputWide || f.out == kit.OutputName)
 	if isFormat && !cmd.Flags().Changed("out") {

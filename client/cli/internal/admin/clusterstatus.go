@@ -170,7 +170,7 @@ func (s clusterState) state(node wire.Node) string {
 	add("unreachable", node.Silent)
 	add("no-answer", !answered && !node.Silent && node.Lag < 0 && node.AgeMs == 0)
 	add(NodeSealed, node.Sealed || failed[NodeUnsealed] != "")
-	// The disk check has several causes, which only its detail tells apart.
+	// Match the detail text, because nothing else says why the disk check failed.
 	add("disk-full", node.LowDisk || strings.Contains(failed[diskCheck], "nearly full"))
 	add("disk-hangs", strings.Contains(failed[diskCheck], " hangs: "))
 	add("lagging", node.Lag > laggingEntries)

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/client/kubefile"
 )
 
-// kubernetesFlags have no variables, because KEYSTEWARD_KUBERNETES and KEYSTEWARD_NAMESPACE mean other things.
+// kubernetesFlags are the flags of "login --kubernetes". They cannot be set by environment variables, because
+// KEYSTEWARD_KUBERNETES and KEYSTEWARD_NAMESPACE have other meanings in other commands.
 var kubernetesFlags = []string{"kubernetes", "namespace", "release", "kubeconfig", kit.FlagKubeContext}
 
 func (f *loginFlags) addKubernetesFlags(cmd *cobra.Command) {
@@ -39,14 +40,16 @@ func (f *loginFlags) checkKubernetesFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// kubernetesTarget is [loginFlags.target] for --kubernetes. It saves the name of the kubeconfig's context, so that later commands
-// reach the same cluster after kubectl has switched to another one.
+// kubernetesTarget finds the servers through the Kubernetes API, sets f.Servers, and returns the name under which login
+// saves them. It also records the kubeconfig's context, so that later commands reach the same cluster after kubectl has
+// switched contexts.
 func (f *loginFlags) kubernetesTarget(cmd *cobra.Command, a *kit.App, file *contexts.File, name string) (_ string, err error) {
 	name = cmp.Or(name, f.release.Release)
 	if err := contexts.CheckName(name); err != nil {
 		return "", kit.UsageError(err)
 	}
-	// Credentials in variables belong to the servers in variables, which may be another cluster's.
+	// Ignore credential files that come from environment variables. They belong to the servers in KEYSTEWARD_SERVER, which
+	// may be a different cluster.
 	for flag, value := range f.Files() {
 		if !kit.OnCommandLine(cmd, flag) {
 			*value = ""

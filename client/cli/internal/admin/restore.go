@@ -31,7 +31,8 @@ func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *clie
 	return l.Print(cmd.OutOrStdout(), r, func(g *kit.Grid) {
 		restoreNotes(g, r)
 		if r.Open && len(r.Missing) == 0 {
-			// "cluster status" does not print this advice, because the answer that it gets does not include the beacon node's check.
+			// This advice is not part of restoreNotes, which "cluster status" also uses. That command cannot tell whether
+			// the restore is ready to confirm, because its data lacks the check on the beacon chain.
 			g.Note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists, " +
 				"then run keysteward restore confirm --validators-stopped")
 		}
@@ -160,10 +161,11 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	return nil
 }
 
-// restorePoll is how often --wait asks what is missing.
+// restorePoll is how often "restore confirm --wait" checks whether the restore can be confirmed.
 const restorePoll = time.Second
 
-// confirm sends the confirmation. With --wait it first waits until nothing is missing, because each refusal is an audit record.
+// confirm confirms the restore. With --wait it first polls the restore's status until all preconditions are met. It does not
+// simply retry the confirmation, because each refused attempt would add an audit record.
 func (f *restoreConfirmFlags) confirm(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, word wire.RestoreWord) error {
 	line := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
 	defer line.End()
@@ -176,7 +178,8 @@ func (f *restoreConfirmFlags) confirm(ctx context.Context, cmd *cobra.Command, a
 		if len(missing) == 0 {
 			break
 		}
-		// A validator that still runs disproves the operator's word. A later pause of that validator must not confirm the restore.
+		// Fail at once if the chain shows that keys still sign, because --validators-stopped is then untrue. If the command
+		// kept waiting, a temporary outage of that validator could let it confirm the restore.
 		if i := slices.IndexFunc(missing, func(m wire.RestoreMissing) bool { return m.KeysActive }); i >= 0 {
 			return fmt.Errorf("the restore is not confirmed: %s", missing[i].Detail)
 		}

@@ -22,7 +22,7 @@ func countsText(n wire.DutyCounts) string {
 	return text
 }
 
-// periodText says which period the totals cover. Servers of version 9b7ab5f5 do not report its start.
+// periodText describes the period that the duty counts cover. Older servers do not report when the period starts.
 func periodText(d wire.ChainDuties) string {
 	text := fmt.Sprintf("within 24 hours, up to epoch %d", d.Epoch)
 	if !d.Since.IsZero() {
@@ -75,7 +75,8 @@ func (v *statusView) chainDuties() {
 	someOf(v, "Upcoming", d.Upcoming, proposal("proposes in"))
 }
 
-// confirmations prints what each member's beacon nodes last said. It adds their checkpoints if they differ, or with --output wide.
+// confirmations prints the last known state of the beacon nodes that each member uses to confirm attestations. It also
+// prints their source and target checkpoints if a beacon node disagrees, or with --output wide.
 func (v *statusView) confirmations() {
 	label := "Confirm"
 	var details []string

@@ -133,7 +133,8 @@ func (v *statusView) pools() {
 	}
 }
 
-// podsOfPool counts the pods that hold copies, and then those that have failed or are silent.
+// podsOfPool summarizes the pods of a shared pool, as in "3 pods, 1 failed". The first number counts the pods that serve
+// keys, which are those in the states ready and leaving.
 func podsOfPool(pods []wire.PoolPod) string {
 	states := map[string]int{}
 	for _, p := range pods {

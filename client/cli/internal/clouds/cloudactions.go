@@ -130,8 +130,8 @@ func awaitCloud(
 	return status, nil
 }
 
-// isSettled reports whether there is nothing left to wait for. A cloud is not settled while it is still being removed from a
-// cluster that it no longer references, unless that removal reports a problem. s.State does not cover such a removal,
+// isSettled reports whether an action on a logical cloud has finished. This includes removing the cloud from clusters that
+// it no longer references, unless a removal reports a problem. s.State alone is not enough: it ignores such removals,
 // because the cluster may be permanently lost.
 func isSettled(s wire.LogicalCloudStatus) bool {
 	if s.State == wire.CloudStateInstantiated {

@@ -137,7 +137,7 @@ type applyRun struct {
 	failed error
 }
 
-// start shows a plan and reports whether it was applied.
+// start prints a plan and applies it, unless this is a dry run. It reports whether the plan was applied successfully.
 func (r *applyRun) start(ctx context.Context, plan *cloudfile.Plan) bool {
 	r.plans = append(r.plans, plan)
 	switch {
@@ -165,9 +165,8 @@ func (r *applyRun) succeeded(plan *cloudfile.Plan, err error) bool {
 	return err == nil
 }
 
-// pruneOthers deletes the clouds that are not defined in any file, but belong to the same projects as the defined ones. It
-// deletes nothing after a failure, because the cloud that failed may have been meant to replace a cloud that would be
-// deleted.
+// pruneOthers implements --prune --all. In the projects that the files name, it deletes every logical cloud that no file
+// defines. It deletes nothing after a failure, because the cloud that failed may be the replacement for one of those clouds.
 func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *client.Client, clouds []*cloudfile.Cloud) {
 	if !r.flags.all || r.failed != nil {
 		return

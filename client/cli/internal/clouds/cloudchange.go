@@ -15,8 +15,9 @@ import (
 // the change to the Kubernetes clusters.
 type cloudChange struct{ planned, update bool }
 
-// addTo adds the flag --update if planned is true. planned means that the change reaches the Kubernetes clusters only when
-// the cloud is updated. The first two arguments of such a command must be the project and the cloud.
+// addTo adds the flag --update to cmd if planned is true. Pass true for a command whose change is only stored, and needs an
+// update of the cloud to reach the Kubernetes clusters. The first two arguments of such a command must be the project and
+// the cloud.
 func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	f.planned = planned
 	if planned {

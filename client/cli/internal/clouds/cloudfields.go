@@ -45,7 +45,8 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	kit.Complete(cmd, "cluster-role", "view", "edit", "admin")
 }
 
-// repeatedText is a repeatable flag. Its type is reported as "string", because released versions took a single value.
+// repeatedText is a flag that can be repeated to give several values. It reports its type as "string" to stay compatible
+// with releases in which the flag took a single value.
 type repeatedText struct{ values *[]string }
 
 func (r repeatedText) String() string { return strings.Join(*r.values, ",") }

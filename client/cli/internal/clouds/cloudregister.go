@@ -79,7 +79,7 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 	return cmd
 }
 
-// read flattens the kubeconfig and checks it as the servers do.
+// read loads the file of --kubeconfig, and embeds the files that it refers to. It validates the result as the servers do.
 func (f *registerFlags) read() (flat []byte, cluster kubeconfig.Cluster, err error) {
 	path := f.kubeconfig
 	if path == "-" {
