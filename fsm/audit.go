@@ -15,8 +15,8 @@ import (
 // AuditKept is the number of audit records that the state keeps, unless Meta sets another number.
 const AuditKept = 100_000
 
-// auditedVersion is the first command version whose audit records follow [audit.Version]. When an older log entry is
-// replayed, it must produce exactly the same audit records as it did originally.
+// auditedVersion is the first command version that writes audit records in the current format, [audit.Version]. Older
+// commands keep the old format, because replaying a log entry must produce exactly the same records as it did originally.
 const auditedVersion = 2
 
 // audited reports whether the current command writes audit records of the current format.
@@ -34,7 +34,7 @@ func (w *entryTxn) record(action, object, detail string) {
 	})
 }
 
-// plainCaller returns a copy of the caller with only the fields that records of [audit.VersionPlain] cover.
+// plainCaller returns a copy of the caller with only the fields of the old audit format, [audit.VersionPlain].
 func plainCaller(c *fsmpb.Caller) *fsmpb.Caller {
 	if c == nil {
 		return nil
@@ -215,8 +215,8 @@ func auditHead(txn *memdb.Txn, m *fsmpb.Meta) audit.Head {
 // AuditBy returns the record with the sequence number, or nil if it is not kept.
 func (v *View) AuditBy(seq uint64) *fsmpb.Audit { return auditLogOf(v.txn).by(seq) }
 
-// AuditRecords is like [View.Audit], but converts each record with [AuditRecord]. Consecutive records may share one Caller
-// map, so do not modify that map.
+// AuditRecords iterates over the audit records, starting at the given sequence number, and converts each to an
+// [audit.Record]. Consecutive records may share one Caller map, so do not modify that map.
 func (v *View) AuditRecords(from uint64) iter.Seq[audit.Record] {
 	return func(yield func(audit.Record) bool) {
 		var of *fsmpb.Caller
@@ -285,7 +285,7 @@ func (w *entryTxn) changeAuditLog() *auditLog {
 	return w.auditLog
 }
 
-// from returns the records from a sequence number on.
+// from returns the records whose sequence number is at least seq.
 func (l auditLog) from(seq uint64) []*fsmpb.Audit {
 	at, _ := slices.BinarySearchFunc(l.records, seq, func(a *fsmpb.Audit, seq uint64) int { return cmp.Compare(a.GetSeq(), seq) })
 	return l.records[at:]
@@ -296,7 +296,7 @@ func (l auditLog) by(seq uint64) *fsmpb.Audit {
 	if len(l.records) == 0 {
 		return nil
 	}
-	// Numbers are consecutive, unless the state is damaged.
+	// Try a direct lookup first, because sequence numbers are consecutive unless the state is damaged.
 	if at := seq - l.records[0].GetSeq(); at < uint64(len(l.records)) && l.records[at].GetSeq() == seq {
 		return l.records[at]
 	}

@@ -85,7 +85,8 @@ func sameCaller(a, b *fsmpb.Caller) bool {
 	return a.GetName() == b.GetName() && a.GetMethod() == b.GetMethod() && a.GetCredential() == b.GetCredential()
 }
 
-// mayRecordRefusal takes one token from a bucket that refills with cluster time, and reports whether there was one.
+// mayRecordRefusal reports whether the rate limit allows one more audit record of a refusal, and if so counts that record.
+// The limit is a token bucket that refills as cluster time advances.
 func (w *entryTxn) mayRecordRefusal() bool {
 	since := w.meta.GetClusterTimeMs() - w.meta.GetAuditRefusalsAtMs()
 	refilled := since / refusalEveryMS

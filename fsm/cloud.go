@@ -89,8 +89,8 @@ func (w *entryTxn) nextGeneration() uint64 {
 // rotated.
 func NextGeneration(m *fsmpb.Meta) uint64 { return m.GetGeneration() + perGeneration }
 
-// perGeneration is how far the counter advances when a cloud starts a new generation. One number becomes the plan's
-// revision, and the other becomes the generation.
+// perGeneration is how many numbers a logical cloud takes from the counter Meta.Generation when it is instantiated or has its
+// key rotated. The first becomes the revision of the cloud's plan, and the second becomes the cloud's generation.
 const perGeneration = 2
 
 // actOnCloud starts an operator's action on a cloud. The result is the resulting [*fsmpb.LogicalCloud].
@@ -130,7 +130,7 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	w.record("cloud."+actionTexts[a.GetAction()], objectPath(o),
 		fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))
 	if k := a.GetKey(); k != nil && k.GetProject() == a.GetProject() && k.GetCloud() == a.GetCloud() {
-		// If the key is refused, the controller generates another one.
+		// A refusal of the cloud's new private key is ignored, because the controller then generates another one.
 		_ = w.installCloudKey(k)
 	}
 	return Result{Value: w.cloud(a.GetProject(), a.GetCloud()).GetCloud()}
@@ -150,8 +150,8 @@ func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// stop marks a pending action as failed, so that a cloud can be deleted although one of its Kubernetes clusters is
-// unreachable. The leader keeps retrying the action until the cloud is deleted.
+// stop marks a logical cloud's unfinished instantiation or termination as failed. This allows the cloud to be deleted even if
+// one of its Kubernetes clusters is unreachable. The leader keeps retrying the action until the cloud is deleted.
 func (w *entryTxn) stop(c *fsmpb.LogicalCloud) *Refusal {
 	switch past := c.GetActions(); {
 	case len(past) > 0 && past[len(past)-1].GetAction() == actionTexts[fsmpb.ActOnCloud_ACTION_STOP]:
@@ -316,8 +316,8 @@ func PlannedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	return s
 }
 
-// planWithSettings returns a copy of the cloud's plan with the settings stored in it. Later edits of the cloud then do not
-// affect the plan.
+// planWithSettings returns a copy of the cloud's plan with its Settings field filled in by [PlannedSettings]. Later edits of
+// the cloud then do not affect the plan.
 func planWithSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudPlan {
 	p := planWithRevision(c.GetPlan(), c.GetPlan().GetRevision())
 	p.Settings = PlannedSettings(c)

@@ -18,8 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// Locate returns the first of the files that has a context, as an absolute path, and that context's name. An empty context means
-// the current one of the first file that sets one, as for kubectl.
+// Locate finds the first file in paths that defines the given context. It returns the file's absolute path and the context's
+// name. As with kubectl, an empty context means the current-context of the first file that sets one.
 func Locate(paths []string, context string) (path, name string, err error) {
 	fileOf := map[string]string{}
 	for _, path := range paths {
@@ -46,7 +46,8 @@ func Locate(paths []string, context string) (path, name string, err error) {
 	return path, context, err
 }
 
-// ClientConfig returns the configuration of a REST client for the result of [Flatten], which may run an exec plugin.
+// ClientConfig builds a REST client configuration from a kubeconfig that [Flatten] returned. If the kubeconfig names an exec
+// plugin, the client runs it.
 func ClientConfig(flat []byte) (*rest.Config, error) {
 	file, err := kubeconfig.Load(flat)
 	if err != nil {

@@ -7,9 +7,10 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// WithFullNames renames the contexts, clusters and users of a received kubeconfig to USER@REFERENCE/PROJECT/CLOUD. If
-// KUBECONFIG lists several files, kubectl uses the first entry with each name. Equal names would therefore hide a cloud, or
-// send its credential to another cluster. The context also stays available under its short name, USER@REFERENCE.
+// WithFullNames renames the contexts, clusters and users of a received kubeconfig to USER@REFERENCE/PROJECT/CLOUD. The names
+// must be unique because kubectl uses the first entry with each name when KUBECONFIG lists several files. A duplicate would
+// hide a logical cloud, or send its credential to another cluster. Each context also stays available under its short name,
+// USER@REFERENCE.
 func WithFullNames(text []byte, origin Origin) ([]byte, error) {
 	list, err := entries(text, Options{Origin: origin})
 	if err != nil {

@@ -42,8 +42,8 @@ type Merged struct {
 	Contexts []string
 	// Files are the changed files.
 	Files []string
-	// Taken lists the short context names that unrelated entries already use. Contexts lists the affected contexts by their
-	// full names.
+	// Taken lists the short context names that were not added, because unrelated entries already use them. The affected
+	// contexts appear in the Contexts field under their full names.
 	Taken []string
 }
 
@@ -107,7 +107,7 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 	return merged, err
 }
 
-// entry is a context with its cluster and user, which have the same name.
+// entry is a kubeconfig context together with its cluster and its user. All three have the same name.
 type entry struct {
 	name    string
 	origin  Origin

@@ -16,7 +16,7 @@ type Origin struct {
 	// Project and Cloud name the logical cloud.
 	Project string `json:"project"`
 	Cloud   string `json:"cloud"`
-	// Reference is the cluster reference. [Merge] sets it.
+	// Reference is the name by which the logical cloud refers to the entry's Kubernetes cluster. [Merge] sets it.
 	Reference string `json:"reference"`
 }
 

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// [Config.Renew] returns these errors. Any other error from it does not mean that the pod has lost its keys.
+// [Config.Renew] returns these errors. Only ErrLost means that the pod has lost its keys.
 var (
 	// ErrLost means that the pod lost its keys.
 	ErrLost = errors.New("the pod lost its keys: delete the pod")
@@ -63,7 +63,7 @@ type Deadline struct {
 
 func (d Deadline) plus(more time.Duration) Deadline { return Deadline{d.Boot + more, d.Wall.Add(more)} }
 
-// left returns the time until the deadline, by the clock that is closer to it.
+// left returns the time from now until the deadline. If the two clocks disagree, it returns the shorter time.
 func (d Deadline) left(now Deadline) time.Duration {
 	return min(d.Boot-now.Boot, d.Wall.Sub(now.Wall))
 }
@@ -153,8 +153,8 @@ func (k *Keeper) Status() (state State, left time.Duration, detail string) {
 	return state, left, detail
 }
 
-// current returns the state at this moment. A deadline still applies after the servers have disabled leases, because the
-// lease continues in the cluster's state.
+// current returns k.state, or Over if the deadline has passed. The deadline applies even after the servers have disabled
+// leases, because the cluster still has the pod's lease on record.
 func (k *Keeper) current() State {
 	switch k.state {
 	case Held, Powerless, Off:

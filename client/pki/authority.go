@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// backdated is how long before its creation a certificate becomes valid. It allows for clocks that are behind.
+// backdated is how far in the past a new certificate's validity begins, so that hosts with a slow clock accept it.
 const backdated = time.Hour
 
 // ErrAuthority is wrapped by errors about an unusable CA.

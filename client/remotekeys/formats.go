@@ -65,8 +65,8 @@ var (
 	lodestar     = options{"externalSigner.url", "externalSigner.pubkeys"}
 )
 
-// encode sets the two options in the configuration file. It keeps all unrelated options, because these clients read only one
-// configuration file.
+// encode returns the client's configuration file with the signer's URL and the public keys set. It keeps all unrelated
+// options, because Teku, Prysm and Lodestar read only one configuration file.
 func (o options) encode(dir, url string, keys []validator.PublicKey) (map[string][]byte, error) {
 	file, err := clientconfig.Read(filepath.Join(dir, configFile), yaml.MappingNode)
 	if err != nil {

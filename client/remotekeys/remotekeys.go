@@ -3,8 +3,8 @@
 // The folder must not contain keystores. A volume can outlive its pod, and a validator client would sign with those
 // keystores although another pod may hold the keys by now.
 //
-// Files are replaced atomically, and writing the same keys again gives the same files. All other keys are removed from the
-// files. Any other settings that the operator or the client has made in them are kept.
+// Files are replaced atomically, and writing the same keys again gives the same files. Keys that are not passed to [Write]
+// are removed from the files. Settings that the operator or the client has added to the files are kept.
 package remotekeys
 
 import (
@@ -27,8 +27,8 @@ var ErrKeystores = errors.New("the folder has keystores")
 // configFile is the configuration file for clients that take the list of keys as an option.
 const configFile = clientconfig.RemoteSignerFile
 
-// encoders has a function for each layout. The function returns the content of the layout's files, keyed by their paths
-// relative to dir. It reads the existing files to keep their settings.
+// encoders has a function for each validator client's folder layout. The function returns the content of the files to write,
+// keyed by their paths relative to dir. It reads the existing files to keep their settings.
 var encoders = map[keystore.Layout]func(dir, url string, keys []validator.PublicKey) (map[string][]byte, error){
 	keystore.Lighthouse: lighthouse,
 	keystore.Nimbus:     nimbus,

@@ -79,8 +79,8 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m summa
 	if first {
 		l = &lane{busy: 1}
 		b.lanes[m] = l
-		// Requests that have arrived together with this one get a chance to join it. A timer would delay a client that asks for
-		// one signature after the other.
+		// Yield the processor, so that requests that arrived at the same time can form a batch with this one. Waiting on a
+		// timer instead would slow down a client that sends its requests one after the other.
 		b.mu.Unlock()
 		runtime.Gosched()
 		b.mu.Lock()

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// bulkAtOnce is how many selection proofs, and how many registrations, the proxy passes to the nodes at a time. A client
-	// can ask for thousands at once, and a node that merely reads them all would be late with that client's block.
+	// bulkAtOnce limits the concurrent requests to the nodes, separately for selection proofs and for registrations. A client
+	// can send thousands at once, and just reading them all would delay a node in signing that client's block.
 	bulkAtOnce = 8
-	// bulkWait limits how long such a request waits in the proxy.
+	// bulkWait limits how long a selection proof or a registration waits in the proxy for its turn.
 	bulkWait = time.Minute
 )
 
-// bulkLimits has a limit for each type of message that clients request by the thousand. The types do not share one, so that
-// no selection proof waits behind registrations.
+// bulkLimits has a concurrency limit for each type of message that clients request by the thousand. The limits are separate,
+// so that no selection proof waits behind registrations.
 type bulkLimits map[string]*semaphore.Weighted
 
 func newBulkLimits() bulkLimits {

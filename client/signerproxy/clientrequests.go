@@ -11,8 +11,8 @@ import (
 
 // clientRequest describes a request of the validator client after the cluster has answered it.
 type clientRequest struct {
-	// key is in lower case and starts with 0x, and kind is the type of the signing request in upper case. Both are empty
-	// for a request for the public keys.
+	// key is the public key, in lower case with 0x. kind is the type of the signing request, in upper case. Both are empty if
+	// the client asked for its list of public keys.
 	key, kind string
 	// slot is set for attestations and selection proofs.
 	slot int64

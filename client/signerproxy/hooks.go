@@ -17,9 +17,9 @@ const LeavePath = "/keysteward/v1/leave"
 // the same time, so the request can arrive before the proxy is told to leave.
 const hookGap = 10 * time.Second
 
-// Health returns the handler for probes and hooks. It changes nothing, so it is safe to serve on the pod's address. GET
-// /readyz reports whether the validator client is working with its assigned keys. If the pod is leaving, GET /covered
-// responds once the client may stop, as [LeavePath] does. GET /metrics has the metrics for Prometheus.
+// Health returns the handler for probes and hooks. Its endpoints are read-only, so they are safe to serve on the pod's
+// address. GET /readyz reports whether the validator client is working with its assigned keys. While the pod is leaving its
+// pool, GET /covered blocks until the client may stop. GET /metrics serves the metrics for Prometheus.
 func (p *Proxy) Health() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", p.metrics.handler)

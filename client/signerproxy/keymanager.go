@@ -26,7 +26,8 @@ const (
 // keymanager is the standard keymanager API of a validator client. If the client answers with an error status, the methods
 // return a *statusError.
 type keymanager interface {
-	// list returns the client's remote keys in any order, in lower case. Neither side changes the slice afterwards.
+	// list returns the client's remote keys in any order, in lower case. Neither the caller nor the implementation may change
+	// the returned slice.
 	list(ctx context.Context) ([]remoteKey, error)
 	// add and remove fail unless they succeed for every key.
 	add(ctx context.Context, keys []string) error
@@ -94,7 +95,7 @@ func httpURL(what, text string) (*url.URL, error) {
 	return u, nil
 }
 
-// list ignores the field readonly, which Prysm sets for all keys.
+// list returns all remote keys of the client. It ignores their "readonly" flag, because Prysm sets it for every key.
 func (k *httpKeymanager) list(ctx context.Context) ([]remoteKey, error) {
 	var answer struct{ Data []remoteKey }
 	if err := k.call(ctx, http.MethodGet, remoteKeysPath, nil, &answer); err != nil {
@@ -198,10 +199,11 @@ func (k *httpKeymanager) call(ctx context.Context, method, path string, body, an
 	switch status := response.StatusCode; {
 	case err != nil:
 	case status >= http.StatusMultipleChoices:
-		// The reason is shown at /readyz, and a client may quote the token in it.
+		// Redact the token, because a client may quote it in its answer, and /readyz shows that answer.
 		reason := strings.ReplaceAll(strings.Join(strings.Fields(reasonIn(text)), " "), string(token), token.String())
 		err = &statusError{status, cmp.Or(reason, http.StatusText(status))}
-		// For settings, these statuses also mean that the client's own file has the value.
+		// Add the hint about the token only for remoteKeysPath. For a setting such as the fee recipient, 401 and 403 can also
+		// mean that the client's own configuration file sets the value.
 		if path == remoteKeysPath && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
 			err = fmt.Errorf("%w (if the client refuses the keymanager token in %s, give its own file as --keymanager-token-file)",
 				err, k.tokenFile)

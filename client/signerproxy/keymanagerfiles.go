@@ -57,9 +57,10 @@ func trustOnly(file, host string) (*tls.Config, error) {
 	}, nil
 }
 
-// verifyChain accepts a certificate that is itself in the file, whatever its names and dates are: a self-signed one from
-// keytool, as Teku uses, has no host name by default and expires after 90 days. Any other certificate must be valid for the
-// host, and be issued by a CA in the file.
+// verifyChain checks a server's certificate chain against the trusted certificates in file. The server's certificate must be
+// valid for host and issued by a CA in the file, or else be in the file itself. In the second case its names and dates are
+// ignored, because Teku uses a self-signed certificate from keytool, which by default has no host name and expires after 90
+// days.
 func verifyChain(chain []*x509.Certificate, file, host string) error {
 	trusted, err := readCertificates(file)
 	if err != nil {

@@ -32,8 +32,9 @@ type loader struct {
 	listed  []remoteKey
 	own     []string
 	foreign map[string]string
-	// delaysImports is true if the client has not listed a key that it accepted. Teku does that for two epochs with
-	// doppelganger detection, which would also reject a key that is imported again. Pods of a pool cannot use that detection.
+	// delaysImports turns off importAgain. It is set when the client accepts a key but does not list it, as Teku does for two
+	// epochs if doppelganger detection is on. That detection would reject a key that is imported again. The field stays false
+	// for a pod in a shared pool, because such a pod cannot use doppelganger detection.
 	delaysImports              bool
 	removeFault, reimportFault fault
 }
@@ -53,8 +54,8 @@ func (l *loader) run(ctx context.Context) {
 	}
 }
 
-// round compares the client's keys with the share once. It reports whether it changed something, in which case the next
-// round should follow at once.
+// round makes one pass at bringing the client's keys in line with the pod's assigned keys. It reports whether it changed
+// something, in which case the next round should follow at once.
 func (l *loader) round(ctx context.Context) bool {
 	changed, err := l.load(ctx)
 	if ctx.Err() != nil {
@@ -127,7 +128,7 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 	if missing := without(share.Keys, l.own); len(missing) > 0 {
 		addErr = l.add(ctx, missing)
 		changed = true
-		// Even after a failure, the client can have some of the keys, and signs with them.
+		// Track the keys even if add failed, because the client may have accepted some of them and will sign with those.
 		l.settings.track(l.own, share.Keys)
 	}
 	configured, err := l.settings.configure(ctx, share)
@@ -176,8 +177,8 @@ func (l *loader) add(ctx context.Context, keys []string) error {
 	return nil
 }
 
-// remove removes keys in small batches, until the share changes. It continues after a failure, so that keys that cannot be
-// removed do not block the others, and returns the first error.
+// remove removes keys from the client in small batches. It stops after one slot, or when the pod's assigned keys change. It
+// continues after a failure, so that keys that cannot be removed do not block the others, and returns the first error.
 func (l *loader) remove(ctx context.Context, keys []string, shareVersion string) (err error) {
 	deadline := time.Now().Add(l.slot())
 	for batch := range slices.Chunk(keys, maxKeysPerRemoval) {
@@ -189,7 +190,8 @@ func (l *loader) remove(ctx context.Context, keys []string, shareVersion string)
 	return err
 }
 
-// mayRemove reports whether the share with this version is known to be the pod's current share.
+// mayRemove reports whether it is safe to remove unassigned keys from the client. It is safe only if shareVersion is known to
+// be the current version of the pod's list of assigned keys.
 func (l *loader) mayRemove(shareVersion string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

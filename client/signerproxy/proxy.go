@@ -40,8 +40,8 @@ const (
 	maxAnswer = 16 << 20
 	// totalTime bounds a request with all of its attempts. It is shorter than Nimbus's own timeout of 3 s.
 	totalTime = 2500 * time.Millisecond
-	// tryTime is how long a request waits before it goes to all nodes. It is longer than most elections, because asking another
-	// node does not help while all nodes wait for a new leader.
+	// tryTime is how long the proxy waits for an answer before it sends the request to all remaining nodes. It is longer than
+	// most elections, because asking another node does not help while all nodes wait for a new leader.
 	tryTime = time.Second
 	// dialTime bounds connecting to a node, and the TLS handshake.
 	dialTime = 500 * time.Millisecond
@@ -65,7 +65,7 @@ type Config struct {
 	// Namespace and Pod are optional. They distinguish pods that have the same UID.
 	Namespace, Pod string
 	Logger         *slog.Logger
-	// Share is nil if the client's keys are fixed.
+	// Share makes the proxy manage which keys the validator client has. It is nil if the client's keys are fixed.
 	Share *ShareConfig
 }
 

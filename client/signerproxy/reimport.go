@@ -9,17 +9,20 @@ import (
 // tekuAgent begins the User-Agent of Teku's signing requests. It is Java's default, and Teku is the only client in Java.
 const tekuAgent = "Java-http-client/"
 
-// reimport schedules the second import that Teku needs.
+// reimport schedules a workaround that makes Teku perform the sync committee duties of newly imported keys.
 //
-// At an import, Teku recalculates the duties of the keys whose validator indexes it knows. It looks up new indexes only in
-// slot 1 of each epoch. So it does not schedule a new key's sync committee duty until there is another import, or the next
-// sync committee period. The proxy therefore removes one key and adds it again, once Teku has looked up the indexes.
+// Whenever a key is imported, Teku recalculates the duties of all keys whose validator indexes it knows. But it looks up the
+// indexes of new keys only in slot 1 of each epoch. A new key therefore gets no sync committee duty until the next import or
+// the next sync committee period. To force a second import, the proxy waits for the lookup, and then removes one key and adds
+// it again.
 //
-// Other clients must be spared: Lodestar takes epochs to use the key again, and can drop the sync duties of its other keys.
+// The workaround must not be used on other clients. Lodestar would take epochs to use the key again, and could drop the sync
+// committee duties of its other keys.
 type reimport struct {
 	// imported is the time of the last import. It is zero if no second import is needed.
 	imported time.Time
-	// key is the key that was chosen, or empty. It has no attestation to sign between from and until.
+	// key is the key to remove and add again, or empty if none is chosen yet. The fields from and until bound the period in
+	// which that is safe, because the key has no attestation to sign.
 	key         string
 	from, until time.Time
 	// lastSync is the time of each loaded key's last sync message.
@@ -32,7 +35,8 @@ func (r *reimport) schedule() {
 	r.key = ""
 }
 
-// observe chooses a key from Teku's requests: one whose attestation of this epoch was just signed.
+// observe examines a request from Teku to choose the key to remove and add again. It chooses a key that has just attested,
+// because that key has no further attestation in this epoch.
 func (r *reimport) observe(request clientRequest, slot time.Duration, slotsPerEpoch int64) {
 	now := time.Now()
 	if request.kind == syncMessageType {
@@ -42,13 +46,14 @@ func (r *reimport) observe(request clientRequest, slot time.Duration, slotsPerEp
 	if request.kind != attestationType || !request.served || r.imported.IsZero() || chosen || r.syncs(request.key, slot) {
 		return
 	}
-	// The import must precede the last epoch that has reached its slot 3.
+	// Go on only if Teku has looked up the new validator indexes, which it does in slot 1 of each epoch. The lookup counts as
+	// done once an epoch that began after the import has reached slot 3.
 	slotsSince := (request.slot-3+slotsPerEpoch)%slotsPerEpoch + 3
 	if !r.imported.Before(now.Add(-time.Duration(slotsSince) * slot)) {
 		return
 	}
 	r.key = request.key
-	// Half a slot later, the other keys have attested too, and the next block is not due yet.
+	// Wait half a slot. By then the other keys have attested too, and the next block is not due yet.
 	r.from = now.Add(slot / 2)
 	r.until = now.Add(time.Duration(slotsPerEpoch-request.slot%slotsPerEpoch) * slot)
 }
@@ -73,8 +78,9 @@ func (r *reimport) take(slot time.Duration) string {
 	return key
 }
 
-// importAgain does Teku's second import if it is due. It does not list the keys in between, so the cluster never learns that
-// one was missing. If only the removal works, the next round adds the key as it adds any other.
+// importAgain removes one key from Teku and adds it again, if that workaround is due (see reimport). It does not list the
+// client's keys between the two steps, so the key is never reported to the cluster as missing. If adding fails, the next
+// round adds the key like any other missing key.
 func (l *loader) importAgain(ctx context.Context) (tried bool) {
 	slot := l.slot()
 	l.mu.Lock()

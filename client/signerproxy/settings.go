@@ -21,7 +21,7 @@ const (
 	maxRetryRounds = 64
 )
 
-// setting is something that a client stores for each key.
+// setting names a value that a validator client stores for each key.
 type setting int
 
 const (
@@ -52,24 +52,26 @@ func (s setting) equal(client, pool string) bool {
 	return strings.TrimSpace(strings.TrimRight(client, "\x00")) == strings.TrimSpace(pool)
 }
 
-// configurer keeps the settings of the client's keys equal to the pool's. It reads a value before it writes one, because
-// most clients save the settings of all keys at each write, and some refuse to write what their own file already sets.
+// configurer applies the pool's fee recipient, gas limit and graffiti to the client's keys. It reads each value first, to
+// avoid needless writes. Most clients save the settings of all keys at each write, and some refuse to write a value that
+// their own configuration file sets.
 type configurer struct {
 	*sharer
 
-	// keys lists the keys of the share that the client has, in sorted order.
+	// keys lists the pod's assigned keys that the client has loaded, in sorted order.
 	keys   []string
 	states [settingCount]settingState
 	rounds int
-	// inherited has the keys that had the pool's fee recipient without a write, so perhaps only as the client's default.
+	// inherited is true for each key that already had the pool's fee recipient when it was checked. The client may have
+	// stored nothing for such a key, and merely have returned its default.
 	inherited map[string]bool
 }
 
 // settingState tracks one setting for all keys. A key that is neither unchecked nor failed has the pool's value.
 type settingState struct {
 	setting setting
-	// want is the pool's value, or empty if the pool has none. former lists the values that the pool had before. Only those
-	// are ever deleted from the client, because any other value is the operator's own.
+	// want is the pool's value, or empty if the pool has none. former lists the pool's earlier values. A value is deleted
+	// from the client only if it is in former or cannot be read, because any other value was set by the operator.
 	want   string
 	former []string
 	// unchecked and retries are queues of keys. failed has the error of each key in retries.
@@ -77,9 +79,9 @@ type settingState struct {
 	failed             map[string]error
 	// shown is the key whose error is reported. It changes rarely, so that the log does not repeat the error for each key.
 	shown string
-	// retryAt is the round of the next retry, and pause is the number of rounds that it follows the last one.
+	// retryAt is the round of the next retry. pause is the current number of rounds between two retries.
 	retryAt, pause int
-	// readable is false if the client does not return values that it has accepted.
+	// readable reports whether this setting can be read from the client. Some clients accept a value but do not return it.
 	readable bool
 	fault    fault
 }
@@ -92,8 +94,9 @@ func newConfigurer(s *sharer) *configurer {
 	return c
 }
 
-// track records which keys of the share the client has. Both lists must be sorted. A key that is new or has come back is
-// checked, because some clients keep the settings of a removed key and others do not.
+// track records which of the pod's assigned keys (share) the client has loaded. Both lists must be sorted. Each newly loaded
+// key is queued for a check of its settings. That includes a key that the client had before, because only some clients keep
+// the settings of a removed key.
 func (c *configurer) track(loaded, share []string) {
 	keys := share
 	if !slices.Equal(loaded, share) {
@@ -118,7 +121,7 @@ func (c *configurer) track(loaded, share []string) {
 	c.keys = keys
 }
 
-// check queues one key for all settings that the pool has or had.
+// check queues a key for a check of each setting for which the pool has a value, or once had one.
 func (c *configurer) check(key string) {
 	for i := range c.states {
 		if s := &c.states[i]; (s.want != "" || len(s.former) > 0) && s.failed[key] == nil {
@@ -138,9 +141,9 @@ func (c *configurer) checkAll() {
 	}
 }
 
-// configure does one round of work, and reports whether it made progress. It fails while a key lacks the pool's fee
-// recipient. Other failures are only logged: Prysm refuses a gas limit unless it uses builders, and older clients have no
-// route for graffiti.
+// configure applies the pool's settings to the next batch of keys, and reports whether it made progress. It returns an error
+// while the fee recipient cannot be set for some key. Failures of the other settings are only logged, because Prysm refuses a
+// gas limit unless it uses builders, and older clients have no endpoint for graffiti.
 func (c *configurer) configure(ctx context.Context, share wire.PoolShare) (progress bool, err error) {
 	c.rounds++
 	wanted := [settingCount]string{feeRecipient: share.FeeRecipient, graffiti: share.Graffiti}
@@ -168,8 +171,8 @@ func (c *configurer) configure(ctx context.Context, share wire.PoolShare) (progr
 	return progress, err
 }
 
-// sampleDiffers reads the settings of one key, another one each time. This reveals a restart that was too quick to fail a
-// request, and changes by other programs.
+// sampleDiffers reports whether the settings of a sample key differ from the pool's. The keys take turns as the sample. This
+// detects changes by other programs, and a client that restarted so quickly that no request failed.
 func (c *configurer) sampleDiffers(ctx context.Context) bool {
 	if len(c.keys) == 0 {
 		return false
@@ -181,7 +184,7 @@ func (c *configurer) sampleDiffers(ctx context.Context) bool {
 			continue
 		}
 		value, err := c.read(ctx, s, key)
-		// Prysm and Nimbus answer with an error if they have no value.
+		// An error status also counts as a difference, because Prysm and Nimbus answer with one if they have no value.
 		if err == nil && !s.setting.equal(value, s.want) || statusOf(err) != 0 && s.readable {
 			return true
 		}
@@ -209,7 +212,7 @@ func (c *configurer) work(ctx context.Context, s *settingState) bool {
 		s.pause = 1
 		s.retryAt = c.rounds + 1
 		if statusOf(err) == 0 && !errors.Is(err, errOtherValue) {
-			// The client does not answer, and each further key could take as long.
+			// The client did not answer. Stop this round, because each further key could wait for a timeout too.
 			break
 		}
 	}
@@ -242,7 +245,8 @@ func (c *configurer) retry(ctx context.Context, s *settingState) (progress bool)
 
 var errOtherValue = errors.New("change it in the client's own settings")
 
-// apply gives one key the pool's value, or deletes a former value of the pool.
+// apply sets one setting of a key to the pool's value. If the pool no longer has a value, apply deletes the pool's earlier
+// value from the client.
 func (c *configurer) apply(ctx context.Context, s *settingState, key string) error {
 	value, readErr := c.read(ctx, s, key)
 	matches := func(pool string) bool { return s.setting.equal(value, pool) }
@@ -272,7 +276,7 @@ func (c *configurer) apply(ctx context.Context, s *settingState, key string) err
 		}
 		return fmt.Errorf("set the %s to %q: %w", s.setting, s.want, err)
 	}
-	// A client can accept a value and still prefer the one in its file.
+	// Read the value back, because a client can accept a value and still prefer the one in its configuration file.
 	value, readErr = c.read(ctx, s, key)
 	s.readable = readErr == nil
 	if readErr == nil && !matches(s.want) {
@@ -281,8 +285,9 @@ func (c *configurer) apply(ctx context.Context, s *settingState, key string) err
 	return nil
 }
 
-// prepareForGraffiti writes an inherited fee recipient before a key's first graffiti. If graffiti is the first thing that Prysm
-// stores for a key, the key does not get the default builder settings, and Prysm refuses its gas limit from then on.
+// prepareForGraffiti explicitly sets the fee recipient of a key that may so far use only the client's default. It must run
+// before the key's first graffiti is set. If graffiti is the first thing that Prysm stores for a key, the key does not get
+// the default builder settings, and Prysm refuses its gas limit from then on.
 func (c *configurer) prepareForGraffiti(ctx context.Context, key string) {
 	if address := c.states[feeRecipient].want; address != "" && c.inherited[key] {
 		// A refusal does no harm, because the key has this address already.

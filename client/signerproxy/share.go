@@ -29,12 +29,14 @@ type ShareConfig struct {
 	// Node is the pod's Kubernetes node. If several pods share a key, the cluster chooses pods on different Kubernetes
 	// nodes.
 	Node string
-	// Group is one of the pool's groups. The cluster puts the copies of a key into different groups.
+	// Group names the group of pods within the pool that this pod belongs to. If several pods serve the same key, the cluster
+	// chooses them from different groups.
 	Group string
 	// KeymanagerURL is the URL of the client's keymanager API, and KeymanagerTokenFile contains the token for that API. If the
 	// URL is empty, the client must poll the proxy for its public keys.
 	KeymanagerURL, KeymanagerTokenFile string
-	// KeymanagerCAFile contains the certificate of that API, or its CA, in PEM or DER. By default the system's CAs are trusted.
+	// KeymanagerCAFile contains the keymanager API's certificate, or its CA, in PEM or DER. By default the system's CAs are
+	// trusted.
 	KeymanagerCAFile string
 	// SignerURL is the URL at which the client reaches the proxy. The proxy never removes keys that use another signer.
 	SignerURL string
@@ -45,8 +47,8 @@ var (
 	errNoAnswer = errors.New("the cluster has not answered yet")
 )
 
-// sharer reports the validator client's state to the cluster, and learns the pod's share from the answers. The client
-// receives the share through its keymanager API (see loader), or by polling publicKeys.
+// sharer reports the validator client's state to the cluster. Each answer tells it which keys are assigned to the pod (the
+// pod's share). The client receives these keys through its keymanager API (see loader), or by polling publicKeys.
 //
 // Three latches record the pod's progress, and none is ever reset:
 //
@@ -73,17 +75,17 @@ type sharer struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// share is the cluster's last answer. If that answer had no share, the keys from the previous share are kept. This
-	// happens while the client is down, and has two benefits. A client that restarts gets its keys back at once. A client
-	// that refused the keys keeps counting as down until it accepts them.
+	// share is the cluster's last answer, with the pod's assigned keys. While the client is down, the answers assign no keys,
+	// and share keeps the previous ones. That way a client that restarts gets its keys back at once, and a client that
+	// refused the keys counts as down until it accepts them.
 	share wire.PoolShare
-	// current is true if the cluster's last answer included a share, and the leader knew which keys the client had loaded.
-	// The loader removes keys from the client only while current is true.
+	// current is true if share.Keys is up to date: the leader confirmed the list in its last answer, and knew which keys the
+	// client had loaded. The loader removes keys from the client only while current is true.
 	current bool
 	// loaded lists the keys that the client has, in sorted order.
 	loaded []string
-	// waiting is true for each loaded key that has had no successful attestation request since it was loaded. Reports
-	// carry it, and attested, only because nodes of version 9b7ab5f5 need them. Later nodes count the signatures themselves.
+	// waiting is true for each key that has had no successful attestation request since it was loaded. The fields waiting and
+	// attested are reported only for nodes of version 9b7ab5f5. Later versions count the signatures themselves.
 	waiting map[string]bool
 	// loadedVersion is a hash of loaded, and leaderVersion is the hash of the list that the leader has. Reports include the
 	// list of keys only while the two differ.
@@ -108,7 +110,7 @@ func newSharer(p *Proxy, cfg ShareConfig) (s *sharer, err error) {
 	s.post = p.postReport
 	s.reimport.lastSync = map[string]time.Time{}
 	if cfg.Pool != "" {
-		// The previous proxy may have stopped between an import and the second import.
+		// Schedule Teku's second import (see reimport), in case the proxy was restarted while one was pending.
 		s.reimport.schedule()
 	}
 	if cfg.KeymanagerURL == "" {
@@ -122,8 +124,8 @@ func newSharer(p *Proxy, cfg ShareConfig) (s *sharer, err error) {
 	return s, err
 }
 
-// run reports to the cluster and loads keys. When the context stop ends, a pod in a shared pool first waits for other pods
-// to take over its keys, and then reports that it has left. run returns after that.
+// run reports to the cluster and loads keys until stop is canceled. If the pod is in a shared pool, run then waits for other
+// pods to take over its keys, and reports that the pod has left.
 func (s *sharer) run(stop context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	var group sync.WaitGroup
@@ -190,7 +192,8 @@ func (s *sharer) epoch() time.Duration {
 // report sends the client's state to the cluster and stores the answer.
 func (s *sharer) report(ctx context.Context) {
 	r := s.nextReport()
-	// A report that was abandoned at shutdown could arrive after the last one, and put the pod back into its pool.
+	// Do not cancel the request at shutdown. A canceled report could still reach the cluster after the final report that the
+	// pod has left, and would put the pod back into its pool.
 	answer, err := s.send(context.WithoutCancel(ctx), r)
 	if ctx.Err() != nil {
 		return
@@ -289,8 +292,8 @@ func (p *Proxy) postReport(ctx context.Context, report wire.PoolPodReport) (shar
 	return share, nil
 }
 
-// setLoaded records the keys that the client has, which must be sorted. The version of an empty list is "", which is also
-// the version that the leader returns for a pod that it does not know. The caller holds the lock.
+// setLoaded records the keys that the client has, which must be sorted, and updates loadedVersion. An empty list gets the
+// version "", to match what the leader returns for an unknown pod. The caller holds the lock.
 func (s *sharer) setLoaded(keys []string) {
 	if slices.Equal(keys, s.loaded) {
 		return

@@ -15,7 +15,7 @@ const (
 	registrationType = "VALIDATOR_REGISTRATION"
 )
 
-// maxPeekedBody is the length in bytes above which a request can only be a block.
+// maxPeekedBody is the size in bytes of the largest request body that peek parses. Only requests to sign a block are larger.
 const maxPeekedBody = 16 << 10
 
 // summary is what the proxy needs to know of a signing request. It is zero for any other request.
@@ -32,8 +32,8 @@ type peeked struct {
 	summary summary
 }
 
-// peek summarizes a request, and leaves it to the node to say what is wrong with one. It remembers the last request, because
-// many keys sign the same message.
+// peek extracts the type and slot from the body of a signing request. For a malformed body it returns a zero summary, and
+// leaves it to the node to report the error. It caches the last result, because many keys sign the same message.
 func (p *Proxy) peek(body []byte) summary {
 	if last := p.peeked.Load(); last != nil && bytes.Equal(last.body, body) {
 		return last.summary

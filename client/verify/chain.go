@@ -60,7 +60,7 @@ type Chain struct {
 	Head uint64
 	// Events has the events of the cluster's keys, in the chain's order.
 	Events map[validator.PublicKey][]Event
-	// Transactions has the transactions of these events.
+	// Transactions has the transactions that emitted the entries of Events.
 	Transactions map[common.Hash]Transaction
 	// Nonces has the number of included transactions of each funding account.
 	Nonces map[common.Address]uint64

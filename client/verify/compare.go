@@ -64,8 +64,8 @@ type comparison struct {
 	found   []Difference
 }
 
-// compare returns all differences in a stable order. It ignores keys that are missing from the map known, because their
-// events were not read.
+// compare returns all differences between the cluster's records and the chain, in a stable order. It checks only the keys in
+// known, because the events of other keys were not read.
 func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, fork *[4]byte) []Difference {
 	c := &comparison{books: books, chain: chain, fork: fork, retired: books.retired()}
 	c.compareTopUps(known)

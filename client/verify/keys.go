@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// key compares a key's state with its deposit record and its events. The details of the cluster's own deposits are checked
-// separately, by comparison.deposit.
+// key checks that a key's state agrees with its deposit record and its DepositEvents. The details of the cluster's own
+// deposits are checked separately, by comparison.deposit.
 func (c *comparison) key(key validator.PublicKey, k wire.Key) {
 	d, ours := c.books.Deposits[key]
 	usable := inUse(k) || k.State == wire.KeyStateResting
@@ -75,8 +75,9 @@ func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Even
 // retiredForeign is the retirement reason that the cluster records when a third party has made a deposit for a key.
 const retiredForeign = "foreign"
 
-// foreign checks the events of a key for which the cluster has no deposit on this chain. It reports third-party deposits as
-// differences, unless known says that the cluster expects them.
+// foreign checks the DepositEvents of a key for which the cluster has recorded no deposit on this chain. A deposit from a
+// funding account is always a difference. A third-party deposit is accepted if known is true, which means that the cluster
+// expects it.
 func (c *comparison) foreign(key validator.PublicKey, events []Event, known bool) {
 	for _, e := range events {
 		switch tx := c.chain.Transactions[e.TxHash]; {

@@ -84,8 +84,8 @@ func (r *reader) logs(ctx context.Context, from, to uint64) ([]*types.Log, error
 	return logs, nil
 }
 
-// skipPruned advances the span to the first block that the client still has. If the skipped blocks had deposits, that is
-// detected later from the index of the next event or from the contract's deposit count.
+// skipPruned advances s to the first block that the execution client has not pruned, using a binary search. Deposits in the
+// skipped blocks are noticed later, as a gap in the event indexes or a mismatch with the contract's deposit count.
 func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	first := s.from + 1
 	end := head + 1
@@ -104,7 +104,7 @@ func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	s.from = first
 	s.skipped = first
 	if s.next == 0 && r.unproven != "" {
-		// The expected index is unknown, so a gap could not be detected later.
+		// Fail now. The index of the next event is unknown, so deposits in the skipped blocks would go unnoticed.
 		return r.missing(s, "the start block is older")
 	}
 	return nil

@@ -25,8 +25,8 @@ type span struct {
 	from   uint64                          // from is the first block that was not read.
 	next   uint64                          // next is the expected index of the next DepositEvent.
 	events map[validator.PublicKey][]Event // events has only the events of the cluster's keys.
-	// skipped is set when pruned blocks were skipped, to the first block after them. It is reset to 0 when the index of a
-	// later event shows that those blocks had no deposits.
+	// skipped is the first block after a pruned range that could not be read, or 0. It is reset to 0 once the index of a
+	// later event shows that the range had no deposits.
 	skipped uint64
 }
 
@@ -123,7 +123,7 @@ func (r *reader) begin(ctx context.Context) (*span, error) {
 	return s, err
 }
 
-// extend reads further events into the span. The argument to is the last block to read.
+// extend reads the DepositEvents of the blocks in the range [s.from, to] and adds them to s.
 func (r *reader) extend(ctx context.Context, s *span, to, head uint64) error {
 	for s.from <= to {
 		logs, last, err := r.nextLogs(ctx, s.from, to)

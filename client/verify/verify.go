@@ -24,8 +24,7 @@ type Config struct {
 	// ExecutionRPC is the http or https URL of an execution client that keeps all
 	// logs of the deposit contract.
 	ExecutionRPC string
-	// Contract is the deposit contract. The zero address selects it by chain ID, for public
-	// networks.
+	// Contract is the address of the deposit contract. On a public network it may be zero, and is then looked up by chain ID.
 	Contract common.Address
 	// StartBlock is the first block to read. Earlier deposits are ignored.
 	StartBlock uint64
@@ -34,8 +33,8 @@ type Config struct {
 	ForkVersion *[4]byte
 	// Settle is how long Run keeps rechecking differences. A pending deposit can cause a difference that soon disappears.
 	Settle time.Duration
-	// Pause is the time between two comparisons, and also the first backoff delay after a failed request. If it is 0, these
-	// times are three seconds and one second.
+	// Pause is the time between two comparisons (default: three seconds). It is also the first backoff delay after a failed
+	// request (default: one second).
 	Pause time.Duration
 	// Progress receives the number of blocks that were read, and the total. It may be nil.
 	Progress func(done, total uint64)

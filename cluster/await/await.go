@@ -8,15 +8,14 @@ import (
 
 const interval = 50 * time.Millisecond
 
-// Until calls check until it returns true or fails. If that takes longer than limit, Until returns the error that the caller
-// passed as late.
+// Until calls check repeatedly until it returns true or an error. If limit passes first, Until returns late as its error.
 func Until(ctx context.Context, limit time.Duration, late error, check func() (bool, error)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, late)
 	defer cancel()
 	return Poll(ctx, check)
 }
 
-// Poll is like [Until], but has no time limit other than the deadline of ctx.
+// Poll calls check repeatedly until it returns true or an error, or until ctx ends.
 func Poll(ctx context.Context, check func() (bool, error)) error {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
@@ -32,7 +31,7 @@ func Poll(ctx context.Context, check func() (bool, error)) error {
 	}
 }
 
-// For is [Until] for a check that cannot fail.
+// For calls check repeatedly until it returns true. If limit passes first, For returns late as its error.
 func For(ctx context.Context, limit time.Duration, late error, check func() bool) error {
 	return Until(ctx, limit, late, func() (bool, error) { return check(), nil })
 }

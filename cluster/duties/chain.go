@@ -31,7 +31,7 @@ func (c Chain) Attestation(slot int64, variant byte) []byte {
 	return c.AttestationSince(max(slot/c.SlotsPerEpoch, 1)-1, slot, variant)
 }
 
-// AttestationSince is like [Chain.Attestation], but lets the caller choose the source epoch.
+// AttestationSince returns the request to sign an attestation for a slot, with the given source epoch.
 func (c Chain) AttestationSince(source, slot int64, variant byte) []byte {
 	target := slot / c.SlotsPerEpoch
 	return fmt.Appendf(nil, `{"type":"ATTESTATION",%s,"attestation":{"slot":"%d","index":"0","beacon_block_root":"%s",`+

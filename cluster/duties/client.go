@@ -51,7 +51,8 @@ func (c *Client) Sign(ctx context.Context, pubkey string, message []byte) (signa
 	return signature, err
 }
 
-// SignAt is like Sign, but begins with the node at index first. It also returns the index of the node that was asked last.
+// SignAt returns the signature of a message. It asks the nodes in turn, starting at the index first, until one signs or
+// refuses. It also returns the index of the node that it asked last.
 func (c *Client) SignAt(ctx context.Context, first int, pubkey string, message []byte) (signature string, node int, err error) {
 	for i := range c.urls {
 		node = (first + i) % len(c.urls)

@@ -9,14 +9,15 @@ import (
 	"github.com/keysteward/keysteward/client/contexts"
 )
 
-// savedContext is the result of --context, for the summary.
+// savedContext tells the startup summary whether the CLI context that --context names was saved.
 type savedContext struct {
 	// name is empty if no context was saved.
 	name string
 	note string
 }
 
-// saveContext saves the context that --context names. A failure only becomes a note, because the cluster works without a context.
+// saveContext saves the cluster's addresses and token file as the CLI context that --context names. A failure is only noted
+// in the summary, because the cluster works without a context.
 func (l *launcher) saveContext(ctx context.Context) savedContext {
 	if l.options.Context == "" {
 		return savedContext{}
@@ -26,8 +27,8 @@ func (l *launcher) saveContext(ctx context.Context) savedContext {
 	})
 }
 
-// saveContext stores c and makes it the current context. It never overwrites a context that points to a real cluster. If the
-// current context points to a real cluster, that context stays current.
+// saveContext stores the CLI context c in the file at path, and makes it the current context. Contexts of real (not local)
+// clusters are protected: such a context is never overwritten, and if it is the current one, it stays current.
 func saveContext(ctx context.Context, path string, c contexts.Context) savedContext {
 	note := c.Name + ", now the current one in " + path
 	err := contexts.Update(ctx, path, func(f *contexts.File) error {

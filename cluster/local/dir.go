@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// After one of these errors, the data folder is unchanged.
+// These errors mean that the data folder cannot be used. The folder is left unchanged.
 var (
 	ErrForeignDir = errors.New("not a data folder of keysteward-local")
 	ErrDirInUse   = errors.New("in use by another keysteward-local")
@@ -71,7 +71,7 @@ func openFolder(path string) (*folder, error) {
 		_ = f.lock.Close()
 		return nil, fmt.Errorf("--dir %s: %w", path, ErrDirInUse)
 	}
-	// Another launcher may have used the folder before we had the lock.
+	// Read the settings again, because another launcher may have changed the folder before the lock was taken.
 	if err := f.recognize(); err != nil {
 		_ = f.lock.Close()
 		return nil, err

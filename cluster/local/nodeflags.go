@@ -23,7 +23,7 @@ type site struct {
 	tokens tokens
 	// kek is the path of the key-encryption key.
 	kek string
-	// seals, if set, returns the values of --seal for node i. They are used instead of the file in the field kek.
+	// seals, if set, returns the values of --seal for node i. If it is nil, all nodes use the key file at kek.
 	seals func(i int) []string
 	tls   certificates
 	chain ClusterChain
@@ -76,7 +76,7 @@ func (s *site) serverArgs(i int) []string {
 		"--advertise-raft", raft,
 		"--peers", s.peers(),
 		"--token-hashes", s.tokens.Hashes,
-		// Benchmarks send all their requests with a few tokens, and would exceed a rate limit.
+		// The rate limit is off, because benchmarks send all their requests with a few tokens and would exceed it.
 		"--rate-limit", "0",
 		"--seal", strings.Join(s.sealArgs(i), ","),
 		"--execution-rpc", s.chain.RPC,

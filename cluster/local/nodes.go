@@ -42,7 +42,7 @@ type NodesOptions struct {
 // OpenNodes prepares the ports, the tokens and the funding account of a cluster. It creates the data folder if it is
 // missing. It does not start any node.
 func OpenNodes(ctx context.Context, n NodesOptions) (*Nodes, error) {
-	// This selects any free ports. The ports of an earlier start are kept unless they are in use.
+	// An explicit port number of 0 selects any free ports. The ports of an earlier start are kept unless they are in use.
 	free := Port{Given: true}
 	o := Options{Dir: n.Dir, Nodes: n.Count, Keysteward: n.Keysteward, TLS: n.TLS, APIPort: free, ChainPort: free}
 	if err := o.check(); err != nil {
@@ -171,7 +171,7 @@ func (n *Nodes) Program(ctx context.Context, name, binary string, args ...string
 	if err != nil {
 		return nil, err
 	}
-	// The child process has its own descriptor for the log.
+	// Closing the log here is safe, because the child process has its own descriptor.
 	defer log.Close()
 	p, err := startProcess(ctx, l.spawner, name, binary, args, nil, log)
 	if err != nil {

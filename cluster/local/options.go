@@ -25,7 +25,7 @@ const maxFundingETH = 1_000_000_000
 type Port struct {
 	// Number is the first port. 0 selects any free ports.
 	Number int
-	// Given is false if Number is only a default. The ports of an earlier start then take precedence.
+	// Given reports whether Number was set explicitly. If it was not, the ports of an earlier start take precedence.
 	Given bool
 }
 

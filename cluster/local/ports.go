@@ -34,9 +34,10 @@ type ports struct {
 
 func (p ports) fit(nodes int) bool { return len(p.API) == nodes && len(p.Raft) == nodes }
 
-// choosePorts returns the ports that the flags specify. Without a flag it returns the ports of an earlier start, or the
-// defaults in a new folder. If a flag is 0, the ports of an earlier start are kept unless they are in use. Raft ports never
-// change, because the cluster's configuration contains them.
+// choosePorts selects the ports of the nodes and the chain. A port flag other than 0 is used as given. Without the flag, the
+// ports of an earlier start are reused, or the defaults in a new folder. With a flag of 0, the earlier ports are reused if
+// they are free, and any free ports are picked otherwise. Raft ports never change, because the cluster's configuration
+// contains them.
 //
 // The returned ports are free, and stay reserved until the folder is closed.
 func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, error) {

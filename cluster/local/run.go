@@ -28,7 +28,7 @@ type launcher struct {
 	spawner *spawner
 	nodes   *supervisor
 	chain   *devchain.Chain
-	// killAfter is how long after the first signal a second signal must arrive to kill the nodes.
+	// killAfter is the minimum time between the first stop signal and a second one that kills the nodes.
 	killAfter time.Duration
 
 	validators []*process
@@ -107,7 +107,7 @@ func (l *launcher) wait(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-l.chain.Done():
-		// Closing the chain returns the reason.
+		// The cause is reported later, by l.chain.Close.
 		return errors.New("the chain has stopped")
 	}
 }

@@ -27,7 +27,7 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 	if err != nil {
 		return err
 	}
-	// The child process has its own descriptor for the log.
+	// Closing the log here is safe, because the child process has its own descriptor.
 	defer log.Close()
 	before, _ := os.ReadFile(path)
 	p, err := startProcess(ctx, l.spawner, name, self, []string{"validator", name, "--dir", l.folder.path, "--pool", pool}, nil, log)
@@ -47,7 +47,7 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 	})
 }
 
-// joined is the text that a pod logs when it gets its share of the keys of a shared pool.
+// joined is the text that a pod logs when a shared pool assigns keys to it.
 var joined = []byte("share changed")
 
 // stopValidators kills the example validators that still run. A graceful stop would wait for other pods to take over the

@@ -15,7 +15,8 @@ import (
 // defaultNamespace is the namespace of the example pods.
 const defaultNamespace = "default"
 
-// client runs a client command. If it fails, its standard error is printed. Its standard output may contain secrets.
+// client runs a keysteward client command, and prints its standard error if it fails. Its standard output is discarded,
+// because it may contain secrets.
 func (l *launcher) client(ctx context.Context, token, name string, args ...string) error {
 	var complaints bytes.Buffer
 	err := runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(token, name, args...), nil, &complaints)

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/term"
 )
 
-// killAfter is how long after the first signal a second signal must arrive to kill the nodes. A second signal that arrives
-// sooner is ignored, because one Ctrl-C can arrive twice: from the terminal and from the calling script.
+// killAfter is the minimum time between the first stop signal and a second one that kills the nodes. A second signal that
+// arrives sooner is ignored, because one Ctrl-C can arrive twice: from the terminal and from the calling script.
 const killAfter = time.Second
 
 func (l *launcher) handleSignals(ctx context.Context, signals <-chan os.Signal, finished <-chan struct{}, cancel context.CancelCauseFunc) {

@@ -67,13 +67,14 @@ func (s summary) joinPool() string {
 		quote(filepath.Join(filepath.Dir(s.Binary), "keysteward-local")), quote(s.Dir), examplePool)
 }
 
-// maxColumns is the width that the launcher's output keeps, unless a single path or flag is too long for that.
+// maxColumns is the line width at which the launcher wraps commands. A single long path or flag can exceed it.
 const maxColumns = 100
 
-// flagOfCommand matches the start of a flag outside quotes, or else a quoted word.
+// flagOfCommand finds the " --" that starts each flag of a shell command. It also matches quoted text as a whole, so that "
+// --" inside quotes is not mistaken for a flag.
 var flagOfCommand = regexp.MustCompile(`'[^']*'|\\'| --`)
 
-// try prints a command, and continues it on the next line before a flag that does not fit.
+// try writes a suggested shell command to b, below its description. It wraps a long command between flags.
 func try(b *strings.Builder, what, command string) {
 	fmt.Fprintf(b, "\n  # %s\n", what)
 	marked := flagOfCommand.ReplaceAllStringFunc(command, func(match string) string {

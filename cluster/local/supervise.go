@@ -91,7 +91,7 @@ func (v *supervisor) startNode(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
-	// The child process has its own descriptor for the log.
+	// Closing the log here is safe, because the child process has its own descriptor.
 	defer log.Close()
 	p, err := startProcess(ctx, v.spawner, nodeName(i), v.binary, v.site.serverArgs(i), v.site.env, log)
 	if err != nil {

@@ -145,7 +145,8 @@ func newValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 		return pod, fmt.Errorf("client: %w", err)
 	}
 	defer c.Close()
-	// An upgraded cluster supports remote signing once its members know each other's versions.
+	// Wait for the current feature level. After an upgrade, the cluster supports remote signing only once its members know
+	// each other's versions.
 	if err := await.Poll(ctx, func() (bool, error) {
 		status, err := c.Cluster(ctx)
 		return err == nil && status.FeatureLevel >= fsm.FeatureLevel, nil

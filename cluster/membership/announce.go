@@ -81,8 +81,9 @@ func announceOnce(ctx context.Context, n *node.Node, p *peers, self announcement
 	return node.ErrNotLeader
 }
 
-// announceAsLeader records the leader's own announcement. No member is ready before the leader's first one, so the leader raises
-// the feature level ahead of it. Otherwise a new cluster would be ready while it still refuses most commands.
+// announceAsLeader records the leader's own announcement in the replicated state. The first time, it raises the feature level
+// beforehand. The order matters because members can report ready as soon as this record exists, and a new cluster refuses
+// most commands until its level is raised.
 func (p *peers) announceAsLeader(ctx context.Context, self announcement) error {
 	if p.node.View().Member(self.ID) == nil {
 		p.queryAll(ctx)

@@ -30,7 +30,7 @@ type Config struct {
 	Founders []Peer
 	// MaxFeatureLevel limits the level to which this node raises the cluster while it leads. 0 means no limit.
 	MaxFeatureLevel uint32
-	// Scale is nil if the number of replicas is not managed.
+	// Scale provides the desired number of replicas. It is nil if that number is not managed.
 	Scale Scale
 	// Report receives the result of the readiness check. It may be nil.
 	Report *Report

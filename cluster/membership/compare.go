@@ -25,7 +25,8 @@ const (
 	maxMarkWaits = 5
 )
 
-// checkpointInterval returns the time between two comparisons. Comparisons stop while the log has no new entries.
+// checkpointInterval returns the time between two comparisons of the members' running hashes. Comparisons stop while the log
+// has no new entries.
 func checkpointInterval() time.Duration {
 	if failpoint.Enabled {
 		return time.Second
@@ -100,14 +101,14 @@ type comparison struct {
 	last time.Time
 	// waits counts how many checks in a row have found that too few members had reported their hash for the last checkpoint.
 	waits int
-	// final is the log index just after the last checkpoint whose hash a majority has confirmed. If the log ends at this
-	// index, its last entry is that confirmation, and nothing new is left to compare.
+	// final is the log index that follows the last confirmed checkpoint. If the log ends there, the only newer entry is the
+	// confirmation itself, so nothing is left to compare.
 	final uint64
 }
 
-// compareHashes proposes a checkpoint that contains the hash that a majority of the voters had at the previous checkpoint.
-// The hash covers the applied log entries and their outcomes. A member that had a different hash stops when it applies the
-// new checkpoint, even if that member is this leader. The new checkpoint is also the point of the next comparison.
+// compareHashes makes the members verify that their states agree. Each member keeps a running hash of the applied log entries
+// and their outcomes. compareHashes proposes a new checkpoint, which carries the hash that a majority of the voters had at
+// the previous one. A member that had a different hash stops when it applies the new checkpoint, even if it is the leader.
 func (p *peers) compareHashes(ctx context.Context, status node.Status, c *comparison) error {
 	meta := p.node.View().Meta()
 	if meta.GetFeatureLevel() < fsm.RestoreLevel || meta.GetAppliedIndex() == c.final {

@@ -28,8 +28,8 @@ type joinContext struct {
 }
 
 type joinAction struct {
-	// remove is the ID of a member that must be removed before the node is added. The joining node had this ID before it
-	// lost its disk.
+	// remove is the ID that the joining node had before it lost its disk. That member must be removed before the node is
+	// added.
 	remove string
 	add    bool
 }

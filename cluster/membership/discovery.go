@@ -51,7 +51,8 @@ func discover(ctx context.Context, p *peers) error {
 	}
 }
 
-// step performs the next step and returns what this node waits for.
+// step makes one attempt to bootstrap the cluster, join it, or find out why it has no leader. It returns a description of
+// what this node is waiting for.
 func (s *discovery) step(ctx context.Context) (waiting string, err error) {
 	config, err := s.node.Configuration()
 	if err != nil {

@@ -24,7 +24,7 @@ func locateMembers(ctx context.Context, p *peers) error {
 		listed[peer.Name] = peer.Raft
 	}
 	for {
-		// While the node closes, the call fails and returns no members.
+		// The error is ignored. It occurs only while the node closes, and config then has no members.
 		config, _ := p.node.Configuration()
 		var asked sync.WaitGroup
 		for _, m := range config.Members {
@@ -37,8 +37,8 @@ func locateMembers(ctx context.Context, p *peers) error {
 	}
 }
 
-// locate looks for a member at three addresses: the one from --peers (listed), the one that the member has claimed in a join
-// request, and the one in the Raft configuration.
+// locate checks whether member m has moved, and if so makes this node use the new address. It tries three addresses: the one
+// from --peers (listed), the one that the member gave in a join request, and the one in the Raft configuration.
 func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 	v, _ := p.claimed.LoadAndDelete(m.ID)
 	claimed, _ := v.(string)
@@ -73,8 +73,8 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 // hasMoved decides whether member m has moved to address. found is the identity that the member returned at that address.
 //
 // The member must no longer answer at its old address. Otherwise copies of the data folders could form a second cluster
-// beside the original one. There is one exception: the same process may answer at both addresses. That counts as a move only
-// if the node advertises the new address and an operator has specified it, which the parameter named indicates.
+// beside the original one. As an exception, one process that answers at both addresses has moved if it advertises the new
+// address and an operator has specified that address. The parameter named is true if an operator has done so.
 func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (moved bool, problem string) {
 	old, err := p.identity(ctx, m.Address)
 	switch {

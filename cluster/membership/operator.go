@@ -177,8 +177,8 @@ func (c *joinContext) checkRemoval(m node.Member, force bool) error {
 	return nil
 }
 
-// Promote makes a member a voter if it has caught up. Without this call, the leader does the same a moment later. The errors
-// are the same as for [Cluster.Join].
+// Promote makes a member a voter if it has caught up. The call is optional, because the leader soon promotes such a member
+// automatically. The errors are the same as for [Cluster.Join].
 func (c *Cluster) Promote(ctx context.Context, by node.Requester, id string) error {
 	return c.retry(ctx, func(known *joinContext) error {
 		m, member := known.config.Find(id)

@@ -38,8 +38,8 @@ type Identity struct {
 	Unfit bool `json:"unfit,omitempty"`
 	// FeatureLevel is the highest feature level that the node supports.
 	FeatureLevel uint32 `json:"featureLevel,omitempty"`
-	// Mark is the last checkpoint that the node has applied, together with the running hash of its log entries and their
-	// outcomes at that point.
+	// Mark lets the leader check that the members' states agree. It has the log index of the last checkpoint that the node
+	// has applied, and the node's running hash of log entries and their outcomes at that index.
 	Mark *fsmpb.Mark `json:"mark,omitempty"`
 	// Restore is the sequence number of the latest restore from a backup that the node has applied or heard of. Older
 	// versions omit it.

@@ -8,9 +8,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// queryMembers periodically queries the other members. Every node records the latest restore that each member knows of. The
-// leader also records each member's applied index and health. Followers send their own queries, because the leader may run
-// an older version that does not track missed restores.
+// queryMembers periodically asks the other members for their status. The leader records each member's applied index and
+// health. Every node also learns from the answers whether it has missed a restore from a backup. Followers cannot leave that
+// check to the leader, which may run an older version without it.
 func queryMembers(ctx context.Context, p *peers) error {
 	for {
 		p.queryAll(ctx)
@@ -51,8 +51,8 @@ func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {
 	}
 }
 
-// noteRestore records the latest restore that the node at a member's address knows of. The answer counts if that node has
-// either the member's node ID or this cluster's ID. Requiring both would be too strict: a restore replaces the cluster ID
+// noteRestore records the latest restore from a backup that peer reports in its answer, id. The answer is trusted if it has
+// either the expected node ID or this cluster's ID. Requiring both would be too strict: a restore replaces the cluster ID
 // with the backup's, and a node that replaces a lost member has a new node ID.
 func (p *peers) noteRestore(peer node.Peer, id Identity) {
 	if id.ID != peer.ID && (id.ClusterID == "" || id.ClusterID != p.node.ClusterID()) {

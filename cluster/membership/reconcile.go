@@ -152,8 +152,8 @@ func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 	}
 	n, err := t.scale.Confirmed(ctx)
 	at, _ = t.scale.Ordinal(excess.Name())
-	// Keep the member unless the fresh values confirm the scale-down. The ordinal was read again too, because the ordinal at
-	// which the replicas start can also change.
+	// Keep the member unless the uncached number of replicas confirms the scale-down. Its ordinal is read again too, because
+	// the StatefulSet's start ordinal can also change.
 	if err != nil || at < n || n == 0 {
 		return err
 	}

@@ -30,8 +30,9 @@ func (n probeResult) absent() bool {
 	return ok && dns.IsNotFound || errors.Is(n.err, syscall.ECONNREFUSED)
 }
 
-// unreachableIP reports whether the node's address is an IP address that could not be dialed. If a DNS name resolves, the
-// node probably exists. An IP address that was only derived from the naming pattern is no such evidence.
+// unreachableIP reports whether the node's address is an IP address that could not be dialed. Such a node may not exist at
+// all, if its address was only derived from the naming pattern. A DNS name is different: if it resolves, the node probably
+// exists.
 func (n probeResult) unreachableIP() bool {
 	host, _, err := net.SplitHostPort(n.Raft)
 	op, dialled := errors.AsType[*net.OpError](n.err)
@@ -210,9 +211,9 @@ func (p *peers) probe(ctx context.Context, list []Peer) []probeResult {
 
 const maxOthers = 99
 
-// others returns the nodes that match the pattern and could be members, except for the founders (the nodes listed in
-// --peers). It tries consecutive ordinals, starting at the first founder's. It tries maxMembers of them, or replicaCount if
-// that is more. replicaCount is capped at maxOthers.
+// others lists possible members besides the founders (the nodes listed in --peers). It builds their names and addresses from
+// the pattern, counting up from the first founder's ordinal. It covers replicaCount ordinals, but at least maxMembers and at
+// most maxOthers.
 func (p Pattern) others(founders []Peer, replicaCount int) (list []Peer) {
 	if !p.known {
 		return nil

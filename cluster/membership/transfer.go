@@ -66,8 +66,9 @@ func orNone(reasons []string) string {
 	return strings.Join(reasons, "; ")
 }
 
-// awaitNewLeader waits until another node is the leader, and returns that node's ID. It returns "" if the wait times out. It
-// fails if this node is elected again in a term later than the one passed as before.
+// awaitNewLeader waits until another node is the leader, and returns that node's ID, or "" after newLeaderTimeout. The
+// parameter before is the Raft term in which the transfer began. It is an error if this node is elected again in a later
+// term.
 func (c *Cluster) awaitNewLeader(ctx context.Context, before uint64) (leader string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, newLeaderTimeout)
 	defer cancel()

@@ -92,7 +92,8 @@ type components struct {
 	signerListener net.Listener
 	// confirmer is nil without --confirm-attestations.
 	confirmer *beacon.Confirmer
-	// openedSigner is signer for the node's goroutines, which start before the signer exists.
+	// openedSigner holds the same pointer as the field signer. It is atomic because the node's goroutines read it, and they
+	// start before the signer is created.
 	openedSigner atomic.Pointer[signer.Signer]
 
 	cluster  *membership.Cluster
@@ -309,7 +310,8 @@ func (c *components) notes() []node.Check {
 	return list
 }
 
-// cloudsOffNote fails if the state has logical clouds, because their certificates would expire.
+// cloudsOffNote returns the /readyz line for --logical-clouds off. The line reports a failure if logical clouds exist,
+// because their certificates are not renewed and will expire.
 func cloudsOffNote(view *fsm.View) node.Check {
 	for range view.AllClouds() {
 		return node.Check{

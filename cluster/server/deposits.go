@@ -22,7 +22,7 @@ import (
 const (
 	flagDeposits = "deposits"
 	weiPerGwei   = 1_000_000_000
-	// maxFeeGwei is one ETH per gas. A higher --max-fee-gwei must be a typing error.
+	// maxFeeGwei is the upper limit of --max-fee-gwei: one ETH per gas. A higher value must be a typing error.
 	maxFeeGwei = 1_000_000_000
 )
 
@@ -107,9 +107,9 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	all.AddFlagSet(f)
 }
 
-// config returns the configuration of the deposit controller. Without an execution client there are no deposits, so the
-// flags for deposits are rejected. If exits is true, the node watches for exits and accepts the flags that identify the
-// network.
+// config returns the configuration of the deposit controller. Without an execution client there are no deposits, so it
+// rejects the deposit flags. If exits is true, it still accepts the flags that identify the network, because the node needs
+// them to watch for validator exits.
 func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	cfg := deposits.Config{
 		Config:     depositindex.Config{RPC: o.rpc, Confirmations: o.confirmations, StartBlock: o.startBlock},
@@ -189,7 +189,7 @@ func (o *depositOptions) seedStarts() (starts []uint64) {
 	return starts
 }
 
-// off reports whether deposits are disabled, so that requests are served from the free keys only.
+// off reports whether deposits are disabled. Pods can then get only existing keys that no other pod holds.
 func (o *depositOptions) off() bool { return o.onOff == "off" }
 
 // checkUnused rejects the flags that would have no effect without deposits. --network is allowed, because it also determines

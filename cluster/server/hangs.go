@@ -14,7 +14,8 @@ import (
 // logBlockedAfter is how long standard error may block before /readyz mentions it.
 const logBlockedAfter = time.Second
 
-// hangNotes returns a line of /readyz for each thing that hangs while the node works on without it.
+// hangNotes returns /readyz lines about blocked log output and about file reloads that hang. The node keeps working in both
+// cases.
 func (c *components) hangNotes() []node.Check {
 	var list []node.Check
 	if behind := c.logQueue.Behind(); behind >= logBlockedAfter {
@@ -29,7 +30,7 @@ func (c *components) hangNotes() []node.Check {
 	return list
 }
 
-// hangMetrics returns the metrics about things that the process does not wait for when they hang.
+// hangMetrics returns metrics about hangs that the node works around: in log output, file reloads and DNS lookups.
 func (c *components) hangMetrics() []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewCounterFunc(prometheus.CounterOpts{

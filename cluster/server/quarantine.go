@@ -16,12 +16,13 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// defaultQuarantine is two epochs of 32 slots of 12 seconds. That covers the rest of the current epoch and all of the next.
+// defaultQuarantine is how long a key stays unassigned after its last holder is proven to have stopped. It is two epochs,
+// which covers the rest of the current epoch and all of the next.
 const defaultQuarantine = 2 * 32 * 12 * time.Second
 
-// minLease is the shortest allowed lease. One tick advances cluster time by at most [fsm.MaxTickMS], so a lease can end up
-// to that much too early. The holder stops signing halfway through its lease. With a lease of at least three such ticks, the
-// holder stops before even the earliest possible end.
+// minLease is the shortest allowed lease. The cluster's replicated clock advances in ticks of at most [fsm.MaxTickMS], so a
+// lease can expire one tick early. A pod stops signing halfway through its lease. If the lease lasts at least three ticks,
+// the pod therefore stops before the earliest possible expiry.
 const minLease = 3 * fsm.MaxTickMS * time.Millisecond
 
 // quarantineOptions are the flags about when a released key can be assigned again.

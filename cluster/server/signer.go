@@ -111,7 +111,8 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 	return nil
 }
 
-// newConfirmer returns nil without --confirm-attestations.
+// newConfirmer creates the component that checks attestations against the beacon nodes before they are signed. It returns nil
+// without --confirm-attestations.
 func (o *options) newConfirmer(c *components, chain *validators.Chain) (*beacon.Confirmer, error) {
 	if o.signer.confirmAttestations == 0 {
 		return nil, nil
@@ -125,7 +126,8 @@ func (o *options) newConfirmer(c *components, chain *validators.Chain) (*beacon.
 	return beacon.NewConfirmer(cfg, o.signer.confirmation(), chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
 }
 
-// unfit returns why another node should lead, or an empty string. The leader's wall clock dates the log entries.
+// unfit returns why this node should not be the leader, or an empty string. The possible reasons are an invalid certificate
+// and a wrong wall clock. The clock matters because the leader sets the timestamps of log entries.
 func (c *components) unfit() string {
 	if s := c.openedSigner.Load(); s != nil {
 		if err := s.CheckClock(); err != nil {
@@ -135,7 +137,8 @@ func (c *components) unfit() string {
 	return c.certificates.unfit()
 }
 
-// clockNote does not affect readiness, because a node with a wrong clock still signs.
+// clockNote returns the /readyz line that says whether this node's clock agrees with the cluster. The line does not affect
+// readiness, because a node with a wrong clock still signs.
 func (c *components) clockNote() node.Check {
 	if err := c.signer.CheckClock(); err != nil {
 		return node.Check{Name: "clock", Detail: err.Error()}

@@ -18,7 +18,7 @@ import (
 var ErrKEKLost = errors.New("key-encryption key lost")
 
 const (
-	// kekKey is the field that contains the key-encryption key in its Secret.
+	// kekKey is the name of the Secret's data field that holds the key-encryption key.
 	kekKey = "kek"
 	// kekIDKey is the field of the Secret PREFIX-init that contains the ID of the key-encryption key.
 	kekIDKey = "kek-id"

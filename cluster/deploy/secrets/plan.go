@@ -23,14 +23,16 @@ type Plan struct {
 	// APITLS and RaftTLS name the Secrets with the nodes' certificates. They have the type kubernetes.io/tls and also a
 	// field ca.crt.
 	APITLS, RaftTLS string
-	// Hosts are the host names of all nodes, and are in both certificates. APINames are only in the certificate of the API.
+	// Hosts are the host names of all nodes. They go into both the API certificate and the Raft certificate. APINames are
+	// additional names for the API certificate only.
 	Hosts, APINames []string
 	// Lifetime is how long the nodes' certificates are valid.
 	Lifetime time.Duration
 	// Admin is the name of the first admin. That admin's certificate is stored in the Secret PREFIX-admin.
 	Admin         string
 	AdminLifetime time.Duration
-	// Given lists the Secrets among KEK, APITLS and RaftTLS that another party creates. They must exist.
+	// Given names the Secrets that the operator provides, which must already exist. Each name must equal KEK, APITLS or
+	// RaftTLS.
 	Given []string
 }
 

@@ -57,7 +57,7 @@ func Start(ctx context.Context, config Config) (*Chain, error) {
 	return chain, nil
 }
 
-// open takes over listener only if it succeeds. After an error the caller closes it.
+// open opens the chain's data folder and serves the chain on listener. If open fails, the caller must close listener.
 func open(ctx context.Context, config Config, first *core.Genesis, listener net.Listener) (*Chain, error) {
 	ours := marker{ChainID: config.ChainID, Funded: config.Funded, Genesis: first.ToBlock().Hash()}
 	if err := claimFolder(config.Dir, ours); err != nil {

@@ -31,9 +31,8 @@
 //
 // # Time
 //
-// Header timestamps are in seconds and must increase with every block. With a Period
-// below one second they are therefore ahead of the wall clock, at 500 ms by one more
-// second each second. go-ethereum accepts this after the merge.
+// Header timestamps are in seconds and must increase with every block. With a Period below one second they therefore run
+// ahead of the wall clock. At 500 ms, they advance twice as fast. go-ethereum accepts this after the merge.
 //
 // # Finality
 //
@@ -43,8 +42,8 @@
 //
 // # Limits
 //
-// Log searches have no index and take some 20 microseconds per block: seconds for all
-// blocks of a day at two per second.
+// Log searches have no index and take about 20 microseconds per block. At two blocks per second, searching a day's blocks
+// takes a few seconds.
 //
 // go-ethereum has one logger per process, which Start replaces. With several chains in
 // a process, the Logger of the last one gets the warnings and errors of all.

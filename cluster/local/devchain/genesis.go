@@ -28,7 +28,7 @@ func genesis(c Config) *core.Genesis {
 			alloc[address] = account
 		}
 	}
-	// Hoodi's genesis block has the deposit contract with the storage that its constructor writes.
+	// Copy the deposit contract from Hoodi's genesis block, which includes the storage that the constructor initializes.
 	alloc[depositContract()] = core.DefaultHoodiGenesisBlock().Alloc[depositContract()]
 	alloc[c.Funded] = types.Account{Balance: wei(c.FundedETH)}
 	if c.Faucet != (common.Address{}) {

@@ -7,8 +7,8 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 )
 
-// GethGenesis returns the genesis block as JSON for `geth init`. Its last fork is Prague, because geth
-// requires more settings for later ones. Deposits are the same.
+// GethGenesis returns the genesis block as JSON for `geth init`. It enables forks only up to Prague, because geth requires
+// more settings for later ones. Deposits work the same without the later forks.
 func GethGenesis(chainID uint64, funded common.Address, alsoFunded ...common.Address) ([]byte, error) {
 	first := genesis(Config{ChainID: chainID, Funded: funded, FundedETH: plentyETH})
 	for _, account := range alsoFunded {

@@ -19,8 +19,8 @@ import (
 // drainTime is how long Close waits for open requests.
 const drainTime = 5 * time.Second
 
-// rpcServer serves the modules eth, net, txpool and web3. The server in go-ethereum's package node cannot be used: it
-// listens only after it has changed the disk, and it responds before blocks are on disk.
+// rpcServer serves the JSON-RPC modules eth, net, txpool and web3. It replaces go-ethereum's own server, which writes to the
+// data folder before it knows that its port is free, and which reports blocks before they are on disk.
 type rpcServer struct {
 	rpc  *rpc.Server
 	http *http.Server
@@ -96,7 +96,7 @@ func (g *gate) seal(do func() error) error {
 	return g.failed
 }
 
-// hold delays the responses of next.
+// hold wraps next so that each response waits until the block that is being sealed, if any, is on disk.
 func (g *gate) hold(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := held{header: w.Header(), status: http.StatusOK}

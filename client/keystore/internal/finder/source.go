@@ -96,8 +96,8 @@ func contains(folder, name string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// upward returns the folder and its ancestors, nearest first. It goes up to the parent of f.root, and at least the given
-// number of levels.
+// upward returns the folder and its ancestors, nearest first. The list ends at the parent of f.root, or goes on until it has
+// the number of ancestors given by levels.
 func (f *finder) upward(folder string, levels int) []string {
 	all := []string{folder}
 	for (len(all) <= levels || contains(f.root, folder)) && parent(folder) != folder {

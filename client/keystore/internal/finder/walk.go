@@ -20,13 +20,14 @@ type file struct {
 	nesting int
 }
 
-// ignoredFolder matches folders with deleted, old or unfinished files. Their keys may be in use
-// elsewhere.
+// ignoredFolder matches folders with deleted, old or unfinished files. The search skips them, because the keys in them may be
+// in use elsewhere.
 var ignoredFolder = regexp.MustCompile(`^(\.git|\.Trash.*|\$RECYCLE\.BIN|\.snapshots?|\.zfs|lost\+found|\.keysteward-tmp-.*)$`)
 
 const reasonIgnored = "folder with old, deleted or temporary files: not searched"
 
-// start lists all files before any is read, so that an exceeded limit is reported at once.
+// start queues the file at path, or all files below it, for examination. Files are listed before any is examined, so that an
+// exceeded limit is reported at once.
 func (f *finder) start(ctx context.Context, path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
