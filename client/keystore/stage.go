@@ -11,40 +11,43 @@ import (
 	"strings"
 )
 
-// stage writes and syncs the files in a new hidden folder. It then writes the new manifest there, which tells a rollback
-// which files to remove. It returns the name of the hidden folder even with an error, so that the caller can remove the
-// folder.
-func (f *folder) stage(files []file, next []byte, random io.Reader) (string, error) {
+// newStageName returns a random name for a hidden staging folder.
+func newStageName(random io.Reader) (string, error) {
 	var suffix [8]byte
 	if _, err := io.ReadFull(random, suffix[:]); err != nil {
 		return "", fmt.Errorf("generate folder name: %w", err)
 	}
-	stage := stagePrefix + hex.EncodeToString(suffix[:])
+	return stagePrefix + hex.EncodeToString(suffix[:]), nil
+}
+
+// stage creates the staging folder, and writes and syncs the files in it. It then writes the new manifest there, which tells a
+// rollback which files to remove.
+func (f *folder) stage(stage string, files []file, next []byte) error {
 	if err := f.disk.mkdir(f.at(stage)); err != nil {
-		return stage, err
+		return err
 	}
 	folders := map[string]bool{stage: true}
 	for _, file := range files {
 		name := path.Join(stage, file.name)
 		if err := f.stageFolders(path.Dir(name), folders); err != nil {
-			return stage, err
+			return err
 		}
 		if err := f.disk.writeFile(f.at(name), file.data); err != nil {
-			return stage, err
+			return err
 		}
 	}
 	for name := range folders {
 		if err := f.disk.syncFolder(f.at(name)); err != nil {
-			return stage, err
+			return err
 		}
 	}
 	if err := f.disk.writeFile(f.at(path.Join(stage, ManifestFile)), next); err != nil {
-		return stage, err
+		return err
 	}
 	if err := f.disk.syncFolder(f.at(stage)); err != nil {
-		return stage, err
+		return err
 	}
-	return stage, f.disk.syncFolder(f.path)
+	return f.disk.syncFolder(f.path)
 }
 
 // stageFolders creates a folder and its missing parents. The set "made" tracks which folders have been created.

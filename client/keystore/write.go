@@ -152,7 +152,11 @@ func (f *folder) add(ctx context.Context, layout Layout, keys, need []Key, found
 
 // commit writes files and the next manifest. If it fails, it rolls the change back.
 func (f *folder) commit(ctx context.Context, layout Layout, files []file, next []byte, random io.Reader) error {
-	stage, err := f.stage(files, next, random)
+	stage, err := newStageName(random)
+	if err != nil {
+		return err
+	}
+	err = f.stage(stage, files, next)
 	if err == nil {
 		err = ctx.Err()
 	}

@@ -2,7 +2,9 @@ package keystore
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/hex"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -56,6 +58,25 @@ func TestAddingKeysKeepsExistingOnes(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestFailingRandomSourceDeletesNothing(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	keys := testKeys(t, 2)
+	mustWrite(t, dir, Lighthouse, keys[:1])
+	before := contents(t, dir)
+	for available := int64(0); ; available += 8 {
+		options := cheapOptions()
+		options.Rand = io.LimitReader(rand.Reader, available)
+		_, err := Write(t.Context(), dir, Lighthouse, keys, options)
+		if err == nil {
+			break
+		}
+		require.ErrorContains(t, err, "EOF")
+		require.Equal(t, before, contents(t, dir), "with %d random bytes", available)
+	}
+	requireHolds(t, dir, keys)
 }
 
 func TestOtherFilesBesideKeysStay(t *testing.T) {
