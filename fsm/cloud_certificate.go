@@ -27,8 +27,8 @@ func isRefusedCertificate(c *fsmpb.Certificate) bool {
 	return c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
-// installCloudKey stores the key for one generation of a cloud, and records the first certificate requests for that key. It
-// is refused if the generation already has a key.
+// installCloudKey stores the key pair of a cloud's user, and records the first certificate requests for that key. The command
+// identifies the user by generation number. It is refused if that generation already has a key.
 func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	switch cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
@@ -89,7 +89,8 @@ func (w *entryTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 	return Result{Value: Requested(done)}
 }
 
-// recordRequest records a request for a certificate that is wanted or is being renewed. It reports whether it recorded the request.
+// recordRequest records a certificate request, and reports whether it did. It skips a request that is outdated or invalid.
+// The certificate must be in the state "wanted", or in the state "issued" if the request is a renewal.
 func (w *entryTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
 	old := w.certificateFor(r.GetProject(), r.GetCloud(), r.GetReference(), r.GetGeneration())
 	cloud := w.cloudFor(r.GetProject(), r.GetCloud(), r.GetGeneration())
@@ -127,7 +128,8 @@ func (w *entryTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
 	row.Detail = detail
 }
 
-// discloseKubeconfig records that the caller is about to get the key and certificates of this generation.
+// discloseKubeconfig writes the audit record before the caller gets a kubeconfig with the credentials of a cloud's user. It
+// is refused if those credentials are outdated or not ready.
 func (w *entryTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration())

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// checkObjects checks logical clouds: every parent exists, and a cloud has only the key and
-// certificates of its own generation.
+// checkObjects checks the invariants of logical clouds. The parents of every object must exist, and a cloud must have no key
+// or certificate from an earlier generation.
 func (c *checker) checkObjects() {
 	w := &entryTxn{txn: c.view.txn, meta: c.meta}
 	generations := make(map[uint64]string)
@@ -114,8 +114,9 @@ func (c *checker) checkCertificateState(row *fsmpb.Certificate, cloud *fsmpb.Log
 	}
 }
 
-// numberUsers assigns a generation number to each user in the plan. Users listed in known keep their number, and all others
-// get a new one. It deletes the keys whose generation no longer belongs to a user.
+// numberUsers gives each user in the cloud's plan a generation number, which identifies that user's key and certificates.
+// Users in the argument known keep their number, and all others get a new one. Keys whose number no longer belongs to a user
+// are deleted.
 func (w *entryTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) {
 	if c.GetPlan().GetSettings() == nil {
 		return
@@ -185,8 +186,8 @@ func (w *entryTxn) cloudFor(project, name string, generation uint64) *fsmpb.Logi
 	return c
 }
 
-// CertificateFor returns the certificate row of the user who has this generation number. If that user has no separate row,
-// it returns the cloud's main row for the reference (see [View.Certificate]).
+// CertificateFor returns one user's certificate row for a cluster reference of a cloud. The argument generation identifies
+// the user. If the user has no separate row, the result is the cloud's main row (see [View.Certificate]).
 func (v *View) CertificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
 	return (&entryTxn{txn: v.txn}).certificateFor(project, cloud, reference, generation)
 }

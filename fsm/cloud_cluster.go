@@ -96,9 +96,8 @@ func UserEndpoint(k *fsmpb.KubernetesCluster) string {
 	return cmp.Or(k.GetUserEndpoint(), k.GetServer())
 }
 
-// keepClusterFields is called when a Kubernetes cluster's registration is replaced. It copies the fields that stay valid
-// from the old registration (was) to the new one (k). It does not copy the health, because the new kubeconfig has not been
-// tried yet.
+// keepClusterFields copies the fields that stay valid from a Kubernetes cluster's old registration (was) to its replacement
+// (k). It does not copy the health, because the new kubeconfig has not been tried yet.
 func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	k.Uid = was.GetUid()
 	k.UserCredential = was.GetUserCredential()

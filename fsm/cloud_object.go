@@ -134,7 +134,8 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 	return Result{Value: asked}
 }
 
-// checkReplace refuses changes that an update could not apply to a live cloud.
+// checkReplace refuses to change settings that are fixed. For example, a cloud's namespace and key algorithm cannot change
+// while the cloud exists in Kubernetes.
 func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	if asked.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
 		return refuseCloudLevelFixed(objectText(old))
@@ -162,8 +163,8 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// checkNotLive refuses to change the cluster references of a cloud that is being terminated. If [LiveChanges] is false, it
-// also refuses the change for a cloud that is up.
+// checkNotLive returns a refusal if the cloud's cluster references cannot be changed now. They are fixed while the cloud is
+// being terminated. Below [ExportLevel], they are also fixed while the cloud is applied or being applied.
 func (w *entryTxn) checkNotLive(project, cloud, done string) *Refusal {
 	if c := w.cloud(project, cloud).GetCloud(); isLive(c) && (!IsUp(c) || !LiveChanges(w.meta)) {
 		return refuseReferencesInUse(project, cloud, stateText(c), done)
@@ -248,7 +249,7 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	}
 	limit := maxObject
 	if kind == kindPermission || kind == kindQuota {
-		// A cloud's plan contains all of its permissions and quotas.
+		// Use the lower limit, because a cloud's plan stores all of its permissions and quotas in one row.
 		limit = maxPart
 	}
 	if n := proto.Size(o); n > limit {
@@ -260,7 +261,8 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// fitsLevel reports whether a cloud has a namespace and valid users. An admin cloud (EMCO's level 0) must have neither.
+// fitsLevel reports whether a cloud has the fields that its EMCO level requires. An ordinary cloud needs a namespace and
+// valid users. An admin cloud (level 0) must have neither.
 func fitsLevel(c *fsmpb.LogicalCloud) bool {
 	if c.GetAdmin() {
 		return c.GetNamespace() == "" && c.GetUser() == "" && len(c.GetUsers()) == 0
@@ -310,8 +312,8 @@ func (w *entryTxn) dropBelow(kinds []byte, parent ...string) {
 	}
 }
 
-// dropLeaving is called when a Kubernetes cluster is deleted. It cancels the pending work of removing clouds from that
-// cluster.
+// dropLeaving cancels the pending removals of clouds from a Kubernetes cluster, because that cluster's registration is being
+// deleted.
 func (w *entryTxn) dropLeaving(provider, cluster string) {
 	for _, row := range gather(certificatesOn(w.txn, indexOpen, provider, cluster)) {
 		mustDelete(w.txn, tableCertificates, row)

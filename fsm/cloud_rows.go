@@ -127,10 +127,11 @@ func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location
 	}
 }
 
-// continueRow returns a copy of the existing certificate row, or a new row if the cloud is new in that Kubernetes cluster.
-// If the reference used to point to another cluster, the old row is marked for removal. It is also renamed, so that it
-// cannot collide with any reference. Below [PoolLevel] that step is skipped, and only the drift check removes the cloud from
-// the old cluster.
+// continueRow returns the certificate row that planRows should update. That is a copy of the existing row, or a new row if
+// the cloud is new in the Kubernetes cluster.
+//
+// If the reference now points to a different cluster, the cloud must be removed from the old one. The old row is therefore
+// marked for removal, under a name that no reference can have. Below [PoolLevel], this removal is left to the drift check.
 func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at location, generation uint64) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
 		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
@@ -192,7 +193,8 @@ func (w *entryTxn) removeRow(old *fsmpb.Certificate) {
 	mustInsert(w.txn, tableCertificates, row)
 }
 
-// isLeaving reports whether a row belongs to a reference that is no longer in its cloud's plan.
+// isLeaving reports whether the cloud is leaving the row's Kubernetes cluster, because the cloud's plan no longer lists the
+// row's cluster reference.
 func (w *entryTxn) isLeaving(row *fsmpb.Certificate) bool {
 	return !slices.Contains(w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetPlan().GetReferences(), row.GetReference())
 }

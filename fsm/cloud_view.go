@@ -10,7 +10,7 @@ func (v *View) object(kind byte, names ...string) *fsmpb.Object {
 	return first[*fsmpb.Object](v.txn, tableObjects, kindPath(kind, names...))
 }
 
-// listed iterates over the objects of a kind in the order of their names, and yields what get returns for each.
+// listed iterates over the objects of a kind in the order of their names. It converts each object with the function get.
 func listed[T any](v *View, get func(*fsmpb.Object) T, kind byte, names ...string) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for o := range objectsUnder(v.txn, kind, names...) {
@@ -173,13 +173,14 @@ func (v *View) CertificatesOn(provider, cluster string) iter.Seq[*fsmpb.Certific
 	return certificatesOn(v.txn, indexOn, provider, cluster)
 }
 
-// OpenCertificates is like [View.CertificatesOn], but yields only the rows with pending work. An upcoming renewal does not
-// count as pending work.
+// OpenCertificates iterates over a Kubernetes cluster's certificate rows for which the leader has pending work. An upcoming
+// renewal does not count as pending work.
 func (v *View) OpenCertificates(provider, cluster string) iter.Seq[*fsmpb.Certificate] {
 	return certificatesOn(v.txn, indexOpen, provider, cluster)
 }
 
-// AllOpenCertificates is like [View.OpenCertificates] for all Kubernetes clusters, ordered by cluster.
+// AllOpenCertificates iterates over all certificate rows for which the leader has pending work, ordered by Kubernetes
+// cluster.
 func (v *View) AllOpenCertificates() iter.Seq[*fsmpb.Certificate] {
 	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexOpen)
 }
@@ -192,8 +193,8 @@ func (v *View) Renewals() iter.Seq[*fsmpb.Certificate] {
 // WatchClouds watches the objects and certificates of all logical clouds.
 func (v *View) WatchClouds() Changes { return v.watch(tableObjects, tableCertificates) }
 
-// ObjectsEncryptedBelow is like [View.EncryptedBelow], but iterates over objects such as Kubernetes clusters and logical
-// clouds.
+// ObjectsEncryptedBelow iterates over the objects, such as Kubernetes clusters and logical clouds, whose secret is encrypted
+// with an old data key. A data key is old if its version is lower than the argument term.
 func (v *View) ObjectsEncryptedBelow(term uint32) iter.Seq[*fsmpb.Object] {
 	return func(yield func(*fsmpb.Object) bool) {
 		for o := range rows[*fsmpb.Object](v.txn, tableObjects, indexSealed) {

@@ -146,7 +146,8 @@ type commandRow struct {
 	handle        func(*entryTxn, proto.Message) Result
 	level         uint32
 	duringRestore bool
-	// subject may be nil. The action is then the command's name in fsm.proto, and there is no object.
+	// subject returns the action and object for the audit record of a refused command. If subject is nil, the action is the
+	// command's name in fsm.proto, and there is no object.
 	subject func(proto.Message) subject
 }
 

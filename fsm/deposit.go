@@ -74,9 +74,9 @@ func isPlanned(d *fsmpb.Deposit) bool {
 // because every other deposit documents how a nonce was used.
 func isUnpaid(d *fsmpb.Deposit) bool { return isPlanned(d) && len(d.GetLosses()) == 0 }
 
-// isWanted reports whether a deposit may be signed. The deposit must be planned, and its key must not have the Restored
-// flag. If the deposit's earlier transactions were lost, it is signed again only if a request reserves its key or a shared
-// pool needs the key.
+// isWanted reports whether a deposit may be signed. The deposit must be planned, and its key must not be blocked by a
+// restore. A deposit whose earlier transactions can no longer be included is signed again only if a request or a shared pool
+// still needs its key.
 func (w *entryTxn) isWanted(d *fsmpb.Deposit) bool {
 	k := w.key(d.GetPubkey())
 	return isPlanned(d) && !k.GetRestored() && (isUnpaid(d) || k.GetReservedBy() != "" ||
@@ -125,8 +125,8 @@ func (w *entryTxn) account(chainID uint64, address []byte) *fsmpb.Account {
 	return first[*fsmpb.Account](w.txn, tableAccounts, accountKey(chainID, address))
 }
 
-// signDeposits records signed transactions. If one is refused, none is recorded. Every deposit must be planned, and the
-// nonces must be the account's next ones, in order.
+// signDeposits records signed deposit transactions, either all of them or none. Every deposit must be in the planned state.
+// The transactions must use the funding account's next nonces, in order.
 func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	account, refusal := w.signingAccount(c.GetChainId(), c.GetAccount())
 	if refusal != nil {
@@ -165,8 +165,8 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		w.record("deposit.sign", hexName(d.GetPubkey()), hexName(s.GetAttempt().GetTxHash()))
 	}
 	w.moveNonce(account, account.GetNextNonce()+uint64(len(c.GetDeposits())))
-	// A spare key may now have a signed deposit. A request can take that key in place of one whose deposit is still
-	// unsigned.
+	// Assign keys again, because a spare key may now have a signed deposit. A request can take that key and drop its own
+	// unsigned deposit.
 	w.assignKeys()
 	return Result{}
 }
@@ -271,8 +271,8 @@ func lastDay[T any](v *View, table, index string) iter.Seq[T] {
 	}
 }
 
-// recordStepTime stores the time at which a deposit reached its state, and clears the times of steps that a reorg or a loss
-// has undone. The argument old is nil for a new deposit.
+// recordStepTime stores in d the time at which the deposit reached its current state. If the deposit has gone back to an
+// earlier state, as after a reorg, the times of the undone steps are cleared. The argument old is nil for a new deposit.
 func (w *entryTxn) recordStepTime(old, d *fsmpb.Deposit) {
 	if !w.atLevel(ExportLevel) {
 		return

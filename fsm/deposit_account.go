@@ -91,7 +91,8 @@ func (w *entryTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 	return Result{}
 }
 
-// moveNonce sets the next nonce of an account. It clears the operator's confirmation once all confirmed nonces are used.
+// moveNonce sets the next nonce of an account. It also clears ResumedNonce, the limit up to which an operator has allowed
+// skipping nonces, once the account has reached that limit.
 func (w *entryTxn) moveNonce(a *fsmpb.Account, next uint64) {
 	a = proto.CloneOf(a)
 	a.NextNonce = next

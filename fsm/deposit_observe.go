@@ -58,8 +58,9 @@ func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 	return Result{}
 }
 
-// mayBeFromLostHistory reports whether the observation may be wrong because of an unconfirmed restore. A transaction that
-// the cluster signed after the backup makes a deposit look lost, or look like a third party's.
+// mayBeFromLostHistory reports whether the observation may be wrong because of an unconfirmed restore. The restored state
+// lacks the transactions that the cluster signed after the backup. Such a transaction can make a deposit appear to be lost,
+// or to be paid by a third party.
 func (w *entryTxn) mayBeFromLostHistory(o *fsmpb.Observation) bool {
 	return isRestoreOpen(w.meta) && (o.GetKind() == fsmpb.Observation_KIND_LOST || o.GetKind() == fsmpb.Observation_KIND_FOREIGN)
 }
@@ -73,7 +74,8 @@ func (w *entryTxn) recordSeen(action string, pubkeys []string) {
 
 const blockHashLength = 32
 
-// observe applies the observation to the deposit if it matches, and reports whether it did.
+// observe updates the deposit from an observation of the chain. It returns false if the observation does not apply to the
+// deposit (see [matches]).
 func observe(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	if !matches(d, o) {
 		return false
@@ -205,7 +207,7 @@ func (w *entryTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 	if old.GetCode() == s.GetCode() {
 		s.SinceWallMs = old.GetSinceWallMs()
 		if old != nil && old.GetDetail() == s.GetDetail() && proto.Equal(s.GetFunds(), old.GetFunds()) {
-			// Nothing has changed, and a write would wake the watchers.
+			// Skip the write, because nothing has changed and a write would wake the table's watchers.
 			return Result{}
 		}
 	}

@@ -37,7 +37,8 @@ const (
 	depositSignedAt    = 20
 )
 
-// pack converts a row to the form that the tables store. Only final deposits are packed, except the few that have losses.
+// pack converts a row to the form that the tables store. A finalized deposit becomes a [packedDeposit], unless it lists lost
+// transactions. All other rows are returned unchanged.
 func pack(row any) any {
 	d, ok := row.(*fsmpb.Deposit)
 	if !ok || isOpen(d) {
@@ -114,8 +115,8 @@ func (p *packedDeposit) appendTo(b []byte) []byte {
 	return append(append(b, settings...), own...)
 }
 
-// These strings give the type of each field by its number, in the notation of [canonicalFields]. They omit a deposit's
-// losses, so a deposit with losses is not packed.
+// These strings describe the protobuf fields of a deposit and of an attempt. The character at position n gives the type of
+// field number n (see [canonicalFields]). The field Losses is not listed, so a deposit that sets it is not packed.
 const (
 	depositFields = "?bnnnbbnb*nbb???????nnnnnnn"
 	attemptFields = "?nbbnnnn"

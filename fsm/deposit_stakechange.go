@@ -181,9 +181,9 @@ func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
 	}
 }
 
-// rewindStakeChanges runs during a restore. It prevents the cluster from repeating a stake change that may have been
-// executed after the backup was made. A change that already has a nonce in the backup continues. All other changes, from the
-// backup or from the discarded state, keep their ID but lose their nonce. [entryTxn.settleAccount] later records those
+// rewindStakeChanges keeps a restored cluster from repeating a stake change that may have been executed after the backup. A
+// change that already has a nonce in the backup continues. Every other change, from the backup or from the discarded state
+// (old), is stored without a nonce, and its ID cannot be used again. [entryTxn.settleAccount] later records the dropped
 // nonces as skipped.
 func (w *entryTxn) rewindStakeChanges(old *entryTxn) {
 	changes := gather(lowerBound[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
@@ -222,8 +222,8 @@ const (
 	indexOpenChanges = "open"
 	// indexTopUps has the signed top-ups, oldest first.
 	indexTopUps = "top_ups"
-	// indexAwaited has the finalized stake changes that the beacon chain has not yet been seen to accept or ignore, oldest
-	// first.
+	// indexAwaited has the stake changes whose transaction is finalized, but whose effect on the beacon chain is not known
+	// yet, oldest first.
 	indexAwaited = "awaited"
 )
 
@@ -279,13 +279,13 @@ func (v *View) OpenStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexOpenChanges)
 }
 
-// AwaitedStakeChanges iterates over the finalized stake changes that the beacon chain has not yet been seen to accept or
-// ignore.
+// AwaitedStakeChanges iterates over the stake changes whose transaction is finalized, but whose effect is not known yet. The
+// beacon chain may accept or ignore each of them.
 func (v *View) AwaitedStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexAwaited)
 }
 
-// IsStakeChange reports whether the cluster signed the transaction to change the key's stake.
+// IsStakeChange reports whether txHash belongs to one of the cluster's own stake changes for the key.
 func (v *View) IsStakeChange(pubkey, txHash []byte) bool {
 	for s := range v.StakeChangesOf(pubkey) {
 		if bytes.Equal(s.GetTxHash(), txHash) || hasAttempt(s.GetAttempts(), txHash) {

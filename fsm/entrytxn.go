@@ -22,7 +22,7 @@ type entryTxn struct {
 	// mayBeTooLong is set if the entry is long enough to contain a command that exceeds [maxCommand].
 	mayBeTooLong bool
 	recorded     recorded
-	// dueChanged is set by a command that may have changed the number of [dueKeys].
+	// dueChanged is set if the command may have changed how many keys are expected to become free (see [dueKeys]).
 	dueChanged bool
 	// changedPools lists the named pools that the command has changed. [entryTxn.assignKeys] visits them.
 	changedPools []uint32

@@ -22,12 +22,14 @@ const (
 	RefusalCodeLevel = 2
 	// SignerLevel added the remote signer.
 	SignerLevel = 3
-	// ExportLevel added exports, stake changes, the search for deposits of imported keys, and changes and users of live clouds.
+	// ExportLevel added key exports, stake changes and the search for deposits of imported keys. It also lets a logical cloud
+	// have several users, and be changed while it is applied.
 	ExportLevel = 4
-	// PoolLevel added pools, pauses, tokens of pods, and waiting for keys in quarantine.
+	// PoolLevel added pools, signing pauses and access tokens for pods. It also makes requests wait for quarantined keys
+	// instead of causing new deposits.
 	PoolLevel = 5
-	// SafeguardLevel added pools without keystores, the daily limit of exits, pauses that withhold keystores, and the groups and
-	// failures of pods in shared pools.
+	// SafeguardLevel added pools that ban keystores, the daily limit of exits, and pauses that withhold keystores. For each
+	// pod of a shared pool, it also records the pod's group and whether the pod has failed.
 	SafeguardLevel = 6
 
 	// FeatureLevel is the highest level that this program supports.

@@ -9,9 +9,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// WaitsForChain reports whether a key stays in quarantine until the beacon chain shows that it is inactive. An operator has
-// already confirmed that its validator is stopped. Such a key still counts among the [dueKeys]: pods wait for it, and no
-// deposit is paid to replace it.
+// WaitsForChain reports whether a key stays in quarantine until the beacon chain shows that its validator is inactive. This
+// check follows an operator's confirmation that the validator is stopped. Meanwhile, requests wait for the key, and no
+// deposit is paid to replace it (see [dueKeys]).
 func WaitsForChain(k *fsmpb.Key) bool {
 	return k.GetProof().GetCheck() != fsmpb.Proof_CHECK_UNSPECIFIED
 }
@@ -21,8 +21,8 @@ func IsContradicted(k *fsmpb.Key) bool {
 	return k.GetProof().GetCheck() == fsmpb.Proof_CHECK_CONTRADICTED
 }
 
-// freeAt returns the cluster time at which the quarantine of a key without an allocation ends. It returns the maximum value
-// while [WaitsForChain] is true.
+// freeAt returns the cluster time at which a key's quarantine ends. It applies only to keys that are in no allocation. While
+// the key awaits its check on the beacon chain ([WaitsForChain]), the result is math.MaxUint64.
 func freeAt(k *fsmpb.Key) uint64 {
 	if WaitsForChain(k) {
 		return math.MaxUint64
@@ -30,8 +30,8 @@ func freeAt(k *fsmpb.Key) uint64 {
 	return k.GetFreeAtMs()
 }
 
-// replacesProof reports whether an operator's new confirmation that a key is stopped replaces the earlier confirmation. It
-// does if the key has signed since the earlier one, or if the new one skips the pending check on the beacon chain.
+// replacesProof reports whether an operator may confirm a second time that a key's validator is stopped. That is allowed if
+// the key has signed since the first confirmation, or if the command c waives the pending check on the beacon chain.
 func replacesProof(c *fsmpb.ConfirmStopped, k *fsmpb.Key) bool {
 	return IsContradicted(k) || WaitsForChain(k) && !c.GetCheckChain()
 }
@@ -147,7 +147,8 @@ func (w *entryTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, chec
 	}
 }
 
-// prolongWait withholds the keystores of an allocation until the given cluster time, both from its holder and from the next holder.
+// prolongWait withholds an allocation's keystores until the cluster time untilMS. That applies both to the current holder and
+// to the next pod that gets the keys.
 func (w *entryTxn) prolongWait(a *fsmpb.Allocation, untilMS uint64) {
 	if !a.GetRemote() {
 		a.WithheldUntilMs = max(a.GetWithheldUntilMs(), untilMS)

@@ -88,7 +88,8 @@ func (w *entryTxn) checkAllFound(c *fsmpb.AdoptKeys) *Refusal {
 	return w.checkIndexes(c.GetFound())
 }
 
-// checkSearch refuses a part of the search that does not continue where the last one ended.
+// checkSearch validates a progress report of the seed search. Each report must start at the seed index at which the previous
+// report ended.
 func (w *entryTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	s := c.GetSearch()
 	old := w.meta.GetSeedSearch()
@@ -115,8 +116,8 @@ func (w *entryTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	return nil
 }
 
-// SameSearch reports whether its first argument can continue the seed search that its second argument describes. Both
-// searches must read the events of the same contract, and the first must not start at an earlier block than the second.
+// SameSearch reports whether a new seed search (one) can continue an earlier search (other). Both must read the events of the
+// same contract, and the new search must not start at an earlier block.
 func SameSearch(one, other *fsmpb.SeedSearch) bool {
 	return one.GetChainId() == other.GetChainId() && bytes.Equal(one.GetGenesisHash(), other.GetGenesisHash()) &&
 		bytes.Equal(one.GetContract(), other.GetContract()) && one.GetStartBlock() >= other.GetStartBlock()
@@ -163,10 +164,11 @@ func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	return nil
 }
 
-// adopt quarantines a key for which a deposit was found on the chain, and reports whether it did so. It only takes a key
-// that is unknown, or for which the cluster has signed no deposit. If the cluster has signed a deposit, the one on the chain
-// may be its own, so the key is left alone. The exception is a deposit that was paid after the backup of an unconfirmed
-// restore was made (see wasPaidAfterBackup).
+// adopt takes over a key of the seed for which a deposit was found on the chain, and puts the key into quarantine. It reports
+// whether it did so.
+//
+// The key must be new, or must have no deposit signed by the cluster. Otherwise the deposit on the chain may be the cluster's
+// own. [entryTxn.wasPaidAfterBackup] describes the one exception, which follows a restore.
 func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	k := w.key(f.GetPubkey())
 	signed := false
@@ -193,7 +195,7 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	k.Adopted = f.GetStake()
 	k.Restored = false
 	if !signed && hasPools(w.txn) {
-		// The chain does not show to which pool the key belongs.
+		// Leave the key without a pool until an admin chooses one, because the chain does not show the pool.
 		k.Origin = unplaced << termsBits
 	}
 	w.putKey(k)
@@ -202,8 +204,9 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	return true
 }
 
-// wasPaidAfterBackup reports whether a restore is unconfirmed and the deposit on the chain matches none of the known
-// transactions. The cluster may then have paid it after the backup was made, with a replacement transaction.
+// wasPaidAfterBackup reports whether the cluster may have paid the deposit after the restored backup was made, with a
+// replacement transaction. That is assumed if the restore is unconfirmed and the transaction found on the chain is not
+// recorded in d.
 func (w *entryTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
 	return isRestoreOpen(w.meta) && (isPending(d) || isPlanned(d)) && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
 }

@@ -22,8 +22,8 @@ type Allocated struct {
 	Withheld *Refusal
 }
 
-// allocate gives the pod at least as many keys as it asks for, or stores a request for the missing ones. A repeated command
-// joins the pending request and plans no further deposits. The result is [Allocated].
+// allocate gives the pod at least as many keys as it asks for, or stores a request for the missing ones. Repeating the
+// command reuses that request and plans no further deposits. The result is [Allocated].
 func (w *entryTxn) allocate(c *fsmpb.Allocate) Result {
 	return w.allocateKeys(keyRequest{Allocate: c})
 }
@@ -261,9 +261,9 @@ func (w *entryTxn) holderText(a *fsmpb.Allocation) string {
 	return text
 }
 
-// checkFreeKeys applies to requests that allow no new deposits. It refuses such a request if the pool has too few keys that
-// are free or are expected to become free (see [dueKeys]). Keys that the pod already holds or has reserved count toward the
-// request.
+// checkFreeKeys refuses a request that forbids new deposits (PoolOnly) if the pool's existing keys cannot satisfy it. It
+// counts the keys that are free, that are expected to become free (see [dueKeys]), and that the pod already holds or has
+// reserved.
 func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if !c.GetPoolOnly() {
 		return nil
@@ -294,7 +294,7 @@ func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 func (w *entryTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmpb.Request) int {
 	switch {
 	case r.GetPod().GetUid() == p.GetUid() && int(r.GetKeys()) >= n:
-		// The command joins the pending request.
+		// The pod's pending request already asks for enough keys.
 		return 0
 	case held == nil:
 		// The pod takes over the reserved keys of a pending request, even if an earlier pod with the same name made that

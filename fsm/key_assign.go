@@ -80,8 +80,8 @@ import (
 //   - No request lacks a key while one is available, except that requests wait for due keys instead of new deposits.
 //   - No request has an unsigned deposit while a free key, an unclaimed due key or an unreserved signed deposit could replace it.
 
-// assignKeys gives unreserved keys to requests, and plans or drops deposits, until the invariants above hold. It handles the
-// default pool and its spare keys first, and then each named pool that has changed.
+// assignKeys gives unreserved keys to requests, and plans or drops deposits, until the invariants at the top of this file
+// hold. It handles the default pool and its spare keys first, and then each named pool that has changed.
 //
 // Pools affect each other only through generated keys, which any pool can take. Dropping a deposit returns its key to the
 // "generated" state. Another pool may need that key, so the loop then runs again.
@@ -183,9 +183,8 @@ func (w *entryTxn) reservePausedKeys(pool uint32) {
 	}
 }
 
-// replacePlannedDeposits drops unsigned deposits that were planned for requests. It continues while keys that are already
-// paid for, or are expected to become free, can take their place. Each swap drops one deposit and plans none, so the loop
-// ends.
+// replacePlannedDeposits avoids needless payments. It drops a request's unsigned deposit whenever the request can instead use
+// a key that is already paid for or is expected to become free. Each swap drops one deposit and plans none, so the loop ends.
 func (w *entryTxn) replacePlannedDeposits(pool uint32) {
 	for d := w.firstUnpaidDeposit(pool); d != nil; d = w.firstUnpaidDeposit(pool) {
 		k := w.firstPaidKey(pool)
@@ -197,8 +196,8 @@ func (w *entryTxn) replacePlannedDeposits(pool uint32) {
 	}
 }
 
-// reserveForAll reserves keys for the pool's requests that still lack some, oldest request first. It plans no deposits for
-// the part of the demand that [dueKeys] will cover.
+// reserveForAll reserves keys for the pool's requests that still lack some, oldest request first. It plans deposits only if
+// the keys that are expected to become free (see [dueKeys]) will not be enough.
 func (w *entryTxn) reserveForAll(pool uint32) {
 	from := func(next func(pool uint32) *fsmpb.Key) {
 		for {
@@ -274,7 +273,7 @@ func (w *entryTxn) firstAvailable(pool uint32) *fsmpb.Key {
 	return lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 }
 
-// swap makes a request reserve the key paid in place of the key of the unsigned deposit d. It then drops d.
+// swap drops the unsigned deposit d. The request that was waiting for d reserves an already paid key instead.
 func (w *entryTxn) swap(d *fsmpb.Deposit, paid *fsmpb.Key) {
 	unpaid := copyKey(w.key(d.GetPubkey()))
 	r := copyRequest(w.requestOf(unpaid))
@@ -395,8 +394,8 @@ func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {
 	return countWith(txn, tableKeys, indexPaused, poolKey(pool), math.MaxInt)
 }
 
-// AwaitedPause returns the pause that keeps a pool's requests waiting, because they need a free key that is paused. It
-// returns nil if the requests can be served without paused keys.
+// AwaitedPause returns the pause that holds up a pool's requests. That happens when the requests need a key that is free but
+// paused. The result is nil if the requests can be served without paused keys.
 func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
 	k := firstWith[*fsmpb.Key](v.txn, tableKeys, indexPaused, poolKey(pool))
 	if k == nil || lackingKeys(v.txn, pool) <= dueKeys(v.txn, v.Meta(), pool)-pausedFreeKeys(v.txn, pool) {
@@ -434,7 +433,7 @@ func lackingKeys(txn *memdb.Txn, pool uint32) int {
 	return n
 }
 
-// unclaimedDueKeys returns how many of the [dueKeys] will be left over after all waiting requests have been served.
+// unclaimedDueKeys counts the keys that are expected to become free (see [dueKeys]) and that no waiting request will need.
 func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	due := dueKeys(txn, meta, pool)
 	if due == 0 {
@@ -443,8 +442,9 @@ func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	return max(0, due-lackingKeys(txn, pool))
 }
 
-// reassignAfterCommand runs after every command. It calls assignKeys if the command has changed the [dueKeys] or a named
-// pool, or has stored a generated key that a named pool may need.
+// reassignAfterCommand assigns keys again if the last command may have changed what requests can get. That is the case if the
+// command has changed a named pool or the number of [dueKeys], or has stored a generated key that a named pool may need. It
+// runs after every command.
 func (w *entryTxn) reassignAfterCommand() {
 	if w.dueChanged && w.atLevel(PoolLevel) && !isRestoreOpen(w.meta) || len(w.changedPools) > 0 || w.storedGeneratedKey && hasPools(w.txn) {
 		w.assignKeys()
@@ -453,8 +453,8 @@ func (w *entryTxn) reassignAfterCommand() {
 	w.storedGeneratedKey = false
 }
 
-// dropCoveredDeposits drops unsigned deposits that were planned for requests. It drops one for each key that
-// [unclaimedDueKeys] counts, because the request can wait for that key instead.
+// dropCoveredDeposits makes requests wait for keys that are expected to become free, instead of paying for new keys. It drops
+// one unsigned deposit for each such key that no other request needs.
 func (w *entryTxn) dropCoveredDeposits(pool uint32) {
 	for range unclaimedDueKeys(w.txn, w.meta, pool) {
 		d := w.firstUnpaidDeposit(pool)
@@ -472,8 +472,8 @@ func (w *entryTxn) dropPlanned(d *fsmpb.Deposit) {
 	w.unreserve(k)
 }
 
-// DueFor returns the cluster time, in milliseconds, at which the quarantined keys that the request is waiting for will be
-// free. It takes into account that older requests are served first.
+// DueFor returns when the request's wait for quarantined keys will end, in milliseconds of cluster time. It takes into
+// account that older requests are served first.
 func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	needed := 0
 	for other := range rows[*fsmpb.Request](v.txn, tableRequests, indexUnfilled, poolKey(r.GetPool())...) {

@@ -35,9 +35,10 @@ func exitsToday(txn *memdb.Txn, pool uint32) int {
 	return countWith(txn, tableCountedExits, indexOfPool, poolKey(pool), math.MaxInt)
 }
 
-// ExitCommands returns the commands that must be applied before exits are signed. Below [SafeguardLevel], exits can be
-// recorded but not counted. If a daily limit is set, ExitCommands returns an AllowExits even below that level. The cluster
-// then refuses the command, because it cannot enforce the limit.
+// ExitCommands returns the commands that must be applied before exits are signed. Normally that is one AllowExits command.
+//
+// A cluster below [SafeguardLevel] cannot count exits, so it gets commands that only write audit records. If a daily limit is
+// set, even such a cluster gets AllowExits. It refuses that command, so the limit is never ignored.
 func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	if v.Meta().GetFeatureLevel() >= SafeguardLevel || c.GetMaxPerDay() > 0 {
 		return []*fsmpb.Command{{Body: &fsmpb.Command_AllowExits{AllowExits: c}}}
@@ -50,7 +51,8 @@ func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	return commands
 }
 
-// allowExits counts and records the exits that the caller is about to receive or submit.
+// allowExits counts voluntary exits toward the daily limit and writes their audit records, before the caller receives or
+// submits the exits.
 func (w *entryTxn) allowExits(c *fsmpb.AllowExits) Result {
 	if n := len(c.GetExits()); n == 0 || n > MaxExits {
 		return Result{Refusal: refuseExitsInvalid(n, MaxExits)}

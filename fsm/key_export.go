@@ -32,7 +32,7 @@ func (w *entryTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
 	k = copyKey(k)
 	k.RetiredDetail = id
 	w.putKey(k)
-	// The copy from the earlier export may have signed.
+	// Mark the signing history as unknown, because a validator may have signed with the copy from the earlier export.
 	w.markHistoryUnknown(k.GetPubkey())
 }
 
@@ -88,7 +88,8 @@ func checkRepeatedExport(c *fsmpb.ExportKeys, k *fsmpb.Key) *Refusal {
 	return nil
 }
 
-// keepExports runs during a restore. It retires every key that was exported according to the discarded state.
+// keepExports makes sure that a restore does not bring exported keys back into use. It retires every key that the discarded
+// state (old) lists as exported.
 func (w *entryTxn) keepExports(old *entryTxn) {
 	g := newRetirement()
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
@@ -114,7 +115,8 @@ func CanReturn(k *fsmpb.Key) bool {
 func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 	d := w.deposit(old.GetPubkey())
 	if !w.atLevel(ExportLevel) || !CanReturn(old) || d != nil && isOpen(d) {
-		// A deposit that is not final could be signed again if the key returned.
+		// Keep the key retired. In particular, bringing back a key whose deposit is not final could get that deposit signed
+		// again.
 		return false
 	}
 	k := copyKey(old)

@@ -12,11 +12,12 @@ import (
 // the overhead of the cipher.
 const maxSealedKey = 256
 
-// indexKeyFreeAt has the keys for which [quarantineEnds] is true, ordered by the cluster time at which the quarantine ends.
+// indexKeyFreeAt orders quarantined keys by the cluster time at which they become free. It has only the keys for which
+// [quarantineEnds] is true.
 const indexKeyFreeAt = "import_free_at"
 
-// Imported is the result of an ImportKeys command. It says for each key whether the key is new or has returned from
-// retirement. The command leaves all other keys unchanged.
+// Imported is the result of an ImportKeys command, with one element for each key. The element is true if the key was added or
+// brought back from retirement, and false if the key was left unchanged.
 type Imported []bool
 
 // importKeys adds keys that were created outside the cluster. Another validator client may be signing with them, so they are
@@ -52,22 +53,24 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	return Result{Value: fresh}
 }
 
-// IsImportedOrAdopted reports whether the key's deposit is not the cluster's own. The cluster never plans a deposit for such a key.
+// IsImportedOrAdopted reports whether the key was imported or adopted. An adopted key is derived from the seed, but its
+// deposit was discovered on the chain. The cluster never plans a deposit for either kind of key.
 func IsImportedOrAdopted(k *fsmpb.Key) bool { return k.GetImported() || k.GetAdopted() != nil }
 
-// IsFromOutside reports whether the key was imported or adopted, has returned from retirement, or is in quarantine because
-// it ran elsewhere. Only an operator can know whether another validator client uses such a key.
+// IsFromOutside reports whether a validator client outside the cluster may have the key. That applies to a key that was
+// imported, was found with an existing deposit, has returned from retirement, or is in quarantine because it ran elsewhere.
+// Only an operator can know whether such a client still uses the key.
 func IsFromOutside(k *fsmpb.Key) bool {
 	return IsImportedOrAdopted(k) || k.GetReturned() || k.GetProof().GetRanElsewhere()
 }
 
-// IsQuarantinedWithoutPod reports whether the key is in quarantine without an allocation. That happens after an import, an
-// adoption or a restore, and after the key ran elsewhere.
+// IsQuarantinedWithoutPod reports whether the key is in quarantine and belongs to no pod's allocation. That happens after a
+// restore, and to keys that may be in use outside the cluster (see [IsFromOutside]).
 func IsQuarantinedWithoutPod(k *fsmpb.Key) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() == nil
 }
 
-// QuarantinedWithoutPod iterates over the keys for which [IsQuarantinedWithoutPod] is true, oldest first.
+// QuarantinedWithoutPod iterates over the quarantined keys that belong to no pod's allocation, oldest first.
 func (v *View) QuarantinedWithoutPod() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexWithoutPod)
 }
@@ -84,9 +87,9 @@ func quarantineEnds(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !WaitsForDeposit(k) && !IsUnplaced(k)
 }
 
-// confirmStopped records an operator's confirmation that an imported or adopted key is not in use elsewhere. The quarantine
-// ends after wait_ms of cluster time. A second confirmation is ignored unless [replacesProof] accepts it. Keys in an
-// allocation need a [fsmpb.Release] instead.
+// confirmStopped records an operator's confirmation that no validator outside the cluster uses a quarantined key. The
+// quarantine then ends after c.WaitMs of cluster time. A second confirmation is ignored unless [replacesProof] accepts it.
+// Keys in an allocation need a [fsmpb.Release] instead.
 func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR {
 		return Result{Refusal: refuseKeyProofInvalid(c.GetProof().GetKind())}
@@ -147,7 +150,8 @@ func (w *entryTxn) endQuarantinesWithoutPod() {
 	}
 }
 
-// indexDepositCheck has the imported keys whose deposit was not found, by the state of the search.
+// indexDepositCheck has the imported keys whose deposit was not found, grouped by their DepositCheck field (pending, missing
+// or waived).
 const indexDepositCheck = "deposit_check"
 
 func lacksDeposit(k *fsmpb.Key) bool {
@@ -197,7 +201,7 @@ func (w *entryTxn) observeImports(c *fsmpb.ObserveImports) Result {
 	return Result{}
 }
 
-// waiveDeposit ends the wait for an imported key's deposit. Repeating it is safe.
+// waiveDeposit allows an imported key to leave quarantine although its deposit was not found. Repeating the command is safe.
 func (w *entryTxn) waiveDeposit(c *fsmpb.WaiveDeposit) Result {
 	k := w.key(c.GetPubkey())
 	if !WaitsForDeposit(k) {

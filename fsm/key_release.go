@@ -8,9 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// release takes a pod's keys back. If the command's fencing token is 0, it withdraws the pod's request instead. Without a
-// proof that the holder can no longer sign, the keys stay in quarantine until a proof arrives. With a proof they are free
-// after wait_ms of cluster time.
+// release takes a pod's keys back and quarantines them. The quarantine ends c.WaitMs of cluster time after a proof that the
+// pod can no longer sign. That proof can come with the command or later. If the command's fencing token is 0, release
+// withdraws the pod's pending request instead.
 //
 // A repeated release is refused with StaleFence or NotFound, and changes nothing. A release that specifies a UID never
 // affects another pod with the same name, whatever the fencing token.
@@ -70,10 +70,12 @@ type releaseReason struct {
 	waitMS uint64
 }
 
-// quarantine puts an allocation into quarantine. If there is a proof of termination and no waiting time remains, it frees
-// the keys at once. A pod that uses the remote signer needs neither a proof from the caller nor a new waiting period. If
-// why.code is empty, an allocation that is already in quarantine keeps its code. The pod's pending request is withdrawn,
-// because the pod must not get further keys.
+// quarantine puts an allocation into quarantine, and withdraws the pod's pending request so that the pod gets no further
+// keys.
+//
+// The keys are freed at once if there is a proof of termination and no waiting time remains. A pod that uses the remote
+// signer needs neither a proof from the caller nor a new waiting period. If why.code is empty, an allocation that is already
+// in quarantine keeps its code.
 func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	if r := w.request(old.GetPod()); r.GetPod().GetUid() == old.GetPod().GetUid() {
 		w.withdraw(r)
@@ -185,8 +187,8 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 		}
 		k.FreeAtMs = 0
 		if w.atLevel(PoolLevel) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			// A new pod with the same name takes the key before the quarantine is over. Remember its end, because other pods
-			// must still wait until then.
+			// Store the end of the quarantine in the key. A new pod with the same name takes the key early, but all other
+			// pods must still wait until that time.
 			k.FreeAtMs = a.GetFreeAtMs()
 		}
 		keys[i] = k
@@ -288,7 +290,8 @@ func (w *entryTxn) observePods(c *fsmpb.ObservePods) Result {
 	}
 	changed := 0
 	if isRestoreOpen(w.meta) {
-		// Other pods may have received the keys after the backup was made, so an observation proves nothing.
+		// Ignore the observations until the restore is confirmed. They prove nothing, because other pods may have received
+		// the keys after the backup was made.
 		return Result{Value: ObservedPods(0)}
 	}
 	for _, o := range c.GetPods() {
@@ -358,7 +361,8 @@ func proofApplies(o *fsmpb.PodObservation, a *fsmpb.Allocation, kubernetes strin
 			a.GetNodeUid() != "" && a.GetNodeUid() == o.GetNodeUid()
 }
 
-// updateHolder stores an observation that does not change the state of the allocation. It reports whether anything was new.
+// updateHolder stores details about an allocation's pod, such as its Kubernetes node, without starting or ending a
+// quarantine. It reports whether anything changed.
 func (w *entryTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) bool {
 	action := "allocation.node"
 	detail := a.GetNode() + " of " + a.GetKubernetesUid() + w.holderText(a)

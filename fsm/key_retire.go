@@ -113,8 +113,8 @@ func addPod(list []*fsmpb.Pod, p *fsmpb.Pod) []*fsmpb.Pod {
 	return append(list, p)
 }
 
-// retire is the only function that retires a key. If the key may be in a request or an allocation, the caller must call
-// [entryTxn.dropRetired] afterwards.
+// retire takes a key out of use and adds it to g. Every retirement goes through this function. If the key may be in a request
+// or an allocation, the caller must pass g to [entryTxn.dropRetired] afterwards.
 func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) {
 	if was.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
 		return
@@ -193,8 +193,9 @@ func (w *entryTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-// FrontRun marks messages about a front-run deposit. It is the prefix of the retired key's detail, and of the reason why the
-// account was stopped. A deposit is front-run when a valid deposit with other withdrawal credentials is included before it.
+// FrontRun is the prefix of messages about a front-run deposit. It appears in a key's RetiredDetail and in the reason for
+// stopping a funding account. A deposit is front-run when a valid deposit with other withdrawal credentials is included
+// before it.
 const FrontRun = "front-run: "
 
 // RetireFrontRun returns the command that retires a key whose deposit was front-run. Below [PoolLevel] the command cannot

@@ -11,7 +11,8 @@ import (
 const (
 	// NoKeystores means that the key's pool does not allow secrets to leave the cluster.
 	NoKeystores Code = "no-keystores"
-	// RanElsewhere means that a key ran outside the cluster, and the wait after the operator's confirmation has not ended.
+	// RanElsewhere means that keystores are withheld because a key was used outside the cluster. An operator has confirmed
+	// that this use has stopped, but the waiting period that follows is still running.
 	RanElsewhere Code = "ran-elsewhere"
 )
 

@@ -126,7 +126,8 @@ func (m *StateMachine) replaceStore(s *store) {
 	}
 }
 
-// commandSize returns the command's length in bytes. It skips the computation and returns 0 if the whole entry is within the limit.
+// commandSize returns the command's length in bytes, for comparison with [maxCommand]. To save time, it returns 0 if the
+// whole log entry is within that limit.
 func (w *entryTxn) commandSize(c *fsmpb.Command) int {
 	if !w.mayBeTooLong {
 		return 0
@@ -162,9 +163,9 @@ func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
 	case !row.duringRestore && isRestoreOpen(w.meta):
 		return refuseRestoreUnconfirmed(w.meta.GetRestore().GetNumber())
 	}
-	// If the command needs a level above one of these two, and the cluster lacks that one too, the refusal reports the
-	// lowest missing one of the two. ObserveCluster is an exception. Released versions behaved this way, and refusals are
-	// hashed, so this must not change.
+	// Check RestoreLevel and SignerLevel before the command's own, higher level, so that the refusal names the first of them
+	// that the cluster lacks. ObserveCluster skips this step. Refusals are hashed and must match those of released versions,
+	// so this order must not change.
 	for _, level := range [...]uint32{RestoreLevel, SignerLevel} {
 		if level < row.level && !w.atLevel(level) && c.GetObserveCluster() == nil {
 			return w.requireLevel(level)

@@ -29,7 +29,7 @@ const (
 	MaxPools = 10_000
 	// MaxCopies is the maximum number of pods that serve one key of a shared pool.
 	MaxCopies = 3
-	// MaxGroups is the maximum number of groups in one shared pool.
+	// MaxGroups is the maximum number of groups into which the pods of one shared pool can be divided.
 	MaxGroups = 32
 	// MaxGraffiti is the length of a block's graffiti in bytes.
 	MaxGraffiti = 32
@@ -46,7 +46,8 @@ const (
 	tablePools = "pools"
 	tableTerms = "deposit_terms"
 
-	// indexName exists in three tables. It orders pools and their pods by name, and deposit terms by their content.
+	// indexName exists in three tables. It orders pools by name, pods of shared pools by name, and [fsmpb.DepositTerms] by
+	// withdrawal credentials and amount.
 	indexName = "name"
 	// indexShortOfKeys has the shared pools that have fewer keys than their settings ask for.
 	indexShortOfKeys = "hungry"
@@ -77,8 +78,10 @@ func PoolID(k *fsmpb.Key) uint32 { return k.GetOrigin() >> termsBits }
 
 func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrigin()&maxTerms }
 
-// IsUnplaced reports whether an adopted key is waiting for an admin to choose its pool. The key stays in quarantine until
-// then. Even a retired key must be placed in a pool. Otherwise its pool would not count it, and would pay to replace a
+// IsUnplaced reports whether a key is waiting for an admin to choose its pool. That happens to keys of the seed whose deposit
+// was discovered on the chain. They stay in quarantine until they have a pool.
+//
+// Even a retired key needs a pool. Otherwise the pool would not count the key, and the cluster would pay to replace a
 // validator that has exited.
 func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplaced }
 
@@ -131,7 +134,7 @@ func (v *View) PoolName(id uint32) string {
 // PoolOf returns the name of a key's pool.
 func (v *View) PoolOf(k *fsmpb.Key) string { return v.PoolName(PoolID(k)) }
 
-// UnplacedKeys iterates over the keys for which [IsUnplaced] is true.
+// UnplacedKeys iterates over the keys that are waiting for an admin to choose their pool (see [IsUnplaced]).
 func (v *View) UnplacedKeys() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexSharedOrUnplaced, poolKey(unplaced)...)
 }
@@ -247,7 +250,7 @@ func (w *entryTxn) markDeleted(p *fsmpb.Pool) {
 	mustInsert(w.txn, tablePools, p)
 }
 
-// addToPoolCount changes the number of keys that a pool has ever had. If the pool was deleted, it exists again afterwards.
+// addToPoolCount adjusts the number of keys that a pool has ever had. It also undeletes the pool if it is marked as deleted.
 func (w *entryTxn) addToPoolCount(pool uint32, by int) {
 	if p := poolByID(w.txn, pool); p != nil {
 		p = copyPool(p)
@@ -317,7 +320,7 @@ func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 }
 
 // checkPools checks three things. Pods have only keys from their own pool. Each deposit has the withdrawal credentials and
-// amount that are recorded for its key. The cluster never pays for a key that it offered to another party to pay for.
+// amount that are recorded for its key. The cluster never pays for a key whose deposit data it gave to another party.
 func (c *checker) checkPools() {
 	txn := c.view.txn
 	have := map[uint32]uint64{}

@@ -19,7 +19,8 @@ func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 	return Result{}
 }
 
-// checkMoves returns the keys that are not in the new pool yet, and the new pool. The pool is nil for [DefaultPool].
+// checkMoves validates a MoveKeys command. It returns the keys that still have to move, and the destination pool. That pool
+// is nil for [DefaultPool].
 func (w *entryTxn) checkMoves(c *fsmpb.MoveKeys) ([]*fsmpb.Key, *fsmpb.Pool, *Refusal) {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
@@ -76,8 +77,10 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 }
 
 // move puts keys into another pool. A pod that uses these keys through the remote signer loses them, unless the pod moves to
-// the new pool too (see followsKeys). A key whose keystore a pod may have is moved only by a restore. Such a key stays in
-// the pod's allocation until there is a proof of termination.
+// the new pool too (see followsKeys).
+//
+// A pod that has the keys as keystores keeps them in its allocation until there is a proof of termination. Only a restore
+// moves such keys.
 func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
 	var freed []*fsmpb.Key
 	for _, old := range keys {
@@ -187,8 +190,8 @@ func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 	return w.refuseUnfinishedWait(k)
 }
 
-// refuseUnfinishedWait refuses to reassign a key whose waiting period is still running. The key's current users were allowed
-// to skip that period, but other pods must wait until it ends.
+// refuseUnfinishedWait refuses to reassign a key before the end of its last quarantine period (FreeAtMs). The pods that use
+// the key now were allowed to take it early, but other pods must wait.
 func (w *entryTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 	if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 		return refuseKeyInQuarantine(hexName(k.GetPubkey()))

@@ -16,7 +16,7 @@ const (
 	// FirstOfferedIndex is the first seed index of the keys that other parties pay for. The cluster never pays for a key at
 	// this index or above.
 	FirstOfferedIndex = 4_100_000_000
-	// MaxOffer is the maximum number of keys in one batch that is offered to another party to pay for.
+	// MaxOffer is the maximum number of keys in one offer. An offer is a batch of keys whose deposits another party pays.
 	MaxOffer = 10_000
 )
 
@@ -42,8 +42,8 @@ func awaitsDeposit(k *fsmpb.Key) bool {
 		(k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED || k.GetRetiredReason() == RetiredOperator)
 }
 
-// wasFrontRun reports whether a key that another party was to pay for received a first deposit with the wrong withdrawal
-// credentials.
+// wasFrontRun reports whether the key's first deposit had the wrong withdrawal credentials. It applies only to keys whose
+// deposits another party pays.
 func wasFrontRun(k *fsmpb.Key) bool {
 	return IsOfferedIndex(k) && k.GetRetiredReason() == RetiredForeign
 }
@@ -71,8 +71,8 @@ func (v *View) OfferDiffers(k *fsmpb.Key, pool *fsmpb.Pool) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && !bytes.Equal(v.TermsOf(k).GetCredentials(), CredentialsOf(pool.GetSettings()))
 }
 
-// UnpaidOffers returns how many of the keys that a pool has offered to other parties have no known deposit. It reads all
-// keys.
+// UnpaidOffers counts the keys of a pool whose deposit data was given to another party, and that have no known deposit. It
+// reads all keys.
 func (v *View) UnpaidOffers(pool uint32) int {
 	n := 0
 	for o := range rows[*fsmpb.Offer](v.txn, tableOffers, indexID, poolKey(pool)...) {
@@ -86,19 +86,21 @@ func (v *View) UnpaidOffers(pool uint32) int {
 	return max(0, n)
 }
 
-// HasOffer reports whether the pool has a batch of offered keys with this ID.
+// HasOffer reports whether the pool has an offer with this ID. An offer is a batch of keys whose deposits another party pays.
 func (v *View) HasOffer(pool uint32, id string) bool {
 	return first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)) != nil
 }
 
-// OfferStart returns the first seed index of a batch. For a batch that does not exist yet, it returns the next unused index.
+// OfferStart returns the first seed index of a batch of keys that another party pays for. For a batch that does not exist
+// yet, it returns the next unused index.
 func (v *View) OfferStart(pool uint32, id string) uint64 {
 	return cmp.Or(first[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)).GetFirstIndex(), nextOffer(v.Meta()))
 }
 
 func nextOffer(m *fsmpb.Meta) uint64 { return FirstOfferedIndex + m.GetOffers().GetUsed() }
 
-// changeOffers replaces the record of offers with a copy, and returns the copy for the caller to change.
+// changeOffers returns w.meta.Offers for the caller to change. It first replaces that message with a copy, because earlier
+// views of the state share the original.
 func (w *entryTxn) changeOffers() *fsmpb.Offers {
 	o := &fsmpb.Offers{}
 	proto.Merge(o, w.meta.GetOffers())
@@ -238,8 +240,8 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	return Result{}
 }
 
-// observeOffers records the first valid deposit of each key that another party pays for. It retires a key whose deposit has
-// other withdrawal credentials, and adopts a key that the state does not know.
+// observeOffers records the first valid deposit of each key that another party pays for. If the deposit's withdrawal
+// credentials differ from the recorded ones, the key is retired. An unknown key is added to the state.
 func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	if refusal := checkOfferedKeys(c.GetFound()); refusal != nil {
 		return Result{Refusal: refusal}
@@ -265,10 +267,11 @@ func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	return Result{}
 }
 
-// adoptOffered adds an unknown key that has a deposit and whose seed index is in the range that other parties pay for. The
-// key must have belonged to a named pool, but the state does not show which, so the key is put into [NoPool]. Deposit data
-// may exist for further unknown keys. New offers are therefore refused until an operator has registered all earlier deposit
-// data.
+// adoptOffered adds an unknown key for which another party has made a deposit. The key goes into [NoPool], because the state
+// does not show which named pool it belonged to.
+//
+// The cluster may have lost track of more such keys. It therefore refuses to create new batches of deposit data until an
+// operator has registered all earlier ones.
 func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
 	if !w.adopt(f) {
 		return
@@ -280,11 +283,12 @@ func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
 	w.changeOffers().Unknown = true
 }
 
-// acceptDeposit records the deposit of an offered key, and returns the key if the caller must pass it to [entryTxn.free].
+// acceptDeposit records the deposit that another party has made for a key. The caller must pass the result to
+// [entryTxn.free].
 //
-// The key becomes free only if the seed search has finished and the deposit was made after it. An older deposit may have
-// been seen by a state that has since been lost, and a pod may have received the key then. Such a key is quarantined like an
-// adopted key. During an unconfirmed restore that step is unnecessary, because [entryTxn.free] quarantines the key itself.
+// The key becomes free only if the deposit was made after the seed search finished. Otherwise the key is quarantined, because
+// a cluster whose state is now lost may have seen the deposit and given the key to a pod. During an unconfirmed restore, that
+// quarantine is left to [entryTxn.free].
 func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
 	k.Adopted = stake
 	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
@@ -307,10 +311,11 @@ func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key 
 	return nil
 }
 
-// retireOffered retires a key whose validator belongs to another party.
+// retireOffered retires a key whose first deposit has the wrong withdrawal credentials, so that its validator does not belong
+// to the pool's owner.
 func (w *entryTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
 	k = copyKey(k)
-	// retire skips retired keys, so the state is reset in case an operator has already retired this one.
+	// Reset the state first. An operator may already have retired the key, and w.retire would then skip it.
 	k.State = fsmpb.KeyState_KEY_STATE_OFFERED
 	k.Adopted = nil
 	w.retire(newRetirement(), k, RetiredForeign, fmt.Sprintf("%sthe first deposit for offered key 0x%x has the withdrawal credentials 0x%x, "+

@@ -50,7 +50,8 @@ func (v *View) PoolsOfPod(namespace, name string) (pools []string) {
 	return pools
 }
 
-// PoolPodsNamed iterates over the pods of all pools that have this name. From [SafeguardLevel] on, no second one can join.
+// PoolPodsNamed iterates over the pods with this name in all shared pools. From [SafeguardLevel] on, a pod cannot join while
+// another pod with its name is in a pool.
 func (v *View) PoolPodsNamed(namespace, name string) iter.Seq[*fsmpb.PoolPod] {
 	return rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexName, []byte(namespace+"/"+name+"\x00")...)
 }
@@ -147,8 +148,8 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	return Result{}
 }
 
-// RefuseTakenName refuses a pod if another UID with its name is in a pool. A token can stand for all UIDs of a name, and must
-// not get a share for each.
+// RefuseTakenName refuses a pod if a pod with the same name and a different UID is in a shared pool. An access token can be
+// valid for every UID of a pod name. Its bearer must not get more keys by joining under several UIDs.
 func (v *View) RefuseTakenName(p *fsmpb.Pod) *Refusal {
 	for m := range v.PoolPodsNamed(p.GetNamespace(), p.GetName()) {
 		if uid := m.GetPod().GetUid(); uid != p.GetUid() {
@@ -207,7 +208,7 @@ func (w *entryTxn) updateSharedKeys(pool uint32) {
 		k = copyKey(k)
 		k.State = state
 		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			// The key was used outside the cluster, and the waiting period that followed has not ended.
+			// Quarantine the key for the rest of its waiting period, which follows a restore or a use outside the cluster.
 			w.quarantineAfterOtherSigner(k, k.GetFreeAtMs(), false)
 		} else {
 			k.FreeAtMs = 0
@@ -236,8 +237,8 @@ func lackingShared(p *fsmpb.Pool) int {
 	return int(p.GetSettings().GetSharedKeys()) - int(p.GetCounted()) //nolint:gosec // keys are counted one by one
 }
 
-// signsInPool reports whether a pod may sign with a key because it has joined the key's pool. It does not matter whether the
-// key is in the pod's share, because the key's history prevents conflicts between pods.
+// signsInPool reports whether a pod may sign with a key because it has joined the key's pool. The key need not be assigned to
+// this particular pod, because the key's signing history prevents conflicts between pods.
 func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	if PoolID(k) == 0 || first[*fsmpb.PoolPod](txn, tablePoolPods, poolPodKey(p)).GetPool() != PoolID(k) {
 		return false

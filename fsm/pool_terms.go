@@ -33,8 +33,9 @@ func CredentialsOf(s *fsmpb.PoolSettings) []byte {
 	return append(prefix[:], s.GetWithdrawalAddress()...)
 }
 
-// termsID returns the ID for a set of deposit terms: withdrawal credentials, amount, and whether another party pays. It
-// stores the terms if they are new. Because it may write, it must be the last check of a command.
+// termsID returns the ID of a combination of withdrawal credentials, amount and payer (external means that another party
+// pays). It stores the combination if it is new. A refused command must write nothing, so call termsID after all other
+// checks.
 func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool) (uint32, *Refusal) {
 	t := &fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: external}
 	if known := firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
@@ -54,8 +55,9 @@ func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool)
 // range of IDs, and a single pool's owner must not be able to exhaust it.
 const maxTermsOfPool = 1000
 
-// termsOfPool is like termsID, but for withdrawal credentials and amounts that a pool's admin can choose. Each new
-// combination counts toward the pool's limit, [maxTermsOfPool].
+// termsOfPool returns the ID of a combination of withdrawal credentials and amount, for deposits that another party pays. It
+// stores the combination if it is new. A pool's admin can choose these values, so each pool may add at most [maxTermsOfPool]
+// combinations. The argument id is the pool's ID.
 func (w *entryTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
 	pool := poolByID(w.txn, id)
 	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})

@@ -60,8 +60,8 @@ const (
 	Incomplete Code = "incomplete"
 	// StaleGeneration means that the command refers to an outdated key or certificate request of a logical cloud.
 	StaleGeneration Code = "stale-generation"
-	// RestoreUnconfirmed means that an operator must first confirm a restore, or that the next nonce of a funding account has
-	// been unknown since a restore.
+	// RestoreUnconfirmed means that a restore still blocks the command. Either no operator has confirmed the restore, or the
+	// funding account's next nonce is not known yet.
 	RestoreUnconfirmed Code = "restore-unconfirmed"
 	// RestoreIncomplete means that the restore cannot be confirmed yet (see [Missing]).
 	RestoreIncomplete Code = "restore-incomplete"
@@ -113,7 +113,7 @@ type reason struct {
 	code            Code
 	name            string
 	arguments, text string
-	// count is the number of values that the reason's function takes.
+	// count is the number of arguments that a refusal with this reason takes.
 	count int
 }
 

@@ -68,9 +68,12 @@ func missing(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) []Missing {
 	return list
 }
 
-// confirmRestore ends the restrictions after a restore. Keys that were quarantined only because of the restore become free
-// after the wait. Pods of the remote signer and shared pools get their keys back. Allocations of keystores stay in quarantine
-// until their pod returns or is proven to have stopped. Repeating the command is safe.
+// confirmRestore records an operator's confirmation of a restore, which lets the cluster assign keys and sign again.
+// Repeating the command is safe.
+//
+// Pods that use the remote signer get their keys back at once, and so do shared pools. Keys that a pod had as keystores stay
+// in quarantine until that pod asks for them again or is proven to have stopped. The other keys that the restore quarantined
+// become free after c.WaitMs of cluster time.
 func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r := w.meta.GetRestore()
 	switch {
@@ -103,9 +106,11 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	return Result{}
 }
 
-// endRestored starts the final waiting period for keys that were quarantined only because of the restore. Keys with a
-// pending deposit keep their Restored flag until the deposit is finalized or lost. A key with a lost deposit is retired,
-// because the cluster may have signed another deposit for it, with a later nonce, after the backup was made.
+// endRestored lets the keys that the restore quarantined become free after c.WaitMs of cluster time. Keys with a pending
+// deposit keep their Restored flag until the outcome of that deposit is known.
+//
+// If a key's deposit can no longer be included, the key is retired. The cluster may have signed another deposit for that key,
+// with a later nonce, after the backup was made.
 func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
 	proof := &fsmpb.Proof{
 		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
@@ -131,8 +136,9 @@ func (w *entryTxn) signedInSharedPool(k *fsmpb.Key) bool {
 	return poolByID(w.txn, PoolID(k)).GetSettings().GetCopies() > 0 && w.view().SigningHistory(k.GetPubkey()) != nil && !WaitsForDeposit(k)
 }
 
-// resumeShared gives a key back to the pods of its pool at once, for the same reason as [entryTxn.resumeRemote]. The key keeps
-// its waiting period, which applies if it leaves the shared pool. The caller stores the key.
+// resumeShared gives a key back to the pods of its shared pool as soon as a restore is confirmed. That is safe because the
+// restore marked the key's signing history as unknown, so the signer refuses anything that could conflict. The key's waiting
+// period (FreeAtMs) still applies if the key leaves the pool. The caller stores the key.
 func (w *entryTxn) resumeShared(k *fsmpb.Key) {
 	k.State = fsmpb.KeyState_KEY_STATE_SHARED
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
@@ -142,9 +148,9 @@ func (w *entryTxn) resumeShared(k *fsmpb.Key) {
 	w.record("key.free", hexName(k.GetPubkey()), "")
 }
 
-// settleAccount records the next nonce of an account after a restore. The nonces that it skips were used after the backup
-// was made. While the restore is unconfirmed, the seed search starts again, because those transactions may have been
-// included after the search began.
+// settleAccount records the next nonce of a funding account after a restore. It skips the nonces of transactions that were
+// sent after the backup was made. If the restore is still unconfirmed, it also restarts the seed search, because those
+// transactions may have been included after the search began.
 func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	switch next := c.GetNextNonce(); {
@@ -174,8 +180,8 @@ func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	return Result{}
 }
 
-// giveUp records that no deposit in this state uses the nonces in the inclusive range [from, to]. It keeps the account's
-// list of such ranges sorted.
+// giveUp adds the inclusive range [from, to] to the account's sorted list of skipped nonces. A skipped nonce is used up, but
+// belongs to no deposit in this state.
 func giveUp(a *fsmpb.Account, from, to uint64) {
 	at, _ := slices.BinarySearchFunc(a.GetGivenUp(), from, func(r *fsmpb.NonceRange, n uint64) int {
 		if r.GetFirst() < n {

@@ -49,8 +49,9 @@ import (
 // Restored is the result of a FinishRestore command. It is the number of the restore.
 type Restored uint64
 
-// finishRestore replaces the state with the uploaded backup, after [entryTxn.rewind] has made it safe. It also ends the
-// leadership session. Repeating the last restore changes nothing, and a refusal keeps the upload.
+// finishRestore replaces the state with the uploaded backup, after [entryTxn.rewind] has made the backup safe to use. It also
+// ends the leadership session. Repeating the last restore changes nothing. If the command is refused, the uploaded backup
+// stays stored.
 //
 // All versions of the program must reach the same result, so this command does not validate the backup. The leader calls
 // [CheckBackup] before it proposes the command. A node that cannot read the backup stops, as it does for an unreadable
@@ -78,7 +79,8 @@ func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	return Result{Value: Restored(w.meta.GetRestore().GetNumber())}
 }
 
-// checkFinish refuses a restore that would discard more than its operator confirmed.
+// checkFinish refuses a restore if the backup was not uploaded, or if the restore would overwrite existing data without the
+// operator's consent.
 func (w *entryTxn) checkFinish(c *fsmpb.FinishRestore) *Refusal {
 	s := w.meta.GetStaging()
 	currentID := w.meta.GetClusterId()
@@ -176,8 +178,9 @@ const (
 	IndexLeap = 100_000
 )
 
-// skipUsedNumbers advances the counters past their values in both the backup and the discarded state. The discarded state
-// matters because the same backup may be restored twice.
+// skipUsedNumbers makes sure that a restore reuses no fencing token, generation or seed index. It advances these counters
+// past their values in both the backup and the discarded state (old). The discarded state matters because the same backup may
+// be restored twice.
 func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	was := old.meta
 	r := w.meta.GetRestore()
@@ -201,7 +204,7 @@ func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	return nil
 }
 
-// keepMembership keeps the members, feature level and running hash of the present cluster.
+// keepMembership copies the members, feature level and running hash from the running cluster (old) into the restored state.
 func (w *entryTxn) keepMembership(old *entryTxn) {
 	for _, m := range gather(lowerBound[*fsmpb.Member](w.txn, tableMembers, nil)) {
 		mustDelete(w.txn, tableMembers, m)

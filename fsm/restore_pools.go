@@ -9,13 +9,15 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// keepPools adjusts the pools during a restore. It removes all pods from shared pools. It also blocks new deposit data for
-// other parties until an operator has registered all earlier deposit data. If the discarded state has the same seed or
-// cluster ID as the backup, keepPools copies the pools that the backup lacks. If the seed is the same, it also copies the
-// keys that were offered to other parties to pay for.
+// keepPools carries pools over from the state that a restore replaces (old). If old has the same seed or cluster ID as the
+// backup, the pools that the backup lacks are copied. If the seed is the same, the keys that other parties pay for are copied
+// too.
 //
-// A copied pool has lost the keys that were imported or moved into it. Its number of shared keys is therefore set to 0,
-// because the cluster would otherwise pay to replace them.
+// keepPools also removes all pods from shared pools. It blocks new deposit data for other parties until an operator has
+// registered all earlier deposit data.
+//
+// A copied pool lacks the keys that were imported or moved into it. Its SharedKeys setting is therefore reset to 0, so that
+// the cluster does not pay to replace those keys.
 func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 	for _, m := range gather(lowerBound[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
@@ -39,7 +41,8 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 		s := proto.CloneOf(p.GetSettings())
 		s.SharedKeys = 0
 		s.NoKeystores = s.GetNoKeystores() || kept.GetSettings().GetNoKeystores()
-		// A pool that would exceed a limit is lost, like other changes after the backup.
+		// If storePool refuses because a limit is reached, skip the pool. It is then lost, like other changes made after the
+		// backup.
 		refusal := w.storePool(p.GetName(), s)
 		if refusal == nil && p.GetDeleted() {
 			deleted = append(deleted, p.GetName())
@@ -58,9 +61,9 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 	}
 }
 
-// keepOffered copies a key that another party pays for from the discarded state. The key returns to the "offered" state, so
-// that its deposit is verified again. A retired key stays retired, because the cluster must not create deposit data for a
-// key whose validator belongs to another party.
+// keepOffered copies a key from the discarded state (old) into the restored state. It handles keys whose deposits another
+// party pays. The copy waits for its deposit again, so that the deposit is verified again. A retired key stays retired,
+// because the cluster must not create deposit data for a validator that has a different owner.
 func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	pool := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName())
 	t := termsOf(old.txn, was.GetOrigin())
@@ -102,9 +105,11 @@ func (w *entryTxn) keepKeystoreBans(old *entryTxn) {
 	}
 }
 
-// keepMoves repeats the moves of keys between pools that were made after the backup, so that no key returns to its former
-// owner. The discarded state is not always the newer one, because it may itself come from an older backup. Each move records
-// a fencing token, and the higher token marks the later move.
+// keepMoves makes sure that a restore returns no key to its former owner. If a key was moved to another pool after the
+// backup, keepMoves repeats that move.
+//
+// The discarded state (old) is not always newer than the backup, because it may itself come from an older backup. So the moves
+// are compared by their fencing tokens: the higher token marks the later move.
 func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 	moved := make(map[uint32][]*fsmpb.Key)
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
@@ -114,7 +119,8 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 			continue
 		}
 		if IsUnplaced(k) && IsOfferedIndex(k) {
-			// Only the key's deposit data can show whether its deposit has the right owner, so the key stays without a pool.
+			// Leave the key without a pool. Only its original deposit data can show whether the deposit on the chain has the
+			// right withdrawal credentials.
 			continue
 		}
 		lastMove := old.lastMove(was)

@@ -67,13 +67,14 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	return nil
 }
 
-// rewindKey quarantines a key from the backup, or sets its Restored flag. It deletes a key that has no deposit yet or only
-// an unsigned one, unless another party pays for it. The key's allocation is handled by rewindAllocation.
+// rewindKey blocks a key from the backup until the restore is confirmed, by quarantining the key or setting its Restored
+// flag. If the cluster was to pay for the key and has signed no deposit yet, the key is deleted instead. The key's allocation
+// is handled by rewindAllocation.
 func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	k := copyKey(old)
 	k.ReservedBy = ""
 	if k.GetHolder() != nil {
-		// The restore imposes its own waiting period, which replaces any earlier one.
+		// Clear any earlier waiting period, because the restore imposes its own.
 		k.FreeAtMs = 0
 	}
 	switch k.GetState() {
@@ -110,8 +111,7 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 			k.FreeAtMs = 0
 		}
 		if k.GetHolder() == nil && k.GetProof() != nil {
-			// The key's quarantine was already running out when the backup was made, so a pod may have received the key
-			// since.
+			// Restart the quarantine. It may have ended after the backup was made, and a pod may then have received the key.
 			w.quarantineWithoutPod(k)
 			return
 		}
@@ -154,8 +154,9 @@ func (w *entryTxn) rewindAllocation(old *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-// rewindClouds gives every cloud that is up a new generation, which has no key yet. Generations that began after the backup
-// may have left objects in Kubernetes. The drift check removes those later.
+// rewindClouds discards the keys and certificates of every logical cloud that is applied or being applied, by starting a new
+// generation. Generations that began after the backup may have left objects in Kubernetes. The drift check removes those
+// objects later.
 func (w *entryTxn) rewindClouds() {
 	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
 		if !IsUp(o.GetCloud()) {

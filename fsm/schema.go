@@ -58,7 +58,7 @@ const (
 	indexHash = "hash"
 	// indexUID has the allocations and requests that use the remote signer, by the pod's UID.
 	indexUID = "uid"
-	// indexOrder orders rows from oldest to newest. The tables of signing refusals, remote pods and counted exits have it.
+	// indexOrder orders rows from oldest to newest. It exists in tableSigningRefusals, tableRemotePods and tableCountedExits.
 	indexOrder = "order"
 	// indexDue has the quarantined allocations and keys that are expected to become free (see [dueKeys]), ordered by pool.
 	indexDue = "due"

@@ -35,10 +35,12 @@ func DataKeyVersion(sealed []byte) uint32 {
 
 func hasSealed(k *fsmpb.Key) bool { return len(k.GetSealed()) > 0 }
 
-// checkCiphertext refuses a ciphertext that the cluster could not decrypt. It also refuses one that could be decrypted with
-// a key-encryption key that has been removed. So the ciphertext's data key must be in the keyring, and must not predate the
-// last such removal. A ciphertext from before a restore is refused too, because the restored keyring may have a different
-// data key with the same version. While the cluster has no keyring, every version is accepted.
+// checkCiphertext refuses a ciphertext that was encrypted with an outdated or unknown data key. While the cluster has no
+// keyring, every data key version is accepted.
+//
+// The data key must be in the keyring, so that the cluster can decrypt the ciphertext. It must not predate the last removal
+// of a key-encryption key, because the removed key could still decrypt it. The ciphertext must not predate the last restore,
+// because the restored keyring may have a different data key with the same version.
 func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
 	if refusal := w.checkKeyringRestore(StaleSeal); refusal != nil {
 		return refusal
@@ -205,8 +207,8 @@ func (w *entryTxn) oldestInUse() uint32 {
 // Resealed is the result of a Reseal command. It counts the ciphertexts that were replaced.
 type Resealed int
 
-// reseal replaces ciphertexts with ones that the current data key encrypts. It skips a ciphertext that has changed since the
-// leader read it, so repeating the command is safe.
+// reseal stores secrets that the leader has re-encrypted with the current data key. It skips a secret whose ciphertext has
+// changed since the leader read it, so repeating the command is safe.
 func (w *entryTxn) reseal(c *fsmpb.Reseal) Result {
 	if n := len(c.GetRecords()); n == 0 || n > maxReseal {
 		return Result{Refusal: refuseCiphertextCountInvalid(n, maxReseal)}
@@ -292,8 +294,8 @@ func (w *entryTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool 
 	return true
 }
 
-// EncryptedBelow iterates over the imported keys whose ciphertext has a lower data key version
-// than this one, lowest first.
+// EncryptedBelow iterates over the imported keys that are encrypted with a data key older than the given version. The oldest
+// data key comes first.
 func (v *View) EncryptedBelow(version uint32) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexSealed) {

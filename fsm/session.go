@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// MaxTickMS is the maximum cluster time, in milliseconds, that one [fsmpb.Tick] adds. If the leader's clock jumps forward,
-// this limits how much too early a quarantine or a lease can end.
+// MaxTickMS is the maximum cluster time, in milliseconds, that one [fsmpb.Tick] adds. So a jump of the leader's clock can
+// shorten a quarantine or a lease by at most this much.
 const MaxTickMS = 60_000
 
 // beginSession starts the leadership session of the entry's Raft term. The result is that term.
@@ -19,7 +19,7 @@ func (w *entryTxn) beginSession(b *fsmpb.BeginSession) Result {
 	if w.meta.GetClusterId() == "" {
 		w.meta.ClusterId = b.GetNewClusterId()
 	}
-	// An unfinished upload of a backup belonged to the previous session.
+	// Drop any unfinished upload of a backup, because it belonged to the previous session.
 	w.dropStaged()
 	w.recordIfAudited("session.begin", b.GetNodeId(), "session %d of cluster %s", w.term, w.meta.GetClusterId())
 	return Result{Value: w.term}

@@ -65,8 +65,8 @@ const (
 	maxSlot = 1 << 48
 	// maxSlotsPerEpoch is far above the epoch length of any network.
 	maxSlotsPerEpoch = 1 << 16
-	// maxSigningRefusals is how many pairs of pod and refusal code the state remembers. A remembered pair is not audited
-	// again.
+	// maxSigningRefusals is how many refused signatures the state remembers, by pod and refusal code. They are remembered so
+	// that a repeated refusal causes no further audit record.
 	maxSigningRefusals = 10_000
 )
 
@@ -91,8 +91,9 @@ func (w *entryTxn) decideSignatures(c *fsmpb.DecideSignatures) Result {
 	return Result{Value: list}
 }
 
-// decideForPod decides one message for the keys of one pod. If invalid is not nil, every key gets that refusal. The command
-// as a whole is not refused, because it also carries the requests of other pods.
+// decideForPod decides which of one pod's keys may sign a message. If the request is malformed, the caller passes the refusal
+// in the argument invalid, and every key gets that refusal. The command as a whole is not refused, because it also carries
+// the requests of other pods.
 func (w *entryTxn) decideForPod(
 	c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, s *fsmpb.KeysOfPod, invalid *Refusal,
 ) (list SignatureDecisions) {
@@ -154,8 +155,8 @@ func refuseSigner(txn *memdb.Txn, a *fsmpb.Allocation, p *fsmpb.Pod, k *fsmpb.Ke
 	return nil
 }
 
-// decideSignature decides a message by the key's history, and stores the new history. The caller has checked that the pod
-// may use the key.
+// decideSignature checks a block or an attestation against the key's signing history, and stores the updated history. The
+// caller has checked that the pod may use the key.
 func (w *entryTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, pubkey []byte) *Refusal {
 	h := w.signingHistory(pubkey)
 	next, refusal := decideMessage(h, r)
@@ -183,8 +184,9 @@ func decideMessage(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest) (*fsmpb.Sig
 	return decideBlock(h, r.GetBlock())
 }
 
-// decideAfterOthers decides whether a key with an unknown signing history may sign a message. Another party may have signed
-// with the key. So the history is raised beforehand, to the end of the epoch in which that party was proven to have stopped.
+// decideAfterOthers decides whether a key may sign a message after another party may have used the key. It first sets a low
+// watermark in the key's signing history, at the end of the epoch in which that party was proven to have stopped. It then
+// checks the message against that history.
 //
 // That epoch is not computed from the proof's timestamp, because the clock may have been wrong. Instead, the time that has
 // passed since the proof is subtracted from the current slot. The current slot is the request's slot or the leader's slot,
@@ -222,8 +224,8 @@ func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 	return min(uint64(w.clusterSecond()-second)*1000, uint64(byWall))
 }
 
-// explainWatermark changes the refusal to [LowWatermark] if the stored block or attestation has no signing root. Such an
-// entry was imported, or was set as a precaution, so no conflicting message is known to exist.
+// explainWatermark changes the refusal to [LowWatermark] if no conflicting message is known to exist. That is the case if the
+// block or attestation in the history has no signing root, because it was imported or set as a precaution.
 func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
 	asked := r.GetAttestation()
 	last := h.GetAttestation()
@@ -238,10 +240,12 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal 
 	return refusal
 }
 
-// decideUnknown replaces decideAfterOthers while the cluster is below [PoolLevel]. It refuses every message. For an
-// attestation it also raises the history to the end of the current epoch, which makes the history known. The current slot is
-// the request's slot or the leader's slot, whichever is later, plus a margin. If those two slots differ by more than an
-// epoch, one clock is wrong, and nothing is stored.
+// decideUnknown refuses a message for a key whose signing history is unknown. If the message is an attestation, it also
+// returns a history with a low watermark at the end of the current epoch, so that the key can sign after that epoch. From
+// [PoolLevel] on, decideAfterOthers is used instead.
+//
+// The current slot is the request's slot or the leader's slot, whichever is later, plus a margin. If those two slots differ
+// by more than an epoch, one clock is wrong, and nothing is stored.
 func decideUnknown(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) (*fsmpb.SigningHistory, *Refusal) {
 	slot := r.GetAttestationSlot()
 	switch {
@@ -301,10 +305,12 @@ func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
 	return refuseSigner(v.txn, v.Allocation(p.GetNamespace(), p.GetName()), p, v.Key(pubkey), pubkey)
 }
 
-// ForeseeSignature tries to decide a block or an attestation without a log entry. The answer is final in two cases. A repeat
-// of the last message is allowed. A slashable message is refused, and stays refused because histories never decrease. If
-// final is false, the leader must propose a DecideSignatures. A pod's first refusal with a given code is usually not final
-// either, because it must be audited.
+// ForeseeSignature tries to decide without a log entry whether the key may sign a block or an attestation. If final is false,
+// the leader must propose a DecideSignatures command.
+//
+// Two answers can be final: allowing a repeat of the last message, and refusing a slashable message. Such a message stays
+// slashable, because histories never decrease. A pod's first refusal with a given code usually still needs the command, which
+// writes the audit record.
 func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest) (refusal *Refusal, final bool) {
 	h := v.SigningHistory(pubkey)
 	if holds := v.RefuseSigner(p, pubkey) == nil; h == nil || !holds || pauseOf(v.txn, p, pubkey) != nil {

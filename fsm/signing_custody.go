@@ -9,7 +9,8 @@ type keyRequest struct {
 	pool           uint32
 }
 
-// allocateToSigner is like [entryTxn.allocate], but for keys that the pod uses through the remote signer.
+// allocateToSigner assigns keys that the pod will use through the remote signer, or stores a request for the missing ones.
+// The result is [Allocated].
 func (w *entryTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
 	return w.allocateKeys(keyRequest{
 		Allocate: &fsmpb.Allocate{Pod: c.GetPod(), Keys: c.GetKeys(), PoolOnly: c.GetPoolOnly(), Pool: c.GetPool()},
@@ -36,9 +37,9 @@ func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 	return nil
 }
 
-// RefuseSharedUID refuses a pod that is new to the remote signer if another pod uses the signer under the same UID. Callers
-// that identify a pod only by its UID could not tell the two pods apart. Only pods for which selected returns true are
-// considered.
+// RefuseSharedUID keeps two pods from using the remote signer under the same UID, because callers that identify a pod only by
+// its UID could not tell them apart. It compares p with the pods that the function selected accepts. A pod that already uses
+// the signer is never refused.
 func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (refusal *Refusal) {
 	pods := v.RemotePods(p.GetUid())
 	for r := range rows[*fsmpb.Request](v.txn, tableRequests, indexUID, []byte(p.GetUid()+"\x00")...) {
@@ -102,8 +103,8 @@ func (w *entryTxn) beginCustody(k *fsmpb.Key, remote bool) {
 	mustInsert(w.txn, tableSigningHistory, h)
 }
 
-// neverSigned reports whether a key without a history cannot have signed anything. That is so if the cluster derived and
-// paid for the key after the last restore, and the key has never had a holder.
+// neverSigned reports whether a key is certain never to have signed. It applies to keys without a signing history. The
+// cluster must have derived and paid for the key after the last restore, and the key must never have had a holder.
 func neverSigned(m *fsmpb.Meta, k *fsmpb.Key) bool {
 	return k.GetFence() == 0 && !IsImportedOrAdopted(k) && !k.GetRestored() && k.GetIndex() >= m.GetRestore().GetNextIndex()
 }

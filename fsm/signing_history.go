@@ -46,8 +46,8 @@ func decideAttestation(h *fsmpb.SigningHistory, a *fsmpb.SignedAttestation) (*fs
 // isSameRoot reports whether both roots are known and equal.
 func isSameRoot(a, b []byte) bool { return len(a) > 0 && bytes.Equal(a, b) }
 
-// endUnknownHistory returns a copy of h that is no longer marked unknown. The copy is raised to cover everything that
-// another party could have signed up to the end of the epoch.
+// endUnknownHistory returns a copy of h with a low watermark at the end of the given epoch. The watermark covers everything
+// that another party could have signed until then, so the copy is no longer marked unknown.
 func endUnknownHistory(h *fsmpb.SigningHistory, epoch, slotsPerEpoch uint64) *fsmpb.SigningHistory {
 	next := mergeHistory(h, &fsmpb.SigningHistory{
 		Block: &fsmpb.SignedBlock{Slot: (epoch+1)*slotsPerEpoch - 1},
@@ -58,8 +58,8 @@ func endUnknownHistory(h *fsmpb.SigningHistory, epoch, slotsPerEpoch uint64) *fs
 	return next
 }
 
-// mergeHistory returns the maximum of two histories of a key. If both have the same slot or target with different signing
-// roots, the result has no root, so that neither message can be repeated.
+// mergeHistory combines two signing histories of a key, and keeps the highest slot and epochs. If both have the same slot or
+// target with different signing roots, the result has no root, so that neither message can be repeated.
 func mergeHistory(h, other *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 	next := copyHistory(h)
 	next.Block = mergeBlocks(h.GetBlock(), other.GetBlock())

@@ -56,9 +56,11 @@ func (w *entryTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 // isRoot reports whether b is a valid signing root. An empty root is valid, and means that the root is unknown.
 func isRoot(b []byte) bool { return len(b) == 0 || len(b) == rootLength }
 
-// HistoryForOthers returns a history for a signer outside the cluster. It covers everything that the key could have signed
-// up to the current slot. A retired key may be signing elsewhere, so its history counts as unknown, unless exportID names
-// the export that retired it.
+// HistoryForOthers returns a key's slashing protection history for a signer outside the cluster. If the stored history may be
+// incomplete, the result covers everything that the key could have signed up to the current slot.
+//
+// A retired key may be signing elsewhere, so its history counts as incomplete. The exception is a key that was retired by the
+// export with the ID exportID.
 func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, present, slotsPerEpoch uint64) *fsmpb.SigningHistory {
 	h := v.SigningHistory(k.GetPubkey())
 	if h == nil {

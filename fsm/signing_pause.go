@@ -26,7 +26,7 @@ func PodTarget(p *fsmpb.Pod) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p)}
 }
 
-// PodInPoolTarget is like [PodTarget], but covers only the keys of one pool.
+// PodInPoolTarget returns the pause target that stops pods with this name from signing with the keys of one pool.
 func PodInPoolTarget(p *fsmpb.Pod, pool string) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: podName(p), Pool: pool}
 }
@@ -156,7 +156,7 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 		if t.GetPool() == "" && len(pools) > 0 || slices.Contains(pools, t.GetPool()) || v.Pause(t) != nil {
 			return true
 		}
-		// A pod that was removed from its shared pool can join again at any time.
+		// Also accept a pod that has used the remote signer before, because it can rejoin a shared pool at any time.
 		return t.GetPool() == "" && w.atLevel(SafeguardLevel) && w.wasRemote(t.GetName())
 	default:
 		return v.PausedKey(t) != nil
@@ -182,9 +182,9 @@ func (w *entryTxn) hasOwnPause(k *fsmpb.Key) bool {
 	return w.atLevel(SafeguardLevel) && w.hasRows(tablePauses) && w.view().Pause(KeyTarget(k.GetPubkey())) != nil
 }
 
-// markPausedKey updates the field Paused of the key that a target names, after its pause has begun or ended. Other targets
-// are ignored. If a request for keystores reserves a free key that is now paused, the request loses that key and takes
-// another.
+// markPausedKey updates a key's Paused field after the key's pause has begun or ended. It does nothing unless t targets a
+// single key. A free key that is now paused is also taken away from any request for keystores, which then reserves another
+// key.
 func (w *entryTxn) markPausedKey(t *fsmpb.PauseTarget) {
 	old := w.view().PausedKey(t)
 	if old == nil || old.GetPaused() == w.hasOwnPause(old) {

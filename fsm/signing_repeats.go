@@ -2,9 +2,12 @@ package fsm
 
 import "github.com/keysteward/keysteward/fsm/fsmpb"
 
-// RepeatedRefusal returns the refusal that a DecideSignatures would give in this state to a pod that may use the key, provided
-// that the command would change nothing. That is the case once the pod has been refused with the same code. It returns nil
-// otherwise, and for the conflicts that [View.ForeseeSignature] decides. The refusal can be outdated if the view is.
+// RepeatedRefusal lets the caller refuse a signing request without a log entry. It returns the refusal that a
+// DecideSignatures command would give, but only if the pod has been refused with the same code before. The command would then
+// change nothing.
+//
+// The caller must have checked that the pod may use the key. For a slashable message the result is nil, because
+// [View.ForeseeSignature] handles those. An outdated view can give an outdated refusal.
 func (v *View) RepeatedRefusal(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) *Refusal {
 	refusal := v.refuseWithoutConflict(p, pubkey, r, present, slotsPerEpoch)
 	if refusal == nil {
@@ -17,7 +20,8 @@ func (v *View) RepeatedRefusal(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequ
 	return refusal
 }
 
-// refuseWithoutConflict follows the order of [entryTxn.decideForPod].
+// refuseWithoutConflict refuses a signing request for reasons other than slashing protection: a malformed request, a pause,
+// or clocks that disagree. It checks them in the same order as [entryTxn.decideForPod].
 func (v *View) refuseWithoutConflict(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) *Refusal {
 	if refusal := checkSigningRequest(r, slotsPerEpoch); refusal != nil {
 		return refusal

@@ -130,7 +130,8 @@ func isWellFormed(row any) bool {
 
 func known(states map[int32]string, state int32) bool { return states[state] != "" && state != 0 }
 
-// isWellFormedOther continues isWellFormed for the rows of logical clouds and of the remote signer.
+// isWellFormedOther checks that a signing history, an object or a certificate row has the fields that other code relies on.
+// It accepts all other rows.
 func isWellFormedOther(row any) bool {
 	switch r := row.(type) {
 	case *fsmpb.SigningHistory:
@@ -177,7 +178,8 @@ func rowOfRecord(rec *fsmpb.Record) (string, any) {
 	return rowOfLaterRecord(rec)
 }
 
-// rowOfLaterRecord continues rowOfRecord for the tables that exist from [SignerLevel] on.
+// rowOfLaterRecord returns the table and the row for a snapshot record. It handles the tables that exist from [SignerLevel]
+// on.
 func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 	switch r := rec.GetRecord().(type) {
 	case *fsmpb.Record_SigningHistory:
@@ -275,7 +277,8 @@ type recordReader struct {
 	records uint64
 }
 
-// next returns the next record. For keys and final deposits, which are numerous, it returns only the row, which is faster.
+// next decodes the next record, and returns either the record or only the row inside it. It returns only the row for keys and
+// finalized deposits, because they are numerous and that is faster.
 func (r *recordReader) next() (*fsmpb.Record, any, error) {
 	encoded, err := r.read()
 	if err != nil {
@@ -334,8 +337,8 @@ func (r *recordReader) length() (uint64, error) {
 	return size, nil
 }
 
-// commonRow decodes the record of a key or a final deposit directly. It returns nil for other
-// records, and for those that this program would have encoded differently.
+// commonRow is the fast path for decoding the most common records: keys and finalized deposits. It returns the row inside the
+// record. It returns nil for other records, and for any record that this program would have encoded differently.
 func commonRow(record []byte) (any, error) {
 	number, kind, n := protowire.ConsumeTag(record)
 	if n < 0 || kind != protowire.BytesType || number != keyRecord && number != depositRecord {

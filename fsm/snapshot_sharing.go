@@ -41,7 +41,7 @@ func (s *sharing) share(row any) {
 	}
 }
 
-// pod returns the first pod seen that is equal to p.
+// pod deduplicates Pod messages. It returns an earlier message that is equal to p, or p itself if there is none.
 func (s *sharing) pod(p *fsmpb.Pod) *fsmpb.Pod {
 	if p == nil || len(p.ProtoReflect().GetUnknown()) > 0 {
 		return p

@@ -54,8 +54,8 @@ func (v *View) Hash() [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// recordsWith iterates over all records of the state. If packed is not nil, packed deposits are passed to it instead of being
-// yielded, and the iteration ends when it returns false.
+// recordsWith iterates over all records of the state. The callback packed is optional. If it is set, each [packedDeposit]
+// goes to the callback instead of being yielded, and the callback can end the iteration by returning false.
 func (v *View) recordsWith(packed func(*packedDeposit) bool) iter.Seq[*fsmpb.Record] {
 	return func(yield func(*fsmpb.Record) bool) {
 		_ = yield(&fsmpb.Record{Record: &fsmpb.Record_Meta{Meta: v.Meta()}}) &&

@@ -113,8 +113,8 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 	return Result{Value: t}
 }
 
-// makeRoomForToken revokes the oldest token of a user who already has MaxUserTokens. Otherwise it refuses the new token if
-// the cluster has too many.
+// makeRoomForToken enforces the limits on the number of tokens before t is stored. If t belongs to a user who already has
+// MaxUserTokens, that user's oldest token is revoked. Otherwise t is refused if the cluster has too many tokens.
 func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 	n := 0
 	var own []*fsmpb.Token

@@ -24,7 +24,7 @@ func (m *StateMachine) View() *View {
 	return &View{txn: s.db.Txn(false), from: s}
 }
 
-// Meta returns the counters.
+// Meta returns the cluster-wide values of the state, such as its counters, cluster time and feature level.
 func (v *View) Meta() *fsmpb.Meta { return first[*fsmpb.Meta](v.txn, tableMeta, []byte{0}) }
 
 // Key returns the key with the public key (48 bytes), or nil if it is unknown.
@@ -84,9 +84,9 @@ func (v *View) DepositsIn(state fsmpb.DepositState) iter.Seq[*fsmpb.Deposit] {
 	return rows[*fsmpb.Deposit](v.txn, tableDeposits, indexState, stateKey(state)...)
 }
 
-// ToSign iterates over the planned deposits that may be signed, in the order in which to sign them. Pools take turns,
-// starting with the pool after the one that was paid for last. Within a pool the oldest deposit comes first, except that
-// deposits for spare keys come after deposits for requests.
+// ToSign iterates over the planned deposits that may be signed, in signing order. Pools are served round-robin, continuing
+// after the pool that got the last deposit. Within a pool, deposits for requests come before deposits for spare keys, and
+// older deposits come first.
 func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 	return func(yield func(*fsmpb.Deposit) bool) {
 		named := hasPools(v.txn)

@@ -10,19 +10,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// absenceCheck is how often a waiting request checks whether this node still replicates to its member.
+// absenceCheck is how often [absences.await] checks whether this node still replicates to the unreachable member.
 const absenceCheck = 50 * time.Millisecond
 
-// absences holds back the failure of a replication request until the member answers a heartbeat again.
+// absences lets replication resume quickly when an unreachable member returns. When a replication request fails, the error is
+// withheld from the Raft library until the member answers a heartbeat again.
 //
-// The library doubles its pause after each failed request, up to 10 s, and successful heartbeats do not shorten that pause.
-// So a member that returns would get no entries for up to 10 s, and nothing could be committed if another member failed
-// during that time. With one failure per absence, the pause stays short.
+// The library doubles its backoff after each failed request, up to 10 s, and successful heartbeats do not reset it. So a
+// member that returns would get no entries for up to 10 s, and nothing could be committed if another member failed during
+// that time. If the library sees only one failure per outage, the backoff stays short.
 type absences struct {
-	// replicates reports whether this node leads in the term, and the ID belongs to a member.
+	// replicates reports whether this node is the leader in the given term and id is still a member.
 	replicates func(id raft.ServerID, term uint64) bool
-	// transferTerm is the last term in which this node began a leadership transfer. No request waits in that term, because the
-	// library refuses all commands while a transfer waits for the goroutine that made the request.
+	// transferTerm is the last term in which this node began a leadership transfer. In that term, [absences.await] returns at
+	// once. A blocked replication goroutine would stall the transfer, and the Raft library refuses all commands during a
+	// transfer.
 	transferTerm atomic.Uint64
 	log          *slog.Logger
 
@@ -33,7 +35,8 @@ type absences struct {
 	heard map[raft.ServerID]time.Time
 	// logged has the members whose absence was logged.
 	logged map[raft.ServerID]bool
-	// failedTransfers has the term of a failed leadership transfer for each member that has had no replication since.
+	// failedTransfers maps a member to the term in which a leadership transfer to it failed. The entry is deleted when
+	// replication to that member resumes.
 	failedTransfers map[raft.ServerID]uint64
 }
 
@@ -47,16 +50,19 @@ func (a *absences) transferFailed(id raft.ServerID, term uint64) {
 	a.failedTransfers[id] = term
 }
 
-// replicated records that the library's replication to a member is not stuck.
+// replicated records that replication to a member is making progress, which allows leadership transfers to that member again.
 func (a *absences) replicated(id raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.failedTransfers, id)
 }
 
-// mayTransferTo reports whether a leadership transfer to the member is safe. After a failed transfer, the library's request to
-// replicate may still be queued. A second transfer would wait behind it without a timeout, and meanwhile the library refuses all
-// commands. If the term ends first, it refuses them in all later terms too.
+// mayTransferTo reports whether a leadership transfer to the member is safe. It is unsafe after a failed transfer in the same
+// term, until replication to the member has resumed.
+//
+// The failed transfer may have left a replication request queued in the Raft library. A second transfer would wait behind
+// that request without a timeout, and the library refuses all commands during a transfer. If the term ended during that wait,
+// the library would keep refusing commands in all later terms.
 func (a *absences) mayTransferTo(id raft.ServerID, term uint64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -125,7 +131,8 @@ func (a *absences) channelOf(id raft.ServerID) <-chan struct{} {
 	return a.back[id]
 }
 
-// replicates implements [absences.replicates]. Raft starts before n.raft is set, so live is checked first.
+// replicates reports whether this node is the leader in the given term and id is still a member. It checks n.replica.live
+// first, because Raft can call it before n.raft is set.
 func (n *Node) replicates(id raft.ServerID, term uint64) bool {
 	return n.replica.live.Load() && n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term &&
 		slices.ContainsFunc(n.storedServers(), func(s raft.Server) bool { return s.ID == id })

@@ -14,15 +14,15 @@ type leaderSignal struct {
 	known bool
 	term  uint64
 	since time.Time
-	// unchanged is canceled by change when a leader is lost or found.
+	// unchanged is a context that is canceled when a leader is lost or found. The field change is its cancel function.
 	unchanged context.Context
 	change    context.CancelFunc
 }
 
 func (s *leaderSignal) renew() { s.unchanged, s.change = context.WithCancel(context.Background()) }
 
-// UntilLeaderChanges returns a context that also ends when this node loses or finds a leader. A request to a leader that
-// was paused or lost then need not wait for its timeout.
+// UntilLeaderChanges returns a child of ctx that is canceled when this node loses or finds a leader. With this context, a
+// request to an unresponsive leader can end before its timeout.
 func (n *Node) UntilLeaderChanges(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	n.leader.mu.Lock()
@@ -34,9 +34,9 @@ func (n *Node) UntilLeaderChanges(ctx context.Context) (context.Context, context
 	}
 }
 
-// AwaitLeader waits for the end of an election that has just begun. It returns as soon as a leader serves requests. It does
-// not wait if this node has been without a leader for two heartbeat timeouts. The returned channel is closed the next time
-// that a leader is lost or found.
+// AwaitLeader waits until a leader serves requests, so that a short election does not fail a request. It gives up once this
+// node has been without a leader for two heartbeat timeouts. The returned channel is closed the next time that a leader is
+// lost or found.
 func (n *Node) AwaitLeader(ctx context.Context) (changed <-chan struct{}) {
 	for {
 		left, changed := n.noteLeader()

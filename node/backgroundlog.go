@@ -91,8 +91,8 @@ func (n *Node) newBackgroundLog() *backgroundLog {
 }
 
 // needsFollowers reports whether this node leads and is not the only voter. It runs in Raft's main loop, so neither the
-// configuration nor the leadership can change during the call. That loop starts before n.raft is set, so live is checked
-// first.
+// configuration nor the leadership can change during the call. It checks n.replica.live first, because that loop starts
+// before n.raft is set.
 func (n *Node) needsFollowers() bool {
 	return n.replica.live.Load() && n.raft.State() == raft.Leader &&
 		slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != n.ID() })

@@ -29,7 +29,7 @@ func (s *Session) tick(ctx context.Context) {
 		}
 		now := time.Now()
 		err := s.logTick(ctx, now.Sub(last))
-		// A tick with an unknown outcome may have been applied, and the same time must never be counted twice.
+		// Treat a tick with an unknown outcome as applied, so that the same time is never counted twice.
 		if err == nil || errors.Is(err, ErrUnknownOutcome) {
 			last = now
 		}

@@ -104,7 +104,7 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 		slog.String("kind", kindOf(cmd)), slog.String("request_id", cmd.GetRequestId()), slog.String("outcome", result),
 		slog.Uint64("session", s.term), slog.Duration("took", took),
 	}
-	// The entry was applied, so it belongs to the session's term.
+	// Log the index and term only if the entry was applied. Its term is then the session's term.
 	if o.timing.index > 0 {
 		attributes = append(attributes, slog.Uint64("index", o.timing.index), slog.Uint64("term", s.term))
 	}
@@ -114,7 +114,7 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 	n.log.LogAttrs(ctx, level, "command", attributes...)
 }
 
-// trace adds spans for the time until a command's entry was written, committed and applied.
+// trace adds a child span for each step of a command: waiting in the queue, being committed, and being applied.
 func (s *Session) trace(ctx context.Context, span trace.Span, cmd *fsmpb.Command, began time.Time, o outcome) {
 	span.SetAttributes(
 		attribute.String("keysteward.command", kindOf(cmd)), attribute.String("keysteward.request_id", cmd.GetRequestId()),

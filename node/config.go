@@ -77,8 +77,9 @@ type Sealer interface {
 }
 
 const (
-	// DefaultHeartbeatTimeout outlasts a stall of 300 ms, plus the 100 ms that can pass between two heartbeats. Raft notices
-	// a silent leader after at most three timeouts, which leaves a second of the 2.5 s that a duty may take.
+	// DefaultHeartbeatTimeout is long enough that a stall of 300 ms causes no election, even with 100 ms between two
+	// heartbeats. It is also short enough for a validator duty, which may take 2.5 s. Raft notices a silent leader after at
+	// most three timeouts (1.5 s), which leaves one second.
 	DefaultHeartbeatTimeout = 500 * time.Millisecond
 	defaultTickInterval     = 5 * time.Second
 	defaultCommitTimeout    = 20 * time.Second

@@ -131,7 +131,8 @@ func EncodeCaller(fields map[string]string) EncodedCaller {
 	return EncodedCaller(make(hashInput, 0, 256).caller(fields))
 }
 
-// Sum is like [Record.Sum] for a record of [Version], but hashes this caller instead of r.Caller.
+// Sum computes the hash of a [Version] record from its fields and the previous record's hash. It uses the encoded caller c in
+// place of r.Caller.
 func (c EncodedCaller) Sum(r Record, before Hash) Hash {
 	var buffer recordBuffer
 	s := hashInput(buffer[:0]).text("keysteward audit record, version 1").bytes(before)
@@ -149,7 +150,8 @@ func (s hashInput) caller(fields map[string]string) hashInput {
 	return s
 }
 
-// namesOf appends the sorted field names of a caller to the slice to. It avoids sorting if all fields are known ones.
+// namesOf appends a caller's field names, in sorted order, to the given slice. It needs no sort if the caller has only the
+// predefined fields.
 func namesOf(caller map[string]string, to []string) []string {
 	for _, name := range [...]string{CallerCredential, CallerMethod, CallerName, CallerRemote, CallerRole} {
 		if _, has := caller[name]; has {
@@ -230,7 +232,8 @@ func ParseHead(text string) (Head, error) {
 	return h, err
 }
 
-// ParseMark is like [ParseHead], but also accepts a head without a hash.
+// ParseMark parses a record's position in the form SEQ:HASH. Unlike [ParseHead], it accepts an empty hash for any sequence
+// number.
 func ParseMark(text string) (Head, error) {
 	var h Head
 	seq, hash, ok := strings.Cut(text, ":")

@@ -159,8 +159,8 @@ func (n *node) ascend(from *entry, yield func(entry) bool) bool {
 	return len(n.children) == 0 || n.children[at].ascend(from, yield)
 }
 
-// changeable returns the node itself, or a copy if another tree owns it. The copy shares the entries,
-// because most changes of an inner node only replace a child.
+// changeable returns a node that the given owner may change: n itself, or a copy if another tree owns n. The copy shares n's
+// entries, because most changes of an inner node only replace a child.
 func (n *node) changeable(own *owner) *node {
 	if n.own == own {
 		return n

@@ -81,14 +81,14 @@ func (t *Txn) Len(tableName, index string) (int, error) {
 	return rows.Len(), nil
 }
 
-// Ascend calls yield for the rows of an index in the order of their keys, beginning with the
-// first that is not less than from, until it returns false. The iteration does not see changes
-// made by yield.
+// Ascend calls yield for each row of an index whose key is >= from, in key order. It stops when yield returns false. The
+// iteration does not see changes made by yield.
 func (t *Txn) Ascend(tableName, index string, from []byte, yield func(row any) bool) error {
 	return t.ascend(tableName, index, from, func(e entry) bool { return yield(e.row) })
 }
 
-// Prefix is like [Txn.Ascend], but yields only the rows whose keys have the prefix.
+// Prefix calls yield for each row of an index whose key has the prefix, in key order. It stops when yield returns false. The
+// iteration does not see changes made by yield.
 func (t *Txn) Prefix(tableName, index string, prefix []byte, yield func(row any) bool) error {
 	return t.ascend(tableName, index, prefix, func(e entry) bool {
 		return len(e.key) >= len(prefix) && e.key[:len(prefix)] == string(prefix) && yield(e.row)
@@ -189,7 +189,8 @@ func (t *Txn) change(tableName string) (*change, error) {
 	return c, err
 }
 
-// changeUnindexed is like change, but does not index the appended rows.
+// changeUnindexed returns the transaction's pending changes to a table, and creates that record on first use. It leaves the
+// rows from [Txn.Append] unindexed.
 func (t *Txn) changeUnindexed(tableName string) (*change, error) {
 	n := slices.Index(t.db.layout.names, tableName)
 	switch {
@@ -273,8 +274,8 @@ func (t *Txn) Watch(tableName string) (<-chan struct{}, error) {
 	return tab.changed, nil
 }
 
-// WatchRow is like [Txn.Watch] for the row with the ID, even if there is none yet. The channel can also be closed by the
-// change of another row. The table's schema must set WatchRows.
+// WatchRow returns a channel that is closed when the row with this ID is next created, changed or deleted. A change of
+// another row can close the channel too. The table's schema must set WatchRows.
 func (t *Txn) WatchRow(tableName string, id []byte) (<-chan struct{}, error) {
 	tab, _, err := t.table(tableName)
 	if err != nil {
