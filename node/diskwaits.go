@@ -22,7 +22,7 @@ type diskWaits struct {
 	lastSlow time.Time
 }
 
-// timed runs an operation on the disk.
+// timed runs a disk operation and tracks how long it takes.
 func (w *diskWaits) timed(operation func() error) error {
 	w.mu.Lock()
 	began := time.Now()
@@ -52,8 +52,9 @@ func (w *diskWaits) longest() time.Duration {
 	return time.Since(w.pending[0])
 }
 
-// isStalled reports whether an operation has waited for twice the slow time, or is the second slow one in a row. A signature can
-// wait for five writes, so it would be late even on a disk that stays just below the first limit.
+// isStalled reports whether the disk is too slow for a leader. That is so if the oldest unfinished operation has waited for
+// twice w.slow, or is the second slow operation in a row. The second rule is needed because a signature can wait for five
+// writes: it would be late even if each write took just under twice w.slow.
 func (w *diskWaits) isStalled() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -81,8 +82,8 @@ const hangFactor = 4
 
 var errDiskHangs = errors.New("the member's disk hangs")
 
-// DiskHangs returns an error while this node's disk has not answered for so long that the node should serve no client. That
-// takes four heartbeat timeouts, or one on a leader that has given way.
+// DiskHangs returns an error while this node's disk has not answered for so long that the node should serve no client. The
+// limit is four heartbeat timeouts. It is one timeout if the node has given up leadership because of its disk (giveway.go).
 func (n *Node) DiskHangs() error {
 	waited := n.waits.longest()
 	limit := hangFactor * n.cfg.HeartbeatTimeout

@@ -56,7 +56,8 @@ const (
 	// rankDelay keeps the voters from asking for pre-votes at the same time. The voter with the lowest ID asks at once, the
 	// next one waits for one rankDelay, the third for two, and so on.
 	rankDelay = 10 * time.Millisecond
-	// suspectRanks is added to the rank of a node that may be unhealthy itself, so that it asks only if no other node succeeds.
+	// suspectRanks is the number of extra rankDelays that a node waits if it may be unhealthy itself. Such a node then asks
+	// for pre-votes only if no other node has succeeded.
 	suspectRanks = 12
 	// preVoteInterval is the time between two rounds of pre-votes. Several rounds can be necessary, because other voters may
 	// notice a moment later that the leader is down.
@@ -78,8 +79,9 @@ func (n *Node) watchLeader(ctx context.Context) {
 	}
 }
 
-// checkLeader starts an election if the leader is down and a majority of the voters confirms that. The leader is down if it
-// refuses connections, or if its term is abandonedIn.
+// checkLeader starts an election if the leader is down and a majority of the voters confirms that. The leader counts as down
+// if it refuses connections, or if the followers have abandoned it for being late. abandonedIn is the term in which they did
+// so, or 0.
 func (n *Node) checkLeader(ctx context.Context, abandonedIn uint64) {
 	// The early election must begin before the heartbeat timeout makes Raft begin its own.
 	deadline := n.raft.LastContact().Add(n.cfg.HeartbeatTimeout * 3 / 4)
@@ -159,7 +161,8 @@ func (n *Node) preVotes(ctx context.Context, r *leaderDown, voters []raft.Server
 	return n.countGrants(ctx, q, voters, enough)
 }
 
-// markedRequest returns a pre-vote request with a marker in place of the sender's address.
+// markedRequest builds a message for another member's transport, in the form of a pre-vote request. marker identifies the kind
+// of message, and takes the place of the sender's address.
 func (n *Node) markedRequest(marker string, term uint64) *raft.RequestPreVoteRequest {
 	return &raft.RequestPreVoteRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: []byte(marker)},

@@ -37,12 +37,14 @@ import (
 //
 // Raft's safety depends on none of this: to the other members, the leader looks like one whose machine is lost.
 
-// testWriteAddress marks the leader's question "is your disk fast?", in the same way as leaderDownAddress.
+// testWriteAddress is sent instead of the sender's address in a pre-vote request. It turns the request into the leader's
+// question "is your disk fast?".
 const testWriteAddress = "asks-for-a-test-write"
 
 var errGaveWay = errors.New("this node has given up leadership because its disk hangs")
 
-// giveWayIfDiskHangs returns when this leader has given way, or when the context ends.
+// giveWayIfDiskHangs watches the leader's disk, and gives up leadership if it stalls while a majority of the voters can still
+// write. It returns once it has done so, or when the context ends.
 func (n *Node) giveWayIfDiskHangs(ctx context.Context) {
 	for sleep.For(ctx, n.cfg.HeartbeatTimeout/10) == nil {
 		term := n.raft.CurrentTerm()
@@ -60,8 +62,8 @@ func (n *Node) giveWayIfDiskHangs(ctx context.Context) {
 	}
 }
 
-// othersCanWrite reports whether the other voters include a majority of all voters whose disks are fast. It is false if all
-// others are sealed, because none of them could lead.
+// othersCanWrite reports whether enough voters have a fast disk to form a majority without this node. It returns false if all
+// other voters are sealed, because none of them could lead.
 func (n *Node) othersCanWrite(ctx context.Context, term uint64) bool {
 	others, quorum := n.votersWithout(raft.ServerID(n.ID()))
 	unsealed := slices.ContainsFunc(others, func(s raft.Server) bool {

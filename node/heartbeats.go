@@ -9,12 +9,12 @@ import (
 const (
 	// ticksPerTimeout is the number of ticks in a heartbeat timeout.
 	ticksPerTimeout = 10
-	// lateWindow is the number of heartbeat timeouts for which a late heartbeat counts.
+	// lateWindow is how long a follower remembers a late heartbeat, in heartbeat timeouts.
 	lateWindow = 4
 )
 
-// heartbeats tells from the heartbeats that a follower receives whether its leader is late. A healthy leader sends them at
-// most a fifth of the heartbeat timeout apart, so a heartbeat is late if it comes half a timeout after the previous one.
+// heartbeats tracks the heartbeats that a follower receives, to detect a late leader. A healthy leader sends them at most a
+// fifth of the heartbeat timeout apart, so a heartbeat is late if it comes half a timeout after the previous one.
 //
 // A leader is late after two late heartbeats within lateWindow, so that a single stall has no effect. It is also late when it
 // has been silent for the timeout.
@@ -27,11 +27,12 @@ type heartbeats struct {
 	newest *raft.AppendEntriesRequest
 	// silent counts the ticks since that heartbeat.
 	silent int
-	// lastLate and previousLate are the ticks for which the last two late heartbeats still count.
+	// lastLate and previousLate count down the ticks until each of the last two late heartbeats is forgotten.
 	lastLate, previousLate int
 }
 
-// tick must be called ticksPerTimeout times per timeout. Calls that were missed must not be made up for.
+// tick advances the time by one tick. It must be called ticksPerTimeout times per timeout. Calls that were missed must not be
+// made up for.
 func (h *heartbeats) tick() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -39,7 +39,8 @@ import (
 //
 // Raft's safety depends on none of this: rejected requests are like lost ones, and a repeated heartbeat like a duplicate.
 
-// These markers take the place of the sender's address in a pre-vote request, in the same way as leaderDownAddress.
+// Followers send their messages about a late leader as pre-vote requests. One of these markers takes the place of the sender's
+// address, and identifies the kind of message.
 const (
 	// doubtAddress marks the question "is the leader of this term late for you too?".
 	doubtAddress = "doubts-the-leader"
@@ -48,7 +49,8 @@ const (
 )
 
 const (
-	// doubtRounds is how often in a row a majority must answer. One round could succeed by chance on links that lose packets.
+	// doubtRounds is the number of consecutive rounds in which a majority must confirm that the leader is late. One round
+	// could succeed by chance on links that lose packets.
 	doubtRounds = 4
 	// suspectFor is the number of heartbeat timeouts for which a node that may be unhealthy lets others stand for election first.
 	suspectFor = 20
@@ -56,9 +58,10 @@ const (
 
 var errAbandoned = errors.New("a majority has found this leader late and elects another")
 
-// watchHeartbeats abandons a late leader if a majority agrees, until the context ends.
+// watchHeartbeats runs until the context ends. Whenever a majority of the voters finds the leader late, it makes the followers
+// reject that leader's requests and begin an early election.
 func (n *Node) watchHeartbeats(ctx context.Context) {
-	// The rounds below can take long, so another goroutine makes the ticks.
+	// The ticks come from a separate goroutine, because the loop below blocks while it asks the other voters.
 	interval := n.cfg.HeartbeatTimeout / ticksPerTimeout
 	n.running.Go(func() {
 		for sleep.For(ctx, interval) == nil {
@@ -85,7 +88,7 @@ func (n *Node) watchHeartbeats(ctx context.Context) {
 }
 
 // otherVoters returns the voters other than the leader and this node, and how many of them make a majority with this node. If
-// this node does not vote, they are never enough.
+// this node does not vote, it returns no voters, so that no majority can be reached.
 func (n *Node) otherVoters(leader raft.ServerID) (others []raft.Server, enough int) {
 	voters, quorum := n.votersWithout(leader)
 	i := slices.IndexFunc(voters, func(s raft.Server) bool { return string(s.ID) == n.ID() })
@@ -120,7 +123,8 @@ func (n *Node) abandonLeader(ctx context.Context, leader raft.ServerID, term uin
 	n.countGrants(ctx, n.markedRequest(abandonAddress, term), others, len(others))
 }
 
-// suspectSelf records that this node may be the one with the bad link or the slow process.
+// suspectSelf records that this node may itself have a bad link or a slow process. For a while, the node then lets other
+// voters stand for election first.
 func (n *Node) suspectSelf() {
 	now := time.Now()
 	n.suspected.Store(&now)
@@ -131,7 +135,8 @@ func (n *Node) suspectsSelf() bool {
 	return at != nil && time.Since(*at) < suspectFor*n.cfg.HeartbeatTimeout
 }
 
-// doubts returns the leader of the term if it is late, and otherwise "". A node whose own disk is slow has no doubts.
+// doubts returns the leader of the term if it is late, and otherwise "". It also returns "" while this node's own disk is
+// slow.
 func (t *transport) doubts(term uint64) raft.ServerID {
 	if t.waits.longest() >= t.waits.slow {
 		return ""
@@ -139,7 +144,7 @@ func (t *transport) doubts(term uint64) raft.ServerID {
 	return t.heartbeats.lateLeader(term)
 }
 
-// abandonment is the term whose leader a transport rejects, and until when.
+// abandonment records that the transport rejects requests from the leader of a term until a deadline.
 type abandonment struct {
 	term  uint64
 	until time.Time
@@ -151,7 +156,7 @@ func (a abandonment) covers(term uint64) bool { return a.term == term && time.No
 // [transport.forward].
 //
 // It first repeats the leader's last heartbeat to Raft. That keeps Raft's own timeout from interfering with the early
-// election, and calls back a Raft that has already timed out and waits for its next attempt.
+// election. If Raft has already timed out and waits for its next attempt, the heartbeat makes it a follower again.
 func (t *transport) startAbandoning(term uint64) {
 	heartbeat := t.heartbeats.lastOf(term)
 	if heartbeat == nil || t.abandoning.covers(term) {

@@ -62,7 +62,7 @@ func (n *Node) startLeadership(ctx context.Context) (end func()) {
 		case <-done:
 			return
 		case <-time.After(n.cfg.CommitTimeout):
-			// While the session is stuck, Raft can elect this node again, but the node cannot open a session.
+			// Stop the node. Raft could elect it again, but it cannot open a new session while the old one is stuck.
 			n.fail(fmt.Errorf("%w: %s", errStuck, n.activeControllers()))
 		}
 		<-done

@@ -26,8 +26,9 @@ func (p position) orNewer(o position) position {
 	return p
 }
 
-// leaderDown records that the leader of a term has refused a connection from this node, or has given way. failover.go
-// describes its states. The fields in the first group never change. The tracker's mutex guards the others.
+// leaderDown records that the leader of a term has refused a connection from this node, or was abandoned for being late.
+// failover.go describes the record's states. The fields in the first group never change. The tracker's mutex guards the
+// others.
 type leaderDown struct {
 	// self is this node's ID.
 	self string

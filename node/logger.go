@@ -20,8 +20,9 @@ func raftLogger(to *slog.Logger, leaving func() bool) hclog.Logger {
 	return l
 }
 
-// replicationFailures are the library's messages about requests to a member. It repeats them, and those about heartbeats, for as
-// long as the member is down. [absences] logs one line instead.
+// replicationFailures are the Raft library's log messages about failed replication to a member. The library repeats them for
+// as long as the member is down, like its messages about failed heartbeats. They are therefore lowered to debug level, and
+// [absences] logs a single line instead.
 var replicationFailures = []string{
 	"failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication to",
 }

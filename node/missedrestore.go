@@ -14,9 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// restoreFile records that this node is behind on restores, which are numbered. When another member reports a restore that
-// this node has not applied, the highest such number is written to this file. The number is kept on disk because that member
-// may be unreachable after this node restarts.
+// restoreFile records that this node has missed the restore of a backup. Restores are numbered. When other members report
+// restores that this node has not applied, the highest number is written to this file. The number is kept on disk because that
+// member may be unreachable after this node restarts.
 const restoreFile = "reported-restore"
 
 // ErrMissedRestore means that a restore or a recovery has replaced the state on other members, but not on this node. This
@@ -63,8 +63,8 @@ func (n *Node) appliedRestore() uint64 { return n.View().Meta().GetRestore().Get
 // LastRestore returns the number of the latest restore that this node has applied or that another member has reported.
 func (n *Node) LastRestore() uint64 { return max(n.appliedRestore(), n.folder.restore.number.Load()) }
 
-// RecordRestore stores another member's [Node.LastRestore]. If the write fails, the number still takes effect in memory, and
-// the next call tries again to store it.
+// RecordRestore stores the number of the latest restore that another member knows of (its [Node.LastRestore]). If the write
+// fails, the number still takes effect in memory, and the next call tries again to store it.
 func (n *Node) RecordRestore(member string, number uint64) error {
 	applied := n.appliedRestore()
 	r := &n.folder.restore

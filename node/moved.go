@@ -64,9 +64,9 @@ func (n *Node) UseAddress(m Member, address string) {
 // StoreAddress writes the address of a moved member into the configuration. See [Node.AddNonvoter] for the index and the
 // errors.
 //
-// Raft rejects two members with the same address and changes one member at a time, so two members that swapped addresses
-// would block each other. StoreAddress therefore first stores an equivalent spelling with a zero before the port, such as
-// host:08300. A later call stores the usual spelling.
+// Raft rejects two members with the same address and changes one member at a time, so two members that swapped addresses would
+// block each other. If the address is taken, StoreAddress therefore first stores an equivalent spelling with a zero before the
+// port, such as host:08300. A later call stores the usual spelling.
 func (n *Node) StoreAddress(m Member, index uint64) (changed bool, err error) {
 	address := m.Address
 	if slices.ContainsFunc(n.storedServers(), func(s raft.Server) bool { return string(s.Address) == address }) {

@@ -46,7 +46,7 @@ type Node struct {
 	leader  leaderSignal
 	caught  atomic.Bool
 	leaving atomic.Bool
-	// suspected is when this node last had a reason to think that it is unhealthy itself, or nil; see lateleader.go.
+	// suspected is when this node last saw a sign that its own link or process is slow, or nil. See [Node.suspectSelf].
 	suspected atomic.Pointer[time.Time]
 	// transfers counts how many times in a row this node has tried to transfer leadership because it was not eligible to lead.
 	// lastTransfer is the time of the latest attempt.

@@ -66,8 +66,8 @@ func (n *Node) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	return s.Propose(ctx, cmd)
 }
 
-// Propose works like [Node.Propose], but proposes the command in this session only. Once the session has ended, its commands
-// are refused.
+// Propose replicates and applies a command within this leadership session. Once the session has ended, its commands are
+// refused. See [Node.Propose] for the result and the errors.
 func (s *Session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	began := time.Now()
 	ctx, span := tracing.Continue(ctx, s.node.cfg.Tracer, "propose")
@@ -95,7 +95,8 @@ func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 
 // submit queues a proposal and waits for its outcome.
 func (s *Session) submit(ctx context.Context, p *proposal) outcome {
-	// A controller of an ended session may still run. Its context has ended, so none of its commands enters a later session.
+	// Check the context before queuing. A controller of an ended session may still be running, and its canceled context keeps
+	// its commands out of a later session.
 	if ctx.Err() == nil && s.offer(ctx, p) {
 		select {
 		case o := <-p.done:
@@ -167,8 +168,8 @@ func (s *Session) gather(first *proposal) []*proposal {
 	return batch
 }
 
-// PointEnqueue is reached after commands were taken from the queue and before they are passed to Raft. Fault tests hold a
-// leader here until it has lost and regained leadership.
+// PointEnqueue is the failpoint between taking commands from the queue and passing them to Raft. Fault tests hold a leader
+// here until it has lost and regained leadership.
 const PointEnqueue failpoint.Name = "enqueue"
 
 // enqueue passes an encoded [fsmpb.Batch] to Raft.

@@ -18,8 +18,9 @@ func (n *Node) ReadBarrier(ctx context.Context) error {
 	return n.timedRound(ctx, func(s *Session) chan chan error { return s.readers })
 }
 
-// Barrier is like [Node.ReadBarrier], but it also waits for entries that are in the log and not yet committed. Use it before
-// reading the state in order to decide which command to propose. Concurrent callers share one log entry.
+// Barrier waits until this leader has applied every entry in its log. Unlike [Node.ReadBarrier], it also waits for entries
+// that are not committed yet. Use it before reading the state in order to decide which command to propose. Concurrent callers
+// share one log entry.
 func (n *Node) Barrier(ctx context.Context) error {
 	return n.timedRound(ctx, func(s *Session) chan chan error { return s.barriers })
 }

@@ -113,8 +113,8 @@ func (n *Node) RecordReport(nodeID string, what MemberReport) {
 	n.reports.Store(nodeID, lastReport{MemberReport: what, at: time.Now()})
 }
 
-// RecordNoAnswer records that a member did not answer the leader's poll. The member is then shown as [Peer.Silent], and does
-// not count as available.
+// RecordNoAnswer records that a member did not answer the leader's status poll. The member is then shown as [Peer.Silent], and
+// does not count as available.
 func (n *Node) RecordNoAnswer(nodeID string) {
 	h, _ := n.lastReportOf(nodeID)
 	h.silent = true // The member's last answer is kept.

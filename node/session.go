@@ -65,11 +65,13 @@ func newSession(n *Node, term uint64) *Session {
 // View returns the applied state.
 func (s *Session) View() *fsm.View { return s.node.View() }
 
-// searchedEntries is how far [Session.WithoutLeader] looks back in the log. A term has only a few entries before its session.
+// searchedEntries is how many log entries [Session.WithoutLeader] searches, going back from the start of the session. That is
+// enough, because a new leader writes only a few entries before it begins its session.
 const searchedEntries = 64
 
-// WithoutLeader returns when an earlier leader last wrote a command, and when this leader first wrote an entry. A working leader
-// writes a tick in every TickInterval, so the cluster had none in between. Both times are zero if the log does not have them.
+// WithoutLeader returns the period before this session in which the cluster had no working leader. The period runs from the
+// last command of an earlier leader to the first entry of this leader. A working leader leaves no such gap, because it writes
+// a tick command every TickInterval. Both times are zero if these entries are not found in the log.
 func (s *Session) WithoutLeader() (from, to time.Time) {
 	for back := range min(s.firstIndex, searchedEntries) {
 		var entry raft.Log
@@ -135,8 +137,9 @@ func (s *Session) runController(ctx context.Context, d Controller) {
 
 const controllerPause = time.Second
 
-// claimController registers a run of a controller as soon as the previous run has stopped. The caller closes stopped after its
-// own run. claimController returns false if the context ends first.
+// claimController keeps a controller from running twice at once. It waits until the controller's previous run has stopped, and
+// then registers the new run. The caller must close the channel stopped when the new run ends. claimController returns false
+// if the context ends first.
 func (n *Node) claimController(ctx context.Context, name string, stopped <-chan struct{}) bool {
 	for {
 		stored, running := n.working.LoadOrStore(name, stopped)

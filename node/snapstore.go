@@ -48,8 +48,7 @@ type summedSink struct {
 	raft.SnapshotSink
 
 	folder string
-	// ended is true once the sink was closed or canceled. Close then does nothing. This is needed because Raft also calls Close
-	// on such sinks.
+	// ended is true once the sink was closed or canceled. Raft calls Close even after that, and Close must then do nothing.
 	ended bool
 }
 

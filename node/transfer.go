@@ -113,9 +113,9 @@ func (n *Node) TransferLeadership(ctx context.Context, accept func(id string) bo
 	return nil
 }
 
-// transferCandidates returns the other voters in the order of the configuration, beginning after this node. Voters that
-// answer heartbeats and the leader's last poll come first. Voters that answer no heartbeats come last, because a transfer to
-// them blocks all commands until it times out.
+// transferCandidates returns the other voters in the order of the configuration, beginning after this node. Voters come first
+// if they answer heartbeats and have also answered the leader's last status poll. Voters that answer no heartbeats come last,
+// because a transfer to them blocks all commands until it times out.
 func (n *Node) transferCandidates() []raft.Server {
 	servers := n.servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == n.ID() })

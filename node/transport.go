@@ -48,11 +48,12 @@ type transport struct {
 	campaigns chan func() bool
 	// testWrites passes on the leader's requests for a test write.
 	testWrites chan raft.RPC
-	// abandon asks [transport.forward] to abandon the leader of a term, and abandoned reports that it has. Only that goroutine
-	// uses abandoning.
+	// These fields are used to reject a late leader (lateleader.go). A term sent on the channel abandon asks
+	// [transport.forward] to reject that term's leader. It confirms on the channel abandoned. The field abandoning holds the
+	// current rejection, and only the goroutine of forward uses it.
 	abandon, abandoned chan uint64
 	abandoning         abandonment
-	// silenced is the last term in which this node has given way, or 0.
+	// silenced is the last term in which this node gave up leadership because its disk hung, or 0.
 	silenced atomic.Uint64
 	waits    *diskWaits
 	// timeout limits the wait for another member's response.
@@ -118,8 +119,9 @@ func (t *transport) forward() {
 			}
 			if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
 				r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
-				// Raft denies every vote until its own timer has found the leader silent, except for a leadership transfer. The
-				// candidate already has a majority of pre-votes, so waiting for that timer would only waste its election.
+				// If the leader's heartbeat is overdue, mark the request as a leadership transfer. Otherwise Raft would deny
+				// the vote until its own timer has found the leader silent. That would only waste the election of a candidate
+				// that already has a majority of pre-votes.
 				r.LeadershipTransfer = r.LeadershipTransfer || t.heartbeats.overdue()
 			}
 		}
@@ -127,7 +129,7 @@ func (t *transport) forward() {
 	}
 }
 
-// busyCheck is how often a request that Raft has not taken yet checks whether Raft waits for the disk.
+// busyCheck is how often deliver checks for a blocked disk while it waits for Raft to accept a request.
 const busyCheck = 20 * time.Millisecond
 
 // deliver passes a request to Raft's main loop. If the request is a heartbeat and that loop waits for the disk, deliver
@@ -163,8 +165,9 @@ func isHeartbeat(request any) bool {
 	return ok && len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
 }
 
-// interceptPreVote answers the marked requests of giveway.go and lateleader.go, and all pre-votes while the disk hangs. It
-// reports whether it has taken the request.
+// interceptPreVote handles the pre-vote requests that must not reach Raft, and reports whether rpc was one of them. These are
+// the messages that giveway.go and lateleader.go send in the form of pre-votes. While the disk hangs, it also denies all real
+// pre-votes.
 func (t *transport) interceptPreVote(rpc raft.RPC) (taken bool) {
 	q, ok := rpc.Command.(*raft.RequestPreVoteRequest)
 	if !ok {
@@ -183,7 +186,8 @@ func (t *transport) interceptPreVote(rpc raft.RPC) (taken bool) {
 		respondToPreVote(rpc, true)
 		t.startAbandoning(q.Term)
 	default:
-		// With a pre-vote from a node that cannot store its vote, a candidate would begin an election that it cannot win.
+		// Deny the pre-vote if the disk hangs. This node could not store its vote, so a candidate that counted on it would
+		// begin an election that it cannot win.
 		if t.waits.longest() < t.heartbeatTimeout {
 			return false
 		}
@@ -192,8 +196,8 @@ func (t *transport) interceptPreVote(rpc raft.RPC) (taken bool) {
 	return true
 }
 
-// interceptLeader rejects the entries and heartbeats of a leader that was abandoned, and reports whether it did. It records
-// the heartbeats of any other leader.
+// interceptLeader rejects the entries and heartbeats of a leader that the followers have abandoned for being late, and reports
+// whether it did. It records the heartbeats of any other leader.
 func (t *transport) interceptLeader(rpc raft.RPC) (rejected bool) {
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if ok && t.abandoning.covers(q.Term) {
@@ -210,7 +214,8 @@ func respondToPreVote(rpc raft.RPC, granted bool) {
 	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Granted: granted}, nil)
 }
 
-// silenceTerm makes all further heartbeats, entries and snapshots fail that this node sends as the leader of the term.
+// silenceTerm stops this node from sending as the leader of the term. All further heartbeats, entries and snapshots of that
+// term fail.
 func (t *transport) silenceTerm(term uint64) { t.silenced.Store(term) }
 
 func (t *transport) isSilenced(term uint64) bool { return term > 0 && term == t.silenced.Load() }

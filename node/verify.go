@@ -19,9 +19,9 @@ var ErrDamaged = raftlog.ErrDamaged
 // verify checks all data in the folder before any of it is used, and changes nothing. A new folder is valid.
 func (f *folder) verify(log *slog.Logger) error { return f.verifyWith(log, nil) }
 
-// verifyStopped is like verify, but for a folder that is inspected or recovered. A damaged log entry is not an error here if
-// the newest snapshot covers it, and is only logged. A running node cannot tolerate such an entry, because it may have to
-// send the entry to a member that lags behind.
+// verifyStopped checks all data in a stopped node's folder before an inspection or a recovery. A damaged log entry is only
+// logged if the newest snapshot covers it. A running node cannot tolerate such an entry, because it may have to send the entry
+// to a member that lags behind.
 func (f *folder) verifyStopped(log *slog.Logger) error {
 	return f.verifyWith(log, func(index uint64, err error) {
 		log.Warn("damaged log entry covered by snapshot", "index", index, "error", err)

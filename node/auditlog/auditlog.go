@@ -123,7 +123,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 	return nil
 }
 
-// shipWatched calls ship, and reports a failure while that call hangs.
+// shipWatched writes one batch with ship. If that takes longer than s.hangsAfter, it logs a failure and keeps waiting.
 func (s *Shipper) shipWatched(view *fsm.View) (more bool, err error) {
 	reported := make(chan struct{})
 	report := time.AfterFunc(s.hangsAfter, func() {

@@ -47,8 +47,8 @@ type chain struct {
 
 func newChain(key Key) *chain { return &chain{mac: hmac.New(sha256.New, key.inner[:])} }
 
-// next returns the tag of the next part. For the first part, the argument before is the first line of the file. For all
-// other parts it is empty.
+// next returns the authentication tag for the next part of the file. The tag also covers the argument before, which holds the
+// file's first line for the first part and is empty for all others.
 func (c *chain) next(before string, head uint32, part []byte) []byte {
 	c.mac.Reset()
 	_, _ = c.mac.Write(c.last[:])

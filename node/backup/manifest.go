@@ -153,8 +153,8 @@ func (m *Manifest) check() error {
 	return nil
 }
 
-// decodeManifest ignores unknown fields: newer versions may add fields that older readers
-// do not need.
+// decodeManifest parses and validates a manifest. It ignores unknown fields, because newer versions may add fields that older
+// readers do not need.
 func decodeManifest(b []byte) (Manifest, error) {
 	var m Manifest
 	if err := json.Unmarshal(b, &m); err != nil {

@@ -55,8 +55,8 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 // applyAll makes the objects in the cluster match the plan. It withdraws old access before it does anything else, so that a
 // failure in another step cannot leave that access in place. This matters when a key was rotated because it leaked.
 func (t *task) applyAll(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) error {
-	// If an attempt is interrupted, one of its requests may still reach the cluster later. The drift check corrects whatever
-	// such a request changes.
+	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may still reach the cluster
+	// later. The drift check corrects whatever such a request changes.
 	defer t.worker.checkDriftSoon()
 	// A cloud that is instantiated for the first time has no access to withdraw. If a deleted cloud of the same name left
 	// objects behind, the drift check finds them.

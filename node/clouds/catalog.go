@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// catalogAge is how long the catalog of a cluster is cached.
+	// catalogAge is how long a cluster's list of API resources and ClusterRoles is cached.
 	catalogAge = time.Minute
 	maxRemarks = 16
 )

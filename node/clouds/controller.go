@@ -115,7 +115,8 @@ func (r *run) pass(ctx context.Context, view *fsm.View) time.Duration {
 		key := clusterKey{cluster.GetProvider(), cluster.GetMetadata().GetName()}
 		registered[key] = true
 		w := c.workers[key]
-		// Since the last iteration, the cluster was registered again and has switched between direct access and rsync.
+		// Replace the worker if the cluster was registered again and has switched between direct access and EMCO's rsync
+		// service.
 		if w != nil && w.route != w.routeIn(view) {
 			w.cancel()
 			w = nil

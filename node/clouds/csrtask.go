@@ -121,8 +121,8 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 		return nil, err
 	}
 	defer release()
-	// The timer is shortened to priorityFor only here, so that the CSR keeps its priority while it waits for the semaphore
-	// above.
+	// From now on, other work in the cluster waits at most priorityFor for this CSR. That time starts only here, so that the
+	// CSR does not lose its priority while it waits for the semaphore above.
 	r.priorityTimer.Reset(priorityFor)
 	got, err := r.find(ctx)
 	for range approvals {
@@ -176,7 +176,7 @@ func (r *csrTask) get(ctx context.Context) (*certificates.CertificateSigningRequ
 	return got, nil
 }
 
-// approve approves the CSR if it is exactly the recorded one.
+// approve approves the CSR in Kubernetes, but only if it exactly matches the request in the replicated state.
 func (r *csrTask) approve(
 	ctx context.Context, got *certificates.CertificateSigningRequest,
 ) (*certificates.CertificateSigningRequest, error) {

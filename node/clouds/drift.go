@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// soonPart is the factor by which the wait for the next drift check is shortened. The shorter wait is used when a
-	// leadership session begins, and after a cloud was changed or removed.
+	// soonPart is a divisor: an early drift check runs after Config.DriftCheckEvery / soonPart. Such a check is scheduled when
+	// a leadership session begins, and after a cloud was changed or removed.
 	soonPart = 4
 	// keepRequestsFor is how long finished CSRs are kept for inspection.
 	keepRequestsFor = 5 * time.Minute
@@ -196,8 +196,9 @@ func (w *worker) clearDrifted(row *fsmpb.Certificate) {
 	delete(w.drifted, keyOf(row))
 }
 
-// isNewer reports whether an object's generation is higher than any that the replicated state has assigned. This happens
-// after a backup from before the object's creation was restored. The object may still be in use.
+// isNewer reports whether an object is newer than the replicated state: its generation label is higher than any generation
+// that the state has assigned. This happens after the restore of a backup that is older than the object. Such an object may
+// still be in use.
 func (s *driftCheck) isNewer(id objectID, o metav1.Object) bool {
 	if generationOf(o) <= s.upTo {
 		return false
@@ -207,7 +208,7 @@ func (s *driftCheck) isNewer(id objectID, o metav1.Object) bool {
 	return true
 }
 
-// delete deletes an object, unless isNewer is true for it or it has changed since it was listed.
+// delete deletes an object, unless it is newer than the replicated state (see isNewer) or has changed since it was listed.
 func (s *driftCheck) delete(ctx context.Context, id objectID, o metav1.Object) error {
 	if s.isNewer(id, o) {
 		return nil

@@ -97,7 +97,8 @@ func traitsOf(c *fsmpb.KubernetesCluster) (list []string) {
 	return list
 }
 
-// rowsInCluster calls do for each row (fsmpb.Certificate) of every registration that matchingClusters returns.
+// rowsInCluster calls do for each progress record (row) of the clouds in this worker's Kubernetes cluster. It includes the
+// rows of other registrations that refer, or may refer, to the same cluster.
 func (w *worker) rowsInCluster(view *fsm.View, do func(*fsmpb.Certificate, clusterMatch)) {
 	for key, k := range w.matchingClusters(view) {
 		for row := range view.CertificatesOn(key.provider, key.name) {

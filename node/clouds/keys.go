@@ -160,8 +160,8 @@ func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, k
 	return nil
 }
 
-// installation returns the command that installs a key and requests certificates for these rows.
-// The caller adds the encrypted key.
+// installation builds the command that stores a cloud's key and requests a certificate for each record in rows. The caller
+// adds the encrypted key.
 func installation(
 	view *fsm.View, cloud *fsmpb.LogicalCloud, key certificate.Key, rows []*fsmpb.Certificate,
 ) (*fsmpb.InstallCloudKey, error) {

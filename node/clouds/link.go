@@ -37,7 +37,8 @@ func (l *link) reopen() {
 	l.reconnect = make(chan struct{})
 }
 
-// check makes the worker reconnect if the registered kubeconfig, sealed, differs from the one that it last connected with.
+// check makes the worker reconnect if the kubeconfig was replaced since the last attempt to connect. The argument sealed is
+// the encrypted kubeconfig that is registered now.
 func (l *link) check(sealed []byte) {
 	if l.sealed != nil && !bytes.Equal(sealed, l.sealed) {
 		l.sealed = nil

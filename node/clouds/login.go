@@ -70,7 +70,7 @@ func issuerOf(text string) string {
 	return string(leaf.RawIssuer) + string(leaf.AuthorityKeyId)
 }
 
-// logIn decrypts the key of a cloud's user, and calls authenticate with that key and the certificate chain.
+// logIn tests a certificate chain by logging in to the API server as the cloud's user. It decrypts the user's key to do so.
 func (w *worker) logIn(ctx context.Context, c *connection, cloud *fsmpb.LogicalCloud, chain []byte) error {
 	der, err := w.cfg.Secrets.CloudKey(ctx, cloud)
 	if err != nil {

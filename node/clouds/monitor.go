@@ -21,8 +21,8 @@ func pollPause(since time.Time) time.Duration {
 	return min(pollEvery+time.Since(since)/10, healthEvery)
 }
 
-// obtainFromMonitor replaces submit and follow in clusters where we do not read CSRs directly. It submits the CSR, and then
-// polls the copy of it that EMCO's monitor keeps in a ResourceBundleState.
+// obtainFromMonitor gets a CSR signed in a cluster where we do not read CSRs directly. It submits the CSR, and then polls the
+// copy of it that EMCO's monitor keeps in a ResourceBundleState.
 func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 	if r.row.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
 		if err := r.submitForMonitor(ctx); err != nil {
@@ -114,7 +114,8 @@ func silence(wanted certificate.Wanted, got *certificates.CertificateSigningRequ
 	return reason{CodeMonitorSilent, "EMCO's monitor has not reported the approved CSR " + wanted.Name + ": check that it runs in the cluster"}
 }
 
-// signThroughMonitor replaces awaitSigner in clusters where EMCO's monitor reports the CSRs.
+// signThroughMonitor creates and approves a test CSR, and returns the certificate once EMCO's monitor reports it. It deletes
+// the CSR afterwards.
 func (w *worker) signThroughMonitor(ctx context.Context, c *connection, wanted certificate.Wanted) ([]byte, error) {
 	defer func() { _ = c.deleteTracked(ctx, wanted.Name) }()
 	if _, err := c.createApproved(ctx, wanted, w.cfg.Now()); err != nil {
@@ -139,7 +140,7 @@ func (c *connection) listRequests(ctx context.Context, o metav1.ListOptions) (*c
 		return c.requests.List(ctx, o)
 	}
 	list, err := c.monitor.List(ctx, o)
-	// It must be possible to remove clouds from a cluster in which EMCO's monitor is not installed.
+	// If EMCO's monitor is not installed, return an empty list, so that clouds can still be removed from the cluster.
 	if apierrors.IsNotFound(err) {
 		return &certificates.CertificateSigningRequestList{}, nil
 	}

@@ -8,9 +8,10 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// NextKey generates a cloud's next key in advance, for an action that will begin a new generation of the cloud. It also
-// chooses the names of the first CSRs. The action, the key and the names can then be stored in a single Raft log entry.
-// NextKey has to predict the number of the new generation. If the prediction is wrong, the state machine ignores the key.
+// NextKey generates a cloud's next key in advance, for an action that will begin a new generation of the cloud's credentials:
+// instantiation or key rotation. It also chooses the names of the first CSRs. The action, the key and the names can then be
+// stored in a single Raft log entry. NextKey has to predict the number of the new generation. If the prediction is wrong, the
+// state machine ignores the key.
 //
 // NextKey returns nil if the action needs no key. It also returns nil if the key would be an RSA key, if another call is
 // generating a key, if the node is sealed, or after any error. In those cases the controller generates the key later.

@@ -19,7 +19,7 @@ type PlannedObject struct {
 func PlannedObjects(view *fsm.View, row *fsmpb.Certificate) []PlannedObject {
 	cloud := view.Cloud(row.GetProject(), row.GetCloud())
 	list := []PlannedObject{{core.SchemeGroupVersion.WithKind("Namespace"), cloud.GetNamespace()}}
-	// An invalid plan is not an error here, because the row already reports it.
+	// The error about an invalid plan is ignored here, because the status in row already reports it.
 	objects, _ := policyObjects(owner(view, row), cloud, tokenUsers(view, row, cloud)...)
 	for _, o := range objects {
 		list = append(list, PlannedObject{o.resource.GroupVersion().WithKind(o.configuration().Kind), o.name})

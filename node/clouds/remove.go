@@ -45,8 +45,8 @@ func (t *task) remove(ctx context.Context, c *connection) error {
 	return nil
 }
 
-// removed returns the observation that marks a removal as finished. If the namespace was not deleted, kept gives the reason,
-// and the observation may pass that reason on to the operator.
+// removed builds the progress report that marks a cloud's removal from the cluster as finished. The argument kept says why the
+// namespace was not deleted, or is empty. The report may include that reason as a note for the operator.
 func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *fsmpb.CertificateObservation {
 	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
 	if kept != "" && fsm.LiveChanges(view.Meta()) && !w.hasOtherReference(view, row) {

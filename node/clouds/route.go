@@ -6,7 +6,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// route is how a worker reaches its cluster: directly or through rsync. Implementations must be comparable with ==.
+// route is how a worker reaches its cluster: directly, or through rsync, EMCO's resource synchronizer. Implementations must be
+// comparable with ==.
 type route interface {
 	// run does the worker's tasks until ctx ends, and returns after all its goroutines have ended.
 	run(ctx context.Context)

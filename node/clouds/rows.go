@@ -23,7 +23,8 @@ func keyOf(row *fsmpb.Certificate) rowKey {
 	return key
 }
 
-// cloudOf returns the cloud that a row belongs to, as seen by the row's user.
+// cloudOf returns the cloud that a certificate record (row) belongs to. A cloud can have several users. The result has the
+// user name, generation and key of this row's user.
 func cloudOf(view *fsm.View, row *fsmpb.Certificate) *fsmpb.LogicalCloud {
 	return view.CloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
 }

@@ -18,7 +18,7 @@ type rsyncRequest struct {
 	next     time.Time // next is the earliest time of the next attempt.
 }
 
-// certify takes one step toward a certificate.
+// certify takes the next step toward getting the task's certificate through rsync. It does not wait for rsync.
 func (p *rsyncPass) certify(ctx context.Context, t *task) {
 	row := p.worker.rowIn(p.view, t.key.rowKey)
 	requested := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED ||

@@ -50,9 +50,9 @@ func (p *rsyncPass) replaceBlocked(ctx context.Context) {
 	}
 }
 
-// isReplaceable reports whether r is an obsolete AppContext of the same cloud that may be patched to hold the limit in c.
-// This is allowed if r is an earlier revision of the same limit. If r holds another limit, it is allowed unless a new
-// revision of that limit is still waiting to be applied.
+// isReplaceable reports whether the old AppContext r may be patched to hold the quota or limit range in c. r must be obsolete
+// and belong to the same cloud. It may be an earlier revision of the same limit. It may also hold a different limit, unless a
+// new revision of that limit is still waiting to be applied.
 func (p *rsyncPass) isReplaceable(r *rsync.Record, c *rsync.Context) bool {
 	return !p.wanted[r.ID] && r.Project == c.Project && r.Cloud == c.Cloud && r.Generation <= c.Generation &&
 		(r.Slot == c.Slot || !p.limiting[r.Slot])

@@ -101,8 +101,8 @@ func (p *rsyncPass) run(ctx context.Context) {
 	}
 }
 
-// install advances the installation of an AppContext by one step. If the AppContext is not in etcd yet, install does nothing
-// until the prerequisite, earlier, is done.
+// install advances the installation of an AppContext by one step. The argument earlier is the progress of its prerequisites. A
+// new AppContext is not written to etcd until they are done.
 func (p *rsyncPass) install(ctx context.Context, c *rsync.Context, earlier stage) stage {
 	p.wanted[c.ID] = true
 	if earlier.open && !p.cluster.Has(c.ID) || p.err != nil {

@@ -29,8 +29,9 @@ func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...a
 	}}
 }
 
-// installNamespace advances the installation of a namespace by one step. rows belong to the clouds that share the namespace.
-// The namespace's AppContext always keeps the same ID, because its record remembers whether we created the namespace.
+// installNamespace advances the installation of a namespace by one step. The argument rows has the records of the clouds that
+// share the namespace. The namespace's AppContext always keeps the same ID, because its record remembers whether we created
+// the namespace.
 func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result stage) {
 	labels := make(map[string]string)
 	revision := uint64(0)

@@ -57,7 +57,7 @@ func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time
 	}
 	defer client.Close()
 	cluster, err := client.Claim(ctx, w.session.View().Meta().GetClusterId(), w.key.provider, w.key.name, func() error {
-		// The empty observation changes nothing, but it fails if this node is no longer the leader.
+		// Confirm that this node still leads by proposing an empty command. It changes nothing, but fails on a former leader.
 		return w.observeCluster(ctx, &fsmpb.ObserveCluster{})
 	})
 	if err != nil {

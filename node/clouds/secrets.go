@@ -42,7 +42,8 @@ func (s *Secrets) PutCluster(
 	})
 }
 
-// PutProvider is like PutCluster, for a cluster provider. config is the JSON of its rsync.Config.
+// PutProvider registers a cluster provider, or replaces its registration. config is the JSON of the provider's rsync.Config,
+// and is stored encrypted. See [Secrets.PutCluster] for the result and the errors.
 func (s *Secrets) PutProvider(
 	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {

@@ -75,9 +75,9 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 	return w.appendOutdatedLocked(list, view, done)
 }
 
-// appendOutdatedLocked appends an observation that clears the wait reason of each row that is no longer waiting. Such stale
-// reasons exist because a reason can reach the Raft log after the result that ended the wait. seen contains every row that
-// may still be waiting, unless list is already full.
+// appendOutdatedLocked finds the rows that still show a wait reason although they no longer wait. For each, it appends an
+// observation to list that clears the reason. Such stale reasons exist because a reason can reach the Raft log after the
+// task's result. The argument seen contains every row that may still be waiting, unless list is already full.
 func (w *worker) appendOutdatedLocked(
 	list []*fsmpb.CertificateObservation, view *fsm.View, seen map[rowKey]bool,
 ) []*fsmpb.CertificateObservation {
@@ -130,8 +130,8 @@ func (w *worker) waitReasonLocked(
 	return kind, why, why.code != "" || now.Sub(began) > reportAfter || w.link.ready && row.GetCode() == CodeOtherCluster
 }
 
-// tasksOf looks at the tasks of a row. It returns the first wait reason that it finds, and the start time of the oldest
-// task.
+// tasksOf returns why the tasks of a row are waiting, and when the oldest of them began. If several tasks have a wait reason,
+// it returns the first one that it finds.
 func (w *worker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, began time.Time) {
 	began = now
 	for _, kind := range []taskKind{taskRemoval, taskCertificate, taskObjects} {

@@ -200,7 +200,7 @@ func (w *worker) whenIdle() <-chan struct{} {
 	return w.idle
 }
 
-// row reads a row and its cloud.
+// row returns the latest state, the certificate record (row) with this key, and the cloud that the record belongs to.
 func (w *worker) row(key rowKey) (*fsm.View, *fsmpb.Certificate, *fsmpb.LogicalCloud) {
 	view := w.session.View()
 	row := w.rowIn(view, key)

@@ -28,9 +28,9 @@ var ErrNoMemory = errors.New("not enough memory for a restore")
 // are both in memory and in the log, and the decoded state takes two to three times the size of the stream.
 const memoryFactor = 5
 
-// Examine must be called before [File.Restore]. It rejects a state that no cluster could run with ([fsm.CheckBackup]). It
-// also rejects a state that would exceed this process's memory limit, because all members decode the state at the same
-// moment and would all run out of memory.
+// Examine checks that the state in the backup can be restored, and must be called before [File.Restore]. It rejects a state
+// that no cluster could run with ([fsm.CheckBackup]). It also rejects a state that would exceed this process's memory limit,
+// because all members decode the state at the same moment and would all run out of memory.
 func (f *File) Examine(view *fsm.View) error {
 	if err := f.checkMemory(); err != nil {
 		return err

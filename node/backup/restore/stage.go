@@ -122,7 +122,8 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 		cmd.Body = &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: data[:n]}}
 		switch err := repeat(ctx, p, cmd, partTries); {
 		case errors.Is(err, node.ErrUnknownOutcome):
-			// Staging does not replace the state, so the outcome of the restore as a whole is known: it has failed.
+			// Do not wrap ErrUnknownOutcome. Whether or not this part was staged, the state was not replaced, so the restore
+			// is known to have failed.
 			return fmt.Errorf("%w at part %d: %v", ErrStaging, sequence, err) //nolint:errorlint // must not count as an unknown restore
 		case err != nil:
 			return fmt.Errorf("stage part %d of the backup: %w", sequence, err)

@@ -11,11 +11,13 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 )
 
-// ErrRead is wrapped by all errors of a reader from [Read], together with their reason.
+// ErrRead says that a stored backup cannot be read. Every error from the reader that [Read] returns wraps both ErrRead and the
+// cause.
 var ErrRead = errors.New("cannot read backup")
 
-// Read returns the content of a stored backup. The reader fails if the store delivers nothing for the time stall. A network folder
-// that hangs would otherwise block its caller forever, and with it every later restore. The caller closes the reader.
+// Read returns the content of a stored backup. The argument stall is a timeout: the reader fails if the store delivers nothing
+// for that long. A network folder that hangs would otherwise block its caller forever, and with it every later restore. The
+// caller closes the reader.
 func Read(ctx context.Context, store Store, name string, stall time.Duration) io.ReadCloser {
 	in, out := io.Pipe()
 	fail := func(reason error) {

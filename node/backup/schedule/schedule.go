@@ -190,8 +190,8 @@ func (s *Schedule) work(ctx context.Context, view func() *fsm.View) {
 
 // step creates a backup if one is due, and returns when the next backup is due.
 func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err error) {
-	// A new cluster cannot authenticate a backup until it has a keyring. And after a total loss, its empty backup would be the
-	// newest one in the bucket.
+	// Skip the backup while the cluster is new. Without a keyring, the cluster cannot authenticate a backup. And if it
+	// replaces a cluster that was lost, a backup of its empty state would become the newest one in the bucket.
 	if view.Secret(fsm.SecretKeyring) == nil || view.IsEmpty() {
 		s.metrics.empty.Set(1)
 		return time.Now().Add(emptyPoll), nil
@@ -301,8 +301,9 @@ func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, made string,
 	}
 }
 
-// Learn records a backup that this node or another member knows of, if it is the newest one. So the status and the metrics outlast
-// the leader that made the backup, even if the next one cannot list the destination. The schedule does not depend on it.
+// Learn shows e as the last backup in the status and the metrics, unless a newer backup is known. e may come from another
+// member. That way, a new leader can report the last backup even if it cannot list the destination. Learn does not affect when
+// the next backup is due.
 func (s *Schedule) Learn(e Entry) {
 	s.updateStatus(func(st *Status) {
 		if e.MadeAt.After(st.Last.MadeAt) && !e.MadeAt.After(time.Now().Add(maxClockSkew)) {

@@ -70,7 +70,7 @@ func (r served) mismatch(sub string, namespaced bool) string {
 	for _, s := range r.Subresources {
 		known = append(known, s.Name)
 	}
-	// The kubelet checks subresources of nodes that the API server does not list.
+	// Accept any subresource of nodes, because the kubelet checks some that the API server does not list.
 	if sub == "" || sub == "finalizers" || r.Resource == "nodes" || slices.Contains(known, sub) {
 		return ""
 	}

@@ -20,9 +20,9 @@ var (
 	ErrDecided = errors.New("the CSR was denied or failed")
 )
 
-// Approve returns nil if we may approve got, the CSR that was read from Kubernetes. Otherwise the error says what is wrong,
-// and wraps [ErrForeign], [ErrReplaced] or [ErrDecided]. It wraps [ErrRequest] if the request in w itself must not be
-// approved. Approve does not check whether the CSR is already approved; [Progress] does.
+// Approve checks whether a CSR that was read from Kubernetes may be approved. It does not change the CSR. The error says what
+// is wrong, and wraps [ErrForeign], [ErrReplaced] or [ErrDecided]. It wraps [ErrRequest] if the request in w itself must not
+// be approved. Approve does not check whether the CSR is already approved; [Progress] does.
 func Approve(w Wanted, got *certificates.CertificateSigningRequest) error {
 	if err := Ours(w, got); err != nil {
 		return err
@@ -38,8 +38,8 @@ func Approve(w Wanted, got *certificates.CertificateSigningRequest) error {
 	return nil
 }
 
-// Ours returns nil if got, the object in Kubernetes, is the CSR that w describes. Otherwise the error says which field
-// differs, and wraps [ErrForeign] or [ErrReplaced].
+// Ours checks that a CSR that was read from Kubernetes is the one that w describes. The error says which field differs, and
+// wraps [ErrForeign] or [ErrReplaced].
 func Ours(w Wanted, got *certificates.CertificateSigningRequest) error {
 	if got == nil {
 		return fmt.Errorf("%w: not found", ErrForeign)

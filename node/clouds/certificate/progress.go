@@ -30,9 +30,9 @@ const (
 // maxReason is the maximum length of the reason that Progress returns, in bytes.
 const maxReason = 512
 
-// Progress returns the state of the CSR got, and the reason for that state. The reason is one printable line of at most 512
-// bytes. It contains the reason and the message of the CSR's condition and, if Kubernetes knows it, who set the condition.
-// The reason is empty for StatePending and StateIssued.
+// Progress returns the state of a CSR that was read from Kubernetes, and the reason for that state. The reason is one
+// printable line of at most 512 bytes. It contains the reason and the message of the CSR's condition and, if Kubernetes knows
+// it, who set the condition. The reason is empty for StatePending and StateIssued.
 //
 // A CSR that is not ours ([Ours]) is StateForeign, whatever its conditions are. Otherwise a CSR with a certificate is
 // StateIssued, whatever its conditions are.

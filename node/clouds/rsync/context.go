@@ -77,8 +77,9 @@ func (c *Context) Add(o *kubeclient.ApplyConfiguration) {
 	c.objects = append(c.objects, o)
 }
 
-// InPlaceOf returns an AppContext that patches the object of old so that it has the content of the object of c. Both
-// AppContexts must have exactly one object. The result keeps the ID of old, and uses the ID of c as its version.
+// InPlaceOf returns an AppContext that patches an existing object instead of creating a new one. The object's name comes from
+// old, and its new content from c. Both AppContexts must have exactly one object. The result keeps the ID of old, and uses the
+// ID of c as its version.
 func (c *Context) InPlaceOf(old Record) *Context {
 	next := &Context{Record: c.Record}
 	next.Version = c.ID
@@ -129,7 +130,8 @@ func (c *Context) values(l layout) map[string]any {
 		l.cluster:                              l.clusterName,
 		l.resource("instruction/order"):        jsonText(map[string]any{"resorder": c.Resources}),
 	}
-	// rsync creates the objects under "crd-install" but never patches them. That list is meant for the CRDs of Helm charts.
+	// List the objects under "crd-install", so that rsync creates them but never patches existing ones. That list is normally
+	// used for the CRDs of Helm charts.
 	if c.Step == stepCreate {
 		values[l.resource("instruction/order")] = `{"resorder":[]}`
 		values[l.resource("instruction/dependency")] = jsonText(map[string]any{"resdependency": map[string]any{"crd-install": c.Resources}})

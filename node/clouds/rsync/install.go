@@ -65,8 +65,8 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 	return t.progress(s, done, err)
 }
 
-// progress builds the result of an installation or removal step. It does not return errors that affect only this AppContext,
-// so that the caller continues with the other AppContexts.
+// progress builds the result of an installation or removal step. An error that affects only this AppContext is not returned.
+// That way, the caller continues with the other AppContexts.
 func (t *tracked) progress(s *state, done bool, err error) (Progress, error) {
 	p := Progress{Done: done && err == nil, Unreachable: !done && s.unreachable(), Reported: s.reported()}
 	if errors.Is(err, errRejected) {

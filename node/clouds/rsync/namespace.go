@@ -73,8 +73,8 @@ func (c *Cluster) RetryNamespace(id string) {
 }
 
 // namespaceResult works out whether we created the namespace and which labels we set, from the record and from rsync's last
-// run. It relies on the marker's status, because a repeated run does not overwrite that status: the repeated run fails at
-// the namespace and never reaches the marker.
+// run. It relies on the status of the marker object (see stepCreate). A repeated run cannot overwrite that status, because it
+// fails at the existing namespace and never reaches the marker.
 func (s *state) namespaceResult(r *Record, namespace, marker string) (created bool, labels map[string]string) {
 	justCreated := r.Step == stepCreate && s.statusOf(marker) == applied
 	switch {

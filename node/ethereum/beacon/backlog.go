@@ -9,13 +9,14 @@ import (
 const (
 	// inclusionEpochs is the number of epochs from the start of an epoch until its attestations can no longer be included.
 	inclusionEpochs = 2
-	// maxBacklog is the number of epochs that are read after an outage. It is a day on mainnet.
+	// maxBacklog is the maximum number of past epochs that the watcher reads after an outage. That is one day on mainnet.
 	maxBacklog = 225
-	// maxAttempts is how often a beacon node is asked about an epoch before the watcher does without the answer.
+	// maxAttempts is how many times the watcher tries to read an epoch before it continues without the missing data.
 	maxAttempts = 3
 )
 
-// catchUp judges old epochs one by one until the head is near, so that the window stays short however long an outage was.
+// catchUp evaluates the epochs that were missed during an outage, until it is close to the chain's head. It reads them one at
+// a time, so that few blocks are in memory however long the outage was.
 func (w *Watcher) catchUp(ctx context.Context, c *client, s Session, head header) error {
 	present := head.slot / w.clock.perEpoch
 	w.next = max(w.next, max(present, maxBacklog)-maxBacklog)
@@ -48,7 +49,8 @@ func (w *Watcher) firstBlockOf(ctx context.Context, c *client, epoch uint64) (h 
 	return h, exists, err
 }
 
-// judgeAll judges the epochs whose attestations are all in the window.
+// judgeAll evaluates every remaining epoch whose attestations are complete: the watcher has read all blocks that can include
+// them.
 func (w *Watcher) judgeAll(ctx context.Context, c *client, s Session) error {
 	present := w.chain.tip().slot / w.clock.perEpoch
 	for w.next+inclusionEpochs <= present {
@@ -59,7 +61,8 @@ func (w *Watcher) judgeAll(ctx context.Context, c *client, s Session) error {
 	return nil
 }
 
-// judgeNext judges or skips the oldest epoch. An error means that it is to be tried again in the next slot.
+// judgeNext evaluates the validators' duties in w.next, the oldest epoch that has not been evaluated. It skips the epoch if
+// its data is unavailable. An error means that the caller should try the same epoch again in the next slot.
 func (w *Watcher) judgeNext(ctx context.Context, c *client, s Session, present uint64) error {
 	epoch := w.next
 	w.chain.forgetBefore(epoch)
@@ -89,14 +92,15 @@ func (w *Watcher) judgeNext(ctx context.Context, c *client, s Session, present u
 	return nil
 }
 
-// tryAgain counts a failure. Once the attempts are used up, each further epoch has only one, until an epoch succeeds.
+// tryAgain counts a failed attempt to read an epoch, and reports whether to retry that epoch. Only a success resets the count.
+// So after maxAttempts failures, each following epoch gets a single attempt until one succeeds.
 func (w *Watcher) tryAgain(ctx context.Context) bool {
 	w.attempts++
 	return w.attempts < maxAttempts || ctx.Err() != nil
 }
 
-// skipHalf gives up the older half of the backlog. A beacon node that lacks one old epoch usually lacks its neighbors, and each
-// attempt can take until the timeout.
+// skipHalf skips the older half of the epochs that remain to be read. Trying them one by one would be slow: a beacon node that
+// lacks one old epoch usually lacks its neighbors, and each attempt can take until the timeout.
 func (w *Watcher) skipHalf(present uint64, reason error) {
 	next := max(w.next+1, (w.next+present-inclusionEpochs)/2)
 	if reason == nil {
@@ -111,13 +115,14 @@ type epochRecord struct {
 	*votes
 
 	blocks, dropped []*block
-	// missedBlocks has the duties of the slots without a block.
+	// missedBlocks has the proposer duty of each slot that has no block.
 	missedBlocks []proposerDuty
 	syncSeats    []number
 }
 
-// recordOf returns nil if the epoch's votes are unknown. If only its proposers or its sync committee are unknown, it returns an
-// error together with a record that lacks them.
+// recordOf collects an epoch's attestations, blocks, missed proposals and sync committee. If the attestations cannot be read,
+// it returns nil and an error. If only the proposers or the sync committee cannot be read, it returns a partial record
+// together with the error.
 func (w *Watcher) recordOf(ctx context.Context, c *client, epoch uint64) (*epochRecord, error) {
 	v, err := w.chain.votesOf(ctx, c, epoch)
 	if err != nil {

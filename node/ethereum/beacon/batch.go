@@ -12,8 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// nextBatch returns up to limit keys, beginning at the public key from. It skips keys for which the cluster knows of no
-// deposit (the states generated and offered), and retired keys whose stake was withdrawn.
+// nextBatch returns up to limit keys whose validators need a status check. The argument from is the public key to start at. It
+// skips keys with no known deposit: those that were only generated, or offered to another party for funding. It also skips
+// retired keys whose stake was withdrawn.
 func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 	var keys []*fsmpb.Key
 	for k := range view.Keys(from) {
