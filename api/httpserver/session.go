@@ -56,8 +56,8 @@ func (c *Call) inSession() bool { return !c.server.gate.SessionEnd(c.Request()).
 var notForSessions = map[[2]string]bool{
 	{http.MethodPost, "/v1/tokens"}: true, {http.MethodPost, "/v1/allocations"}: true, {http.MethodPost, "/v1/keys/export"}: true,
 	{http.MethodGet, "/v1/snapshot"}: true, {http.MethodPut, "/v1/snapshot"}: true, {http.MethodPut, "/v1/seed"}: true,
-	{http.MethodPost, "/v1/backups/{name}/restore"}: true,
-	{http.MethodPost, "/v1/cluster/members"}:        true, {http.MethodPost, "/v1/seal/keys"}: true,
+	{http.MethodPost, "/v1/backups/{name}/restore"}: true, {http.MethodPost, "/v1/tokens/extend"}: true,
+	{http.MethodPost, "/v1/cluster/members"}: true, {http.MethodPost, "/v1/seal/keys"}: true,
 	{http.MethodPut, "/v1/stake-changes/{id}"}: true, {http.MethodPost, "/v1/keys/{pubkey}/exit"}: true,
 	{http.MethodPost, "/v1/signed-exits"}: true, {http.MethodPost, "/v1/exit-requests"}: true,
 	{http.MethodPost, "/v1/keys/import"}: true, {http.MethodPost, "/v1/keys/import-history"}: true,
