@@ -214,7 +214,9 @@ func (c *Client) clusterID(ctx context.Context, retryOptions call) (string, erro
 		if cluster.ClusterID != "" {
 			return cluster.ClusterID, c.checkClusterID(cluster.ClusterID)
 		}
-		retryOptions.trouble(errNotBootstrapped)
+		if report := c.failureReporter(retryOptions); report != nil {
+			report(errNotBootstrapped)
+		}
 		if err := c.config.Clock.Sleep(ctx, time.Second); err != nil {
 			return "", fmt.Errorf("%w: %w: %w", ErrUnavailable, errNotBootstrapped, err)
 		}
