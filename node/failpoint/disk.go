@@ -14,8 +14,8 @@ import (
 // LogFault selects how writes to a node's log fail.
 type LogFault string
 
-// With LogBroken and LogFull, a write fails and stores nothing. With LogUnsynced, the write is performed but reports an I/O
-// error, as after a failed sync.
+// These are the faults that a test can inject. With LogBroken and LogFull, a write fails and stores nothing. With LogUnsynced,
+// the write is performed but reports an I/O error, as after a failed sync.
 const (
 	LogBroken   LogFault = "eio"
 	LogUnsynced LogFault = "fsync"
@@ -75,7 +75,7 @@ func (f Folder) writeFile(path, text string) error {
 	return nil
 }
 
-// write calls do to write to the node's log, and injects the fault that a test has configured, if any.
+// write runs the callback do, which writes to the node's log. If a test has configured a fault, the write fails or is delayed.
 func (f Folder) write(node string, do func() error) error {
 	text, err := os.ReadFile(f.log(node))
 	if err != nil {

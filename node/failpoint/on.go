@@ -29,7 +29,8 @@ func Armed(n Name) bool {
 	return err == nil
 }
 
-// Write calls do to write to this node's log, and injects the fault that a test has configured, if any.
+// Write runs the callback do, which writes to this node's log. If a test has configured a fault, the write fails or is
+// delayed.
 func Write(do func() error) error {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()

@@ -49,8 +49,8 @@ const serviceAccountPrefix = "system:serviceaccount:"
 // [InCluster]. Config rejects settings that skip the verification of the API server, because Keysteward relies on the API
 // server to learn which pods exist. Errors wrap [ErrConfig]. log may be nil.
 //
-// The result contains a transport instead of credentials. The transport is reloaded when the kubeconfig changes, or any file
-// that the kubeconfig refers to. Only a change of the server address requires a restart.
+// The result contains a transport instead of credentials. The transport is reloaded after a change to the kubeconfig or to any
+// file that the kubeconfig refers to. Only a change of the server address requires a restart.
 func Config(source string, log *slog.Logger) (*rest.Config, error) {
 	var first *rest.Config
 	transport, err := reload.NewTransport("--kubernetes", log, func(files *reload.Files) (reload.Transport, error) {
@@ -145,7 +145,8 @@ func (r *Reviewer) Review(ctx context.Context, token string) (podtoken.Pod, erro
 	return r.podOf(status)
 }
 
-// PublicKeys is a [podtoken.KeySource]. By default, Kubernetes lets every service account read the keys.
+// PublicKeys fetches the keys that verify service-account tokens. It is a [podtoken.KeySource]. By default, Kubernetes lets
+// every service account read the keys.
 func (r *Reviewer) PublicKeys(ctx context.Context) ([]byte, error) {
 	keys, err := r.reviews.PublicKeys(ctx)
 	if err != nil {
@@ -175,7 +176,7 @@ func (r *Reviewer) podOf(status authentication.TokenReviewStatus) (podtoken.Pod,
 	if !status.Authenticated {
 		return reject("it expired, was modified, or its pod was deleted")
 	}
-	// Very old API servers ignore the requested audience, so the response is checked.
+	// Check the audience in the response, because very old API servers ignore the audience in the request.
 	if !slices.Contains(status.Audiences, r.audience) {
 		return reject("the audience is not %q", r.audience)
 	}

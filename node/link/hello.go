@@ -101,7 +101,7 @@ func (a *protocolListener) Close() error {
 // Addr implements net.Listener.
 func (a *protocolListener) Addr() net.Addr { return advertised(a.link.address) }
 
-// advertised is the address at which other members reach this one, as a net.Addr. It can contain a host name.
+// advertised is a net.Addr that holds the address at which other members reach this node. It can contain a host name.
 type advertised string
 
 // Network implements net.Addr.

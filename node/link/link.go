@@ -27,15 +27,15 @@ const (
 	// AckTimeout is how long sent data may stay unacknowledged before the connection is
 	// closed. The next dial resolves the name again.
 	AckTimeout = 2 * time.Second
-	// maxPending is how many incoming connections may be pending, that is, not yet passed to their protocol's listener. When
-	// one more arrives, the oldest pending connection is closed. So clients that send no hello cannot lock members out.
+	// maxPending limits the incoming connections that have not been passed to their protocol's listener yet. At the limit,
+	// each new connection closes the oldest of them. So clients that send no hello cannot lock members out.
 	maxPending = 128
 	// maxAccepted is the maximum number of open incoming connections. Each member needs about ten.
 	maxAccepted = 1024
 )
 
-// Link is the port between members, for Raft and the peer protocol. Its address is the
-// advertised host name, since pods change their IP address.
+// Link is the network port on which a node talks to the other members, for Raft and the peer protocol. The others address it
+// by an advertised host name, because pods change their IP address.
 type Link struct {
 	// Dialer opens TCP connections. Tests replace it before the link is used.
 	Dialer func(ctx context.Context, address string) (net.Conn, error)

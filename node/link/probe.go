@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// [Link.Refuses] connects several times, because the port of an exiting process can stay open briefly after its connections
-// have closed.
+// probes is how many times [Link.Refuses] connects, and probeTime is how long it waits for each connection to be closed. One
+// attempt is not enough, because the port of an exiting process can stay open briefly after its connections have closed.
 const (
 	probes    = 3
 	probeTime = 10 * time.Millisecond

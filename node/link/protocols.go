@@ -16,7 +16,8 @@ func (k *Link) RaftLayer(nodeID string, log *slog.Logger) raft.StreamLayer {
 	return &stream{protocolListener: k.raft, nodeID: nodeID, log: log, ended: k.raftEnded}
 }
 
-// ServeTerms calls answer for each connection of the term protocol that is meant for this node, until the link is closed.
+// ServeTerms serves other members' queries for this node's Raft term, until the link is closed. It passes each connection that
+// is addressed to nodeID to the callback answer.
 func (k *Link) ServeTerms(nodeID string, log *slog.Logger, answer func(net.Conn)) {
 	listener := &stream{protocolListener: k.terms, nodeID: nodeID, log: log}
 	k.running.Go(func() {
@@ -33,10 +34,10 @@ func (k *Link) ServeTerms(nodeID string, log *slog.Logger, answer func(net.Conn)
 	})
 }
 
-// CloseTerms stops accepting connections of the term protocol, so that the node behaves like a version without that protocol.
+// CloseTerms stops accepting queries for the Raft term, so that the node behaves like a release that does not support them.
 func (k *Link) CloseTerms() error { return k.terms.Close() }
 
-// DialTerms connects to a member's term protocol.
+// DialTerms opens a connection on which to ask a member for its current Raft term.
 func (k *Link) DialTerms(ctx context.Context, member raft.Server) (net.Conn, error) {
 	return k.dial(ctx, string(member.Address), protocolTerm, string(member.ID))
 }
@@ -49,7 +50,7 @@ type stream struct {
 	ended  chan<- struct{} // ended may be nil.
 }
 
-// accepted is an incoming connection that notifies the channel ended when the connection is closed. Raft closes a connection
+// accepted wraps an incoming connection, so that closing the connection sends a signal on a channel. Raft closes a connection
 // only after it has answered the last request on it.
 type accepted struct {
 	*linkConn

@@ -81,9 +81,9 @@ func newMemberAuth(s Security) *memberAuth {
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &g.Certificates.Current().Certificate, nil
 		},
-		// crypto/tls accepts any client certificate here, and verifyClient verifies it, so that the log can say which certificate
-		// was rejected. Session tickets are disabled, because a client could use one to connect after its certificate authority
-		// was removed.
+		// The client certificate is verified by verifyClient instead of crypto/tls, so that the log can say which certificate
+		// was rejected. Session tickets are disabled, because a client could use one to connect after its certificate
+		// authority was removed.
 		ClientAuth:             tls.RequireAnyClientCert,
 		VerifyConnection:       g.verifyClient,
 		SessionTicketsDisabled: true,
@@ -95,7 +95,7 @@ func newMemberAuth(s Security) *memberAuth {
 // verifyClient accepts a client certificate if it is valid, comes from one of the members' certificate authorities, and was
 // issued for the host of a member.
 func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
-	// crypto/tls itself does not reject clients that use no ALPN.
+	// Reject clients that use no ALPN, because crypto/tls lets them through.
 	if s.NegotiatedProtocol == "" {
 		return fmt.Errorf("%w: client requested none of the member protocols", ErrNotMember)
 	}
@@ -144,8 +144,8 @@ func (g *memberAuth) addresses() []string {
 // Admitted returns the addresses whose hosts may connect with TLS.
 func (k *Link) Admitted() []string { return k.auth.addresses() }
 
-// Admit allows the hosts of the current members to connect, in addition to the hosts in [Security.Founders]. The function
-// members returns the host:port of each current member.
+// Admit allows the hosts of the current members to connect, in addition to the hosts in [Security.Founders]. The callback
+// returns the host:port of each current member.
 func (k *Link) Admit(members func() []string) {
 	if g := k.auth; g != nil {
 		g.mu.Lock()

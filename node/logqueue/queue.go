@@ -1,5 +1,5 @@
-// Package logqueue keeps an output that blocks from blocking the goroutines that log. Standard error blocks when it is a pipe
-// that nobody reads, or a file on a disk that hangs. Without a queue, that would stop Raft and the signer.
+// Package logqueue queues log lines, so that goroutines can keep logging while the output is blocked. Standard error blocks
+// when it is a pipe that nobody reads, or a file on a disk that hangs. Without a queue, that would stop Raft and the signer.
 package logqueue
 
 import (
@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// maxBytes limits the lines that wait for the output. It is enough for about 5,000 lines.
+	// maxBytes limits the total size of the queued lines. It is enough for about 5,000 lines.
 	maxBytes = 1 << 20
-	// errorWait is how far the output may be behind before errors no longer wait for it.
+	// errorWait bounds how long a call that logs an error waits for its line to be written. If the output is already this far
+	// behind, the call does not wait at all.
 	errorWait = 50 * time.Millisecond
 	// flushWait bounds [Queue.Flush].
 	flushWait = 2 * time.Second
@@ -24,12 +25,12 @@ const (
 // Format returns a handler that formats records and writes each with one call to w.
 type Format func(w io.Writer) slog.Handler
 
-// Text returns the format of [slog.TextHandler] for records from a level on.
+// Text returns a Format that uses [slog.TextHandler] and discards records below level.
 func Text(level slog.Level) Format {
 	return func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}) }
 }
 
-// JSON returns the format of [slog.JSONHandler] for records from a level on.
+// JSON returns a Format that uses [slog.JSONHandler] and discards records below level.
 func JSON(level slog.Level) Format {
 	return func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level}) }
 }
@@ -45,11 +46,11 @@ type Queue struct {
 	// writing is the batch that is being written, or nil if the queue is idle. waiting collects the lines that follow it.
 	writing, waiting *batch
 
-	// unreported counts the dropped lines that the output has not been told about. Only drain uses it.
+	// unreported counts the dropped lines for which no warning has been written yet. Only drain uses it.
 	unreported uint64
 }
 
-// batch is a sequence of lines, followed by a number of dropped lines.
+// batch holds consecutive log lines, and counts the lines that were dropped once the batch was full.
 type batch struct {
 	lines   [][]byte
 	size    int
@@ -94,7 +95,7 @@ func (q *Queue) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// advance makes the waiting batch the one that is being written, and returns it. The caller holds the lock.
+// advance moves the next batch from q.waiting to q.writing, and returns that batch. The caller holds the lock.
 func (q *Queue) advance() *batch {
 	q.writing = q.waiting
 	q.waiting = nil
@@ -159,7 +160,8 @@ func await(written <-chan struct{}, limit time.Duration) {
 	}
 }
 
-// handler lets an error wait briefly until it is written, because a crash may follow, and a crash loses the queue.
+// handler is a slog.Handler that waits briefly after each error-level record until the record is written. A crash may follow
+// the error, and would lose the lines that are still queued.
 type handler struct {
 	slog.Handler
 

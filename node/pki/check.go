@@ -35,8 +35,8 @@ func (m *Material) check(cfg Config, now time.Time) error {
 	return nil
 }
 
-// checkUsage returns an error unless the certificate allows each of uses. A certificate without extended key usages allows
-// every use.
+// checkUsage checks that the certificate allows all the given extended key usages. A certificate without extended key usages
+// allows every use.
 func checkUsage(leaf *x509.Certificate, uses []x509.ExtKeyUsage, path string) error {
 	names := map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "server", x509.ExtKeyUsageClientAuth: "client"}
 	if len(leaf.ExtKeyUsage) == 0 && len(leaf.UnknownExtKeyUsage) == 0 {

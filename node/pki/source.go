@@ -17,7 +17,8 @@ import (
 const (
 	// reloadInterval is the minimum time between two checks of the files.
 	reloadInterval = reload.Interval
-	// A lasting problem is logged again every repeatBad. A warning about an upcoming expiry is logged again every repeatSoon.
+	// repeatBad is how often a lasting problem is logged again. repeatSoon is how often a warning about an upcoming expiry is
+	// repeated.
 	repeatBad  = time.Hour
 	repeatSoon = 24 * time.Hour
 )
@@ -46,7 +47,8 @@ type Source struct {
 	server atomic.Pointer[tls.Config]
 
 	checker reload.Checker
-	// Only the functions of checker use lastCheck and seen. seen is the state of the files when they were last read.
+	// lastCheck is when the files were last checked, and seen is their metadata when they were last read. Neither needs a
+	// lock, because only the checker's callbacks use them.
 	lastCheck time.Time
 	seen      *reload.Files
 
@@ -116,7 +118,8 @@ func (s *Source) Run(ctx context.Context) {
 	}
 }
 
-// due reports whether the files must be checked. The second condition keeps the checks running after the clock was set back.
+// due reports whether the files must be checked. A check is also due if the clock was set back, because the checks would
+// otherwise pause until the clock catches up.
 func (s *Source) due() bool {
 	now := s.cfg.Now()
 	return now.Sub(s.lastCheck) >= reloadInterval || now.Before(s.lastCheck)

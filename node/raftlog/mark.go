@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 )
 
-// markFile is the name of the file that holds the [mark]. It is in the store's folder, and Pebble ignores it.
+// markFile is the name of the file that records how far the log was written; see [mark]. The file is in the store's folder,
+// and Pebble ignores it.
 const markFile = "MARK"
 
 // mark records a position that the log is known to have reached. It is needed because Pebble cannot tell whether a log has
@@ -35,7 +36,7 @@ func (m mark) encode() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// readMark reads the mark of a folder. A missing file counts as damage.
+// readMark reads the folder's MARK file, which records how far the log was written. A missing file counts as damage.
 func readMark(folder string) (m mark, err error) {
 	path := filepath.Join(folder, markFile)
 	b, err := os.ReadFile(path)
@@ -60,7 +61,7 @@ type marker struct {
 	file *os.File
 }
 
-// openMarker writes and syncs the mark of a folder.
+// openMarker opens or creates the folder's MARK file, writes the log position m to it, and syncs it.
 func openMarker(folder string, m mark) (*marker, error) {
 	f, err := os.OpenFile(filepath.Join(folder, markFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -79,7 +80,7 @@ func (k *marker) write(m mark) error {
 	return err
 }
 
-// raise updates the mark after a write.
+// raise records the new log position m after a write to the store. It does not sync the file.
 func (k *marker) raise(m mark) error {
 	if m == k.mark {
 		return nil
@@ -87,7 +88,8 @@ func (k *marker) raise(m mark) error {
 	return k.write(m)
 }
 
-// lower updates and syncs the mark. It must be called before entries are deleted from the end of the log.
+// lower records the earlier log position m and syncs the file. It must be called before entries are deleted from the end of
+// the log.
 func (k *marker) lower(m mark) error {
 	if err := k.write(m); err != nil {
 		return err

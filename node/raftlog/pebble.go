@@ -35,7 +35,7 @@ func openStore(path string, readOnly bool, log *slog.Logger, fail func(error)) (
 	return openOn(vfs.Default, path, readOnly, log, fail)
 }
 
-// openOn works like openStore on the given file system.
+// openOn opens the Pebble store at path on the given file system. The store reports fatal errors to the callback fail.
 func openOn(disk vfs.FS, path string, readOnly bool, log *slog.Logger, fail func(error)) (*pebble.DB, error) {
 	backgroundErrors := make(chan error, 1)
 	options := &pebble.Options{
@@ -63,9 +63,9 @@ func openOn(disk vfs.FS, path string, readOnly bool, log *slog.Logger, fail func
 	return openUnless(backgroundErrors, path, options)
 }
 
-// openUnless opens a store, but gives up at the first error from backgroundErrors. pebble.Open flushes the write-ahead log,
-// and never returns if that fails, as on a full disk. In that case its goroutine is leaked, which is harmless because the
-// node stops.
+// openUnless opens a store, but gives up at the first error from backgroundErrors. This is needed because pebble.Open never
+// returns if it cannot flush the write-ahead log, as on a full disk. The goroutine that called pebble.Open leaks, which is
+// harmless because the node stops.
 func openUnless(backgroundErrors <-chan error, path string, options *pebble.Options) (*pebble.DB, error) {
 	type result struct {
 		db  *pebble.DB
@@ -139,7 +139,7 @@ func (l *logger) Fatalf(format string, args ...any) {
 	panic(fatal{err})
 }
 
-// recovered calls do and turns a panic into an error. Pebble panics when it finds unexpected damage.
+// recovered runs the callback and turns a panic into an error. Pebble panics when it finds unexpected damage.
 func recovered(do func() error) (err error) {
 	defer func() {
 		switch p := recover().(type) {

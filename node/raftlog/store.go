@@ -45,7 +45,7 @@ type Store struct {
 	// first and last are the indexes of the oldest and the newest entry. Both are 0 if the log is empty.
 	first, last atomic.Uint64
 
-	// failed is the error that was passed to fail, or nil.
+	// failed is the first fatal error that the store has reported, or nil.
 	failed atomic.Pointer[error]
 	// writing is held during every change, and guards marker and broken.
 	writing sync.Mutex
@@ -53,7 +53,7 @@ type Store struct {
 	// broken says why nothing can be written any more, or is nil.
 	broken error
 
-	// reading guards closed. It is held while an entry is read, because Pebble panics on a read after Close.
+	// reading is the lock for the closed flag. It is held while an entry is read, because Pebble panics on a read after Close.
 	reading sync.RWMutex
 	closed  bool
 }
@@ -129,7 +129,8 @@ func (s *Store) readBounds() error {
 	return err
 }
 
-// currentMark computes the mark from what the store contains.
+// currentMark reads from the store what the MARK file must record: the last entry's index and term, the current term, and the
+// term of the last vote.
 func (s *Store) currentMark() (m mark, err error) {
 	m.last = s.last.Load()
 	if m.last > 0 {
@@ -186,8 +187,8 @@ func (s *Store) Close() error {
 
 func (s *Store) writeError(err error) error { return fmt.Errorf("write log %s: %w", s.path, err) }
 
-// change calls do, which writes to the store, while holding the write lock. Once a write has failed, change returns that
-// error without calling do.
+// change runs a callback that writes to the store, while holding the write lock. Once a write has failed, change returns that
+// error without running the callback.
 func (s *Store) change(do func() error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -313,7 +314,8 @@ func (s *Store) DeleteRange(from, to uint64) error {
 	})
 }
 
-// lowerMark lowers the mark to the entry that will be the last one after a deletion. last is 0 if the log will be empty.
+// lowerMark records in the MARK file where the log will end after a deletion. last is the index of the last remaining entry,
+// or 0 if the log will be empty.
 func (s *Store) lowerMark(last uint64) error {
 	m := s.marker.mark
 	m.last = last

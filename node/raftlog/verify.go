@@ -49,7 +49,7 @@ func Verify(dataDir string, want Expected, log *slog.Logger) (Found, error) {
 	return k.found, nil
 }
 
-// Read calls entry for each log entry of a stopped node, in order. The callback may keep the entries.
+// Read passes each log entry of a stopped node to the callback, in order. The callback may keep the entries.
 func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
 	return walk(filepath.Join(dataDir, Folder), log, func(key, value []byte) error {
 		l := &raft.Log{}
@@ -60,8 +60,8 @@ func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
 	}, func([]byte, []byte) error { return nil })
 }
 
-// walk reads the store in a folder. It calls the function entry for each log entry, and the function value for each named
-// value, such as the current term. Neither function may keep its arguments.
+// walk reads the store in a folder. It passes each log entry to the first callback, and each named value (such as the current
+// term) to the second. Neither callback may keep its arguments.
 func walk(path string, log *slog.Logger, entry, value func(key, value []byte) error) error {
 	var failed firstError
 	db, err := openStore(path, true, log, failed.fail)

@@ -2,12 +2,13 @@ package ratelimit
 
 import "time"
 
-// Pods limits the rate of what a credential does for one pod, and of what it does for all pods together. A pod is identified
-// by its namespace and name, because a caller can choose the UID. The second limit exists because a credential that many pods
-// share can choose the name too.
+// Pods applies two rate limits to each credential: one per pod, and one across all pods. A pod is identified by its namespace
+// and name, because a caller can make up the UID. The limit across all pods is needed because a caller with a shared
+// credential can make up the name too.
 type Pods struct{ each, all *Buckets }
 
-// NewPods creates a limit with this rate and burst for each pod. A credential gets the allowance of the given number of pods.
+// NewPods creates a limiter that allows each pod the given rate and burst. For a credential as a whole, both values are
+// multiplied by the parameter pods.
 func NewPods(perSecond float64, burst, pods int) *Pods {
 	return &Pods{each: New(perSecond, burst), all: New(perSecond*float64(pods), burst*pods)}
 }

@@ -2,8 +2,8 @@ package ratelimit
 
 import "sync"
 
-// Quota limits how much of a resource each name uses at one time. It never makes a caller wait, because waiting callers use
-// resources too.
+// Quota limits how much of a resource each user, identified by a name, can hold at one time. It never makes a caller wait,
+// because waiting callers use resources too.
 type Quota struct {
 	limit int64
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Slots is a set of semaphores, one for each name. A name with much work therefore delays only itself.
+// Slots is a set of semaphores, one for each name, such as a caller or an address. A busy caller therefore delays only itself.
 type Slots struct {
 	size int
 
@@ -21,8 +21,8 @@ type semaphore struct {
 // NewSlots creates a set of semaphores with size slots each.
 func NewSlots(size int) *Slots { return &Slots{size: size, each: make(map[string]*semaphore)} }
 
-// Enter waits for a slot of the name, and returns the context's error if the context ends first. After a success, the caller
-// must call leave exactly once.
+// Enter waits for a free slot in the named semaphore. It returns the context's error if the context ends first. After a
+// success, the caller must call leave exactly once.
 func (s *Slots) Enter(ctx context.Context, name string) (leave func(), err error) {
 	own := s.use(name)
 	select {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// lookupWait is how long after its start a lookup is waited for, if an earlier address is known.
+	// lookupWait is how long a DNS lookup may take before the dialer falls back to the last known address.
 	lookupWait = 100 * time.Millisecond
 	// lookupTimeout bounds a lookup that continues in the background.
 	lookupTimeout = 30 * time.Second
@@ -26,7 +26,8 @@ var fallbacks atomic.Uint64
 // Fallbacks returns how often this process has used a last known address because DNS did not answer.
 func Fallbacks() uint64 { return fallbacks.Load() }
 
-// Dialer opens TCP connections, and remembers the address of the last one to each name. It is safe for concurrent use.
+// Dialer opens TCP connections, and remembers the IP address at which it last reached each host name. It is safe for
+// concurrent use.
 type Dialer struct {
 	dialer net.Dialer
 
@@ -50,7 +51,8 @@ func New(d net.Dialer) *Dialer {
 	return &Dialer{dialer: d, known: make(map[string]netip.AddrPort), lookups: make(map[string]*lookup)}
 }
 
-// DialContext works like [net.Dialer.DialContext]. If DNS answers that the name does not exist, that answer is final.
+// DialContext connects to address. If DNS does not answer, it uses the host's last known IP address. It does not fall back to
+// that address if DNS answers that the host does not exist.
 func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := d.dialer.DialContext(ctx, network, d.destination(ctx, address))
 	if err != nil {
@@ -64,8 +66,9 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 	return conn, nil
 }
 
-// destination returns the last known address if DNS confirms it as the only one, or does not answer. Otherwise it returns the
-// name, so that the standard dialer chooses among the name's addresses.
+// destination decides what to dial for a HOST:PORT address. It returns the last known IP address and port if DNS does not
+// answer, or if DNS returns only that IP address. Otherwise it returns address unchanged, so that the standard dialer chooses
+// among the host's IP addresses.
 func (d *Dialer) destination(ctx context.Context, address string) string {
 	last, l := d.startLookup(ctx, address)
 	if l == nil {
@@ -87,7 +90,8 @@ func (d *Dialer) destination(ctx context.Context, address string) string {
 	return last.String()
 }
 
-// startLookup returns the last known address, and a running lookup of the name. The lookup is nil if no address is known.
+// startLookup starts a DNS lookup of the host, unless one is already running. It returns the host's last known IP address and
+// the lookup. If no IP address is known, it starts nothing, and the lookup is nil.
 func (d *Dialer) startLookup(ctx context.Context, address string) (netip.AddrPort, *lookup) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -102,7 +106,8 @@ func (d *Dialer) startLookup(ctx context.Context, address string) (netip.AddrPor
 	return last, d.lookups[address]
 }
 
-// resolve completes a lookup. It forgets an address that the name no longer has, so that a late answer takes effect too.
+// resolve queries DNS and stores the result in l. If the answer no longer includes the host's last known IP address, resolve
+// forgets that address. So an answer that comes too late for this dial still affects the next dial.
 func (d *Dialer) resolve(ctx context.Context, address string, l *lookup) {
 	defer close(l.done)
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)

@@ -28,7 +28,7 @@ type Checker struct {
 	// Due reports whether a check must start, and Check performs it. They are never called concurrently. Due must not block.
 	Due   func() bool
 	Check func()
-	// Wait is how long after its start a check is waited for. 0 means 200 milliseconds.
+	// Wait limits how long Refresh waits for a check, counted from the start of the check. 0 means 200 milliseconds.
 	Wait time.Duration
 
 	mu sync.Mutex
@@ -37,7 +37,7 @@ type Checker struct {
 	began time.Time
 }
 
-// Refresh starts a check if one is due. It waits for a running check, but no longer than Wait after its start.
+// Refresh starts a check if one is due. It then waits until the running check has finished or has run for c.Wait.
 func (c *Checker) Refresh() {
 	done, wait := c.start()
 	if wait <= 0 {
@@ -49,7 +49,8 @@ func (c *Checker) Refresh() {
 	}
 }
 
-// start returns the channel of the running check, and how long to wait for it.
+// start begins a check if one is due and none is running. It returns a channel that is closed when the running check ends, and
+// how long the caller should wait for that.
 func (c *Checker) start() (done <-chan struct{}, wait time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -68,7 +68,8 @@ type Value[T any] struct {
 	checker Checker
 	value   atomic.Pointer[T]
 
-	// Only the functions of checker use the fields below. checked and generation describe the start of the last check.
+	// The fields below need no lock, because only the checker's callbacks use them. checked and generation describe the start
+	// of the last check.
 	checked    time.Time
 	generation uint64
 	files      Files
@@ -76,8 +77,9 @@ type Value[T any] struct {
 	failure string
 }
 
-// Watch calls read once, and returns a [Value] that calls it again when the files change. read must call [Files.Add] for
-// each file that it uses. The string what describes the files in log messages. log may be nil.
+// Watch loads a value from files with the callback read, and returns a [Value] that reloads it when the files change. The
+// callback must call [Files.Add] for each file that it uses. The first argument describes the files in log messages. log may
+// be nil.
 func Watch[T any](what string, log *slog.Logger, read func(*Files) (T, error)) (*Value[T], error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)

@@ -8,7 +8,7 @@ import (
 // Transport is an HTTP transport that closes its idle connections on request.
 type Transport interface {
 	http.RoundTripper
-	// CloseIdleConnections works like [http.Transport.CloseIdleConnections].
+	// CloseIdleConnections closes the connections that no request is using.
 	CloseIdleConnections()
 }
 

@@ -43,17 +43,19 @@ func (s *Sealer) BackupKey(view *fsm.View, fileID string) (backup.Key, error) {
 	same := ring == s.ring && bytes.Equal(s.ringRecord, view.Secret(fsm.SecretKeyring).GetSealed())
 	s.mu.Unlock()
 	if !same {
-		// The backup will contain the keyring that is in view. A key that was derived from a different keyring might fail to
-		// authenticate the backup.
+		// Refuse until the view's own keyring is open, because the backup will contain that keyring. A key that was derived
+		// from a different keyring might fail to authenticate the backup.
 		return backup.Key{}, errChanged
 	}
 	return ring.backupKey(fileID)
 }
 
-// OpenBackup returns the key of a backup. It decrypts the keyring in the manifest with one of this node's key-encryption
-// keys. The error wraps [backup.ErrForeign] if none of these keys opens that keyring. If one of the keys is unavailable, the
-// error wraps [node.ErrSealed] instead, because the unavailable key might be the right one. Retrying does not help
-// with a version of a key that was retired, so that error wraps only [ErrKeyVersion].
+// OpenBackup returns the key that authenticates a backup. To derive that key, it decrypts the manifest's keyring with one of
+// this node's key-encryption keys (KEKs).
+//
+// The error wraps [backup.ErrForeign] if no KEK opens the keyring. If a KEK is unavailable, the error wraps [node.ErrSealed]
+// instead, because that KEK might be the right one. If the backup needs a retired version of a KEK, the error wraps
+// [ErrKeyVersion] and not ErrSealed, because a retry would not help.
 func (s *Sealer) OpenBackup(ctx context.Context, m *backup.Manifest) (backup.Key, error) {
 	r, err := decryptKeyring(ctx, m.ClusterID, m.Keyring, s.keks)
 	switch {

@@ -41,9 +41,9 @@ var (
 // changeTries is how many times a change of the keyring is attempted if it keeps conflicting with concurrent changes.
 const changeTries = 4
 
-// change opens the keyring, lets edit modify it, and proposes the result. edit returns the name of the affected
-// key-encryption key for the audit record. If the state machine refuses the result as outdated, change starts again, so edit
-// can be called several times.
+// change opens the keyring, modifies it with the callback edit, and proposes the result. The callback returns the name of the
+// affected key-encryption key for the audit record. If the state machine refuses the result as outdated, change starts again,
+// so edit can be called several times.
 func (s *Sealer) change(
 	ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change,
 	edit func(*fsm.View, *openedKeyring) (string, error),
@@ -115,9 +115,9 @@ func (s *Sealer) Rotate(ctx context.Context, p Proposer, requester Requester) er
 	})
 }
 
-// Add lets one more key-encryption key (KEK), named by id, open the root key. This node must have the KEK, or the public
-// half that another member has announced. The id of an announced KEK is its fingerprint, so the operator approves exactly
-// that KEK. Adding a KEK twice has no effect.
+// Add wraps the root key for the key-encryption key (KEK) with this id, so that the KEK can open the keyring. Either this node
+// must have the KEK, or another member must have announced its public half. The id of an announced KEK is its fingerprint, so
+// the operator approves exactly that KEK. Adding a KEK twice has no effect.
 //
 // The error wraps [ErrUnknownKey] if no member has the KEK, [ErrCannotWrap] if another member has it but announced no
 // public half, and [ErrRemoved] if it was removed earlier and force is false.

@@ -73,8 +73,8 @@ func (s *Sealer) Register(r prometheus.Registerer) error {
 	return nil
 }
 
-// logUnavailable logs when key-encryption keys of an unsealed node become unavailable or recover. before is the result of
-// the previous call, so that the same failure is logged only once.
+// logUnavailable logs when key-encryption keys of an unsealed node become unavailable or recover. The caller passes the
+// previous call's result as the last argument, so that the same failure is logged only once.
 func (s *Sealer) logUnavailable(ctx context.Context, sealed error, before string) string {
 	// If the node is sealed, logState has already logged the reason.
 	if ctx.Err() != nil || sealed != nil {

@@ -32,8 +32,8 @@ type kmsClient struct {
 	timeout time.Duration
 }
 
-// dial calls use with a client, and closes the connection afterwards. Calls are rare, so connecting each time is cheap, and
-// it still works after the plugin has restarted.
+// dial connects to the KMS plugin, passes a client to the callback, and closes the connection afterwards. Calls are rare, so
+// connecting each time is cheap, and it still works after the plugin has restarted.
 func (k kmsKEK) dial(use func(kmsClient) error) (err error) {
 	conn, err := grpc.NewClient("passthrough:///plugin",
 		// There is no TLS, because the file mode of the socket controls access.

@@ -29,8 +29,8 @@ type openedKeyring struct {
 // zero clears the root key; the data keys stay in the keyring.
 func (r *openedKeyring) zero() { clear(r.root) }
 
-// NewKeyring creates a root key and a first data key, and returns the encoded keyring. The root key is wrapped with each of
-// keks that is available. The state machine installs the result only if the cluster has no keyring yet.
+// NewKeyring creates a root key and a first data key, and returns the encoded keyring. The root key is wrapped with every
+// available key in keks. The state machine installs the result only if the cluster has no keyring yet.
 func NewKeyring(ctx context.Context, clusterID string, keks ...KEK) ([]byte, error) {
 	if clusterID == "" {
 		return nil, errNoCluster
@@ -80,8 +80,9 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 	return nil, fmt.Errorf("open keyring: %w", joined(failures))
 }
 
-// spelling picks the byte encoding of a passphrase whose key ID appears in the record; see spelledAs. It prefers an ID that
-// wraps the root key to an ID that was removed. Other kinds of keys are returned unchanged.
+// spelling returns the variant of a passphrase key that this keyring record knows. One passphrase has several byte encodings,
+// and each gives a different key ID; see spelledAs. An ID that wraps the root key is preferred to an ID that was removed.
+// Other kinds of keys are returned unchanged.
 func (r record) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
 	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID, slices.Collect(maps.Keys(r.Wraps))...)
 }

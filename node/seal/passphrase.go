@@ -33,8 +33,8 @@ const (
 // contains the cluster ID, so that the same passphrase gives a different key in each cluster.
 type passphraseKEK struct {
 	path string
-	// busy is a lock. It is a channel so that a context can cancel the wait. It guards the field caches and allows one
-	// derivation at a time, which bounds the memory use.
+	// busy is a lock. It is a channel so that a context can cancel the wait. It guards p.caches and allows one derivation at a
+	// time, which bounds the memory use.
 	busy chan struct{}
 	// spelling selects which byte encoding of the passphrase is used. It is an index into the result of load.
 	spelling int
@@ -76,7 +76,8 @@ func (p passphraseKEK) load(ctx context.Context) (spellings [][]byte, saved int,
 	defer clear(text)
 	length := utf8.RuneCount(text)
 	if bytes.HasPrefix(raw, []byte(textfile.Mark)) {
-		// Earlier versions counted the byte-order mark as a character, and their passphrases must stay valid.
+		// Count the byte-order mark as a character. Earlier releases did so, and the passphrases that they accepted must stay
+		// valid.
 		length++
 	}
 	switch {
@@ -116,8 +117,8 @@ func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KE
 	return kek
 }
 
-// with passes the derived key and its ID to the function use. It derives them again only if the passphrase or the cluster ID
-// has changed. use must not keep the key.
+// with derives the key and its ID from the passphrase, and passes both to the callback. The derivation is cached until the
+// passphrase or the cluster ID changes. The callback must not keep the key.
 func (p passphraseKEK) with(ctx context.Context, clusterID string, use func(key []byte, id string) error) error {
 	if clusterID == "" {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, errNoCluster)
@@ -128,7 +129,7 @@ func (p passphraseKEK) with(ctx context.Context, clusterID string, use func(key 
 	case <-ctx.Done():
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, ctx.Err())
 	}
-	// The select may have taken the lock although the context had already ended.
+	// Check the context again, because the select can take the lock even if the context has already ended.
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, err)
 	}

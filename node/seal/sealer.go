@@ -79,7 +79,8 @@ type prepared struct {
 }
 
 const (
-	// defaultMaxUses is half of the safe limit: with random nonces, one AES-GCM key can encrypt 2^32 messages.
+	// defaultMaxUses is the number of encryptions after which a data key is rotated. It is half of the safe limit: with random
+	// nonces, one AES-GCM key can encrypt 2^32 messages.
 	defaultMaxUses = 1 << 31
 	defaultMaxAge  = 90 * 24 * time.Hour
 
@@ -283,7 +284,8 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 	return nil
 }
 
-// logState logs when the node becomes unsealed, or sealed for a new reason. before is the result of the previous call.
+// logState logs when the node becomes unsealed, or sealed for a new reason. To detect a change, it takes the previous call's
+// result as its last argument.
 func (s *Sealer) logState(ctx context.Context, err error, before string) string {
 	now := ""
 	if err != nil {

@@ -37,8 +37,8 @@ func takeSecret(secret []byte) *secretBytes {
 	return s
 }
 
-// use calls do with the secret and returns its error. do must not keep or modify the secret, and destroy waits until do has
-// returned. If the secret was already destroyed, use returns errDestroyed.
+// use passes the secret to the callback and returns the callback's error. The callback must not keep or modify the secret. A
+// concurrent destroy waits until the callback has returned. If the secret was already destroyed, the error is errDestroyed.
 func (s *secretBytes) use(do func(secret []byte) error) error {
 	s.inner.mu.RLock()
 	defer s.inner.mu.RUnlock()

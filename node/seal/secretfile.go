@@ -18,11 +18,11 @@ const (
 	fileTimeout = 10 * time.Second
 )
 
-// readLocks maps the path of a file to a channel with room for one value, which is full while the file is read. A read that
-// hangs blocks a thread, so no second one may start.
+// readLocks holds one lock per file path, so that only one read of a file runs at a time. Each read that hangs would otherwise
+// block another thread. A lock is a channel of capacity 1, which is full during the read.
 var readLocks sync.Map
 
-// readInTime calls read in the background, and gives up if the file system does not answer or the context ends.
+// readInTime reads a file by running the callback in a goroutine. It gives up after fileTimeout, or when the context ends.
 func readInTime(ctx context.Context, path string, read func(path string) ([]byte, error)) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, fileTimeout, fmt.Errorf("the file system did not answer within %v", fileTimeout))
 	defer cancel()

@@ -40,7 +40,7 @@ type loadedKey struct {
 	point  *ecdh.PublicKey
 }
 
-// with loads the key into the TPM, passes it to the function use, and then unloads the key.
+// with loads the key into the TPM, passes it to the callback, and then unloads the key.
 func (t tpmKEK) with(ctx context.Context, use func(key *loadedKey) error) error {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
@@ -67,7 +67,7 @@ func (t tpmKEK) with(ctx context.Context, use func(key *loadedKey) error) error 
 	}
 }
 
-// exclusive calls use while holding the lock.
+// exclusive runs the callback while holding the lock on the TPM.
 func (t tpmKEK) exclusive(ctx context.Context, use func() error) error {
 	select {
 	case t.busy <- struct{}{}:
@@ -75,7 +75,7 @@ func (t tpmKEK) exclusive(ctx context.Context, use func() error) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	// The select may have taken the lock although the context had already ended.
+	// Check the context again, because the select can take the lock even if the context has already ended.
 	if err := ctx.Err(); err != nil {
 		return err
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// These are the sizes in bytes of the header of a TPM response, and of the largest response. The header consists of a tag,
-// the total length and a response code.
+// tpmHead is the size of a TPM response's header, and tpmAnswer is the maximum size of a response, both in bytes. The header
+// consists of a tag, the total length and a response code.
 const (
 	tpmHead   = 10
 	tpmAnswer = 4096
@@ -26,7 +26,7 @@ const (
 
 var errTPMAnswer = errors.New("invalid TPM response")
 
-// openTPM opens a TPM. Commands to the TPM are abandoned when the context ends. It waits while another process uses the TPM.
+// openTPM opens a TPM, and waits if another process is using it. Commands to the TPM are abandoned when the context ends.
 func openTPM(ctx context.Context, device string) (transport.TPMCloser, error) {
 	open := openDevice
 	path, socket := strings.CutPrefix(device, "unix:")

@@ -79,8 +79,8 @@ func pointOf(public *tpm2.TPMTPublic) (*ecdh.PublicKey, error) {
 	return point, nil
 }
 
-// tpmIdentity derives the key's ID from the whole public area, because the operator
-// approves a key by its ID.
+// tpmIdentity returns the identity of the TPM key with this public key. The operator approves a key by its ID, so the ID is a
+// hash of the whole public area (TPMT_PUBLIC), including the key's attributes.
 func tpmIdentity(point *ecdh.PublicKey) Identity {
 	public := publicArea(point)
 	sum := sha256.Sum256(public)

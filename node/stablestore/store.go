@@ -39,9 +39,8 @@ type Store struct {
 
 var _ raft.StableStore = (*Store)(nil)
 
-// Open opens the store of a data folder. The store must exist; see [Create]. The parameter copied is a second store that
-// keeps a copy: every value is written there first. fail receives the error of the first failed write, and of every failed
-// read.
+// Open opens the store of a data folder. The store must exist; see [Create]. Every value is first written to a second store,
+// which is passed as copied. The callback fail receives the error of the first failed write, and of every failed read.
 func Open(dataDir string, copied raft.StableStore, fail func(error)) (*Store, error) {
 	s := &Store{path: filepath.Join(dataDir, File), copy: copied, fail: fail}
 	if err := exists(s.path); err != nil {
@@ -132,8 +131,8 @@ func (s *Store) Close() error {
 	return recovered(s.path, s.db.Close)
 }
 
-// recovered calls do, and adds the file's name to its error. It also turns panics and memory faults into errors, because
-// bolt causes them when it reads a damaged file.
+// recovered runs the callback, and adds the file's name to any error. It also turns panics and memory faults into errors,
+// because bolt causes them when it reads a damaged file.
 func recovered(path string, do func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -84,7 +84,7 @@ type decoder struct {
 	lines     int
 }
 
-// NewReader returns a reader that decodes a stream of any length in the same way as [Document].
+// NewReader returns a reader that converts a stream of any length to UTF-8 with LF line endings, as [Document] does.
 func NewReader(r io.Reader) io.Reader { return transform.NewReader(r, &decoder{unixLines: true}) }
 
 // all decodes a complete text. It allocates its buffer only once, so that no stray copy of a secret stays in memory.

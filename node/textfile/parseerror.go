@@ -15,7 +15,8 @@ import (
 )
 
 var (
-	// plainName matches names of fields and roles, and short numbers. Tokens and keys are longer.
+	// plainName matches text that is safe to quote in an error: names of fields and roles, and short numbers. Tokens and keys
+	// are longer.
 	plainName = regexp.MustCompile(`^([A-Za-z][a-z]*([A-Z_ -][a-z]+)?)?[-.\d]{0,4}$`)
 	yamlLine  = regexp.MustCompile(`yaml: (?:unmarshal errors:\s+)?(line \d{1,7}):`)
 )
@@ -76,8 +77,8 @@ func memberAt(text []byte, name string) int {
 	}
 }
 
-// ItemLine works like [Line] for an element of a JSON array. text must be a valid JSON object. member is the key of the
-// array, and item is the index of the element, starting at 0.
+// ItemLine returns " at line N" for an element of a JSON array, or an empty string if the element is not found. text must be a
+// valid JSON object. member is the key of the array, and item is the index of the element, starting at 0.
 func ItemLine(text []byte, member string, item int) string {
 	start := memberAt(text, strconv.Quote(member))
 	if start < 0 {

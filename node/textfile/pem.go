@@ -22,7 +22,7 @@ func PEM(raw []byte) ([]byte, error) {
 	default:
 		return nil, err
 	}
-	// Concatenated files can have a byte-order mark before each block, and package pem would skip those blocks.
+	// Remove all byte-order marks. Concatenated files can have one before each block, and package pem would skip those blocks.
 	return bytes.ReplaceAll(text, []byte(Mark), nil), nil
 }
 
@@ -42,7 +42,7 @@ func ReadAuthorities(name string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// ReadKeyPair works like tls.LoadX509KeyPair, but accepts all encodings that [PEM] accepts.
+// ReadKeyPair loads a certificate and its private key from PEM files, in any encoding that [PEM] accepts.
 func ReadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 	certificate, err := ReadPEM(certificateFile)
 	if err != nil {

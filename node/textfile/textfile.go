@@ -39,7 +39,8 @@ func ReadUpTo(name string, limit int) ([]byte, error) {
 	return ReadAll(f, name, limit)
 }
 
-// ReadAll works like [ReadUpTo] for a file that is already open. The name is used in errors.
+// ReadAll reads r to its end, and fails if r has more than limit bytes. The name is used in errors. The caller clears the
+// result.
 func ReadAll(r io.Reader, name string, limit int) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
 	if err == nil && len(raw) > limit {

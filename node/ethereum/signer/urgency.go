@@ -25,15 +25,16 @@ const (
 // urgency. The limits are enough for a pod with 50,000 keys.
 var turnsPerSlot = [urgencies]int{proposal: 32, selection: 2048, vote: 4096}
 
-// holdPerSlot limits how long duties hold back the lowest urgency during one slot, so that no pod can starve it. It is shorter
-// than the second after which a proxy asks other nodes.
+// holdPerSlot limits how long, in total per slot, requests of the lowest urgency are held back while blocks and votes are
+// being signed. The limit keeps a busy pod from starving those requests. It is below one second, because a proxy asks other
+// nodes after waiting that long.
 const holdPerSlot = 900 * time.Millisecond
 
 // laterWithin limits how long a request of the lowest urgency waits for a processor.
 const laterWithin = time.Minute
 
-// bulk returns 1 for bulk work, meaning messages that clients request by the thousand, and 0 otherwise. The result is the
-// number of bulk slots that the request needs; see turns.
+// bulk returns how many permits for bulk work a request of this urgency needs: 1 for the messages that clients request by the
+// thousand, and 0 for all others. See [turns].
 func (u urgency) bulk() int {
 	if u == selection || u == later {
 		return 1

@@ -34,7 +34,7 @@ type fault struct {
 
 func faultf(format string, args ...any) error { return fault{error: fmt.Errorf(format, args...)} }
 
-// Decode is Read for a file in memory.
+// Decode parses a slashing protection file that is already in memory. See [Read] for the accepted formats.
 func Decode(raw []byte) (*File, error) { return Read(bytes.NewReader(raw)) }
 
 // Read reads a slashing protection file. It accepts numbers with or without quotes, and any encoding that package textfile
@@ -116,7 +116,7 @@ func (r *reader) Read(p []byte) (n int, err error) {
 
 func lineEnds(text []byte) int { return bytes.Count(text, []byte("\n")) }
 
-// values reads the whole text.
+// values reads JSON values until the input ends, and merges the histories that they contain.
 func (r *reader) values(depth int) error {
 	for n := 0; ; n++ {
 		start, err := r.decoder.Token()
@@ -146,8 +146,9 @@ func (r *reader) lineOf(err error) int {
 		return r.lines + 1 - lineEnds(rest[len(bytes.TrimRight(rest, " \t\n")):])
 	}
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		// The decoder has not consumed the invalid value, and the offset in its error ignores the bytes that were read with Token.
-		// So the value is decoded again to locate the error. If the value turns out to be valid, a separator before it is missing.
+		// Decode the invalid value again to locate the error. The offset in err cannot be used, because it ignores the bytes
+		// that were read with Token. The value is still in the unread input. If it turns out to be valid, a separator before
+		// it is missing.
 		rest = bytes.TrimLeft(rest, " \t\n,:")
 		if again, ok := errors.AsType[*json.SyntaxError](json.NewDecoder(bytes.NewReader(rest)).Decode(new(json.RawMessage))); ok {
 			rest = rest[min(max(0, again.Offset-1), int64(len(rest))):]

@@ -44,7 +44,7 @@ func (n number) MarshalJSON() ([]byte, error) {
 	return strconv.AppendQuote(nil, strconv.FormatUint(uint64(n), 10)), nil
 }
 
-// root has 32 bytes, or none if it is absent.
+// root is a 32-byte hash, written in hexadecimal. It is empty if the file omits it.
 type root []byte
 
 // MarshalText implements encoding.TextMarshaler.

@@ -25,8 +25,8 @@ const (
 	// storage slots that were never used before. A gas estimate could miss that case, because the position in the queue depends
 	// on other requests. Unused gas costs nothing.
 	GasLimit = 1_000_000
-	// minFeeWei is the minimum fee that a request offers, although an empty queue requires only 1 wei. The required fee grows
-	// exponentially with the queue, and a transaction that offers too little reverts.
+	// minFeeWei is the lowest fee that is sent to a system contract with a request. An empty queue requires only 1 wei, but
+	// the required fee grows exponentially with the queue, and a transaction that pays too little reverts.
 	minFeeWei = params.GWei
 	// maxFeeWei is the maximum fee that a request offers. The contract does not refund any excess.
 	maxFeeWei = params.Ether / 100
@@ -74,8 +74,8 @@ func NewCall(
 	return call, err
 }
 
-// offeredFee returns twice the system contract's current fee, but at least minFeeWei. The contract returns its fee when it
-// is called without input.
+// offeredFee returns the fee to send with a request: twice the system contract's current fee, but at least minFeeWei. The
+// contract returns its fee when it is called without input.
 func offeredFee(ctx context.Context, client *chain.Client, contract common.Address) (*big.Int, error) {
 	var output hexutil.Bytes
 	if err := client.All(ctx, rpc.BatchElem{

@@ -64,7 +64,7 @@ func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPo
 	case p.Allows(v.Credentials):
 		return "", nil
 	case deposited != nil && !hasAddress:
-		// The validator has BLS credentials, and the cluster's seed derives their withdrawal key.
+		// Allow the top-up: the validator has BLS credentials, whose withdrawal key is derived from the cluster's own seed.
 		return "", nil
 	case len(p.Allowed) > 0, ofPool:
 		return "", impossible("validator %s belongs to %s, which is neither --withdrawal-address nor in --allowed-withdrawal-addresses",

@@ -14,15 +14,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Planner prepares operations outside the deposit controller.
+// Planner checks stake operations and builds their contract calls. It sends nothing, and works without the deposit controller.
 type Planner struct {
 	Network validator.Network
 	// Account is the funding account, zero if the cluster has none.
 	Account common.Address
 	// Withdrawal is the withdrawal address of new validators; zero with BLS credentials.
 	Withdrawal common.Address
-	// Allowed has further withdrawal addresses that the cluster may pay to. If the list is empty, a top-up for any other owner
-	// causes only a warning, provided that the key is in the default pool and the cluster did not deposit for it.
+	// Allowed has further withdrawal addresses that the cluster may pay to. A top-up for an unlisted address gets a warning
+	// instead of a refusal if all of these hold: the list is empty, the key is in the default pool, and the cluster did not
+	// deposit for the key.
 	Allowed []common.Address
 	// RPC has the URLs of the execution clients.
 	RPC []string
@@ -56,7 +57,7 @@ func (p *Planner) CanSend(op *fsmpb.StakeOperation, v Validator) bool {
 	return p.Account != common.Address{} && (op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP || v.Owner() == p.Account)
 }
 
-// Call runs [NewCall] with the first execution client that responds.
+// Call builds the contract call for op with [NewCall], using the first execution client that responds.
 func (p *Planner) Call(ctx context.Context, op *fsmpb.StakeOperation, v Validator) (Call, error) {
 	var failures []error
 	for _, url := range p.RPC {

@@ -40,8 +40,8 @@ type Validator struct {
 // StatusQueued is the status while the beacon chain has not processed the key's deposit.
 const StatusQueued = "pending_deposit"
 
-// Check applies those rules of the beacon chain (Electra) that depend only on the validators. target is used only for
-// consolidations. Errors wrap [ErrImpossible].
+// Check verifies that the beacon chain would carry out op for the validator v. It covers only the rules (as of Electra) that
+// depend on nothing but the validators involved. target is used only for consolidations. Errors wrap [ErrImpossible].
 func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, err error) {
 	if v.Status == "" {
 		warnings = append(warnings,

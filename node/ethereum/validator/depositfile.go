@@ -12,10 +12,11 @@ import (
 // DepositCLIVersion is the format version in deposit files. Launchpads require at least 2.7.0.
 const DepositCLIVersion = "2.7.0"
 
-// ErrDuplicate is returned for two deposits for one public key: the second would only be a top-up.
+// ErrDuplicate means that two deposits have the same public key. The second would only be a top-up.
 var ErrDuplicate = errors.New("more than one deposit for a public key")
 
-// plainName matches names that need no JSON escapes. Go writes escapes differently from the deposit CLI, which uses Python.
+// plainName matches network names that need no JSON escapes. Other names are rejected, because Go would escape them
+// differently from the Ethereum deposit CLI, which uses Python.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9._ -]+$`)
 
 // EncodeDepositFile verifies the deposits and writes deposit_data.json for launchpads. The output equals the file of the

@@ -33,7 +33,7 @@ func ExitSigningRoot(epoch, validatorIndex uint64, capellaVersion [4]byte, genes
 	return SigningRoot(exit, Domain(exitDomain, capellaVersion, genesisValidatorsRoot))
 }
 
-// Domain separates the signatures of message types, forks and chains.
+// Domain computes a signing domain, which ties a signature to one message type, fork and chain.
 func Domain(domainType, forkVersion [4]byte, genesisValidatorsRoot [32]byte) [32]byte {
 	var version, domain [32]byte
 	copy(version[:], forkVersion[:])

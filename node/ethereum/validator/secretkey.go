@@ -50,7 +50,8 @@ func HashRoot(root [32]byte) HashedRoot {
 	return HashedRoot{blst.HashToG2(root[:], domainSeparation)}
 }
 
-// SignHashed works like Sign, but takes the result of HashRoot. That saves work when many keys sign the same root.
+// SignHashed signs a root that HashRoot has already hashed to the curve. It is faster than Sign when many keys sign the same
+// root.
 func (k *SecretKey) SignHashed(root HashedRoot) Signature {
 	return Signature(root.point.Mult(k.key.Reveal()).Compress())
 }

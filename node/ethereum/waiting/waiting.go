@@ -22,7 +22,7 @@ const (
 	ChainSyncing Code = "chain-syncing"
 	// ChainStalled means that the execution client gets no new blocks.
 	ChainStalled Code = "chain-stalled"
-	// BeaconUnreachable means that requests for existing deposits to the beacon node fail.
+	// BeaconUnreachable means that the beacon node cannot be queried for existing deposits.
 	BeaconUnreachable Code = "beacon-unreachable"
 	// BeaconSyncing means that the beacon node is syncing, or has not finalized a necessary block.
 	BeaconSyncing Code = "beacon-syncing"
@@ -81,9 +81,10 @@ const (
 	RestoreUnsettled Code = "restore-unsettled"
 	// RestoreUnconfirmed means that a restored backup is not confirmed.
 	RestoreUnconfirmed Code = "restore-unconfirmed"
-	// EarlierUnknown means that there are deposits before the start block, which may be for keys of the cluster's seed.
+	// EarlierUnknown means that the contract received deposits before the block at which the deposit index starts. Some of
+	// them may be for keys of the cluster's seed.
 	EarlierUnknown Code = "earlier-deposits-unknown"
-	// FlagsDiffer means that another member has other deposit settings.
+	// FlagsDiffer means that the members' deposit settings differ.
 	FlagsDiffer Code = "flags-differ"
 	// IndexFailed means that the file of the deposit index cannot be read or written.
 	IndexFailed Code = "event-index-failed"

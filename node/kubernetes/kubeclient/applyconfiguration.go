@@ -8,9 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// ApplyConfiguration holds the fields to send in a server-side apply. If a field manager omits a field that it applied
-// earlier, the API server removes the field. It keeps all fields that this manager never applied. So empty fields must be
-// left out of the request. The types of k8s.io/api would send them, which is why this type exists.
+// ApplyConfiguration holds the fields to send in a server-side apply. Unlike the types of k8s.io/api, it leaves empty fields
+// out of the request. That matters because a field manager owns every field that it sends. The API server removes an owned
+// field once the manager omits it, but keeps the fields that the manager never sent.
 type ApplyConfiguration struct {
 	metav1.TypeMeta `json:",inline"`
 

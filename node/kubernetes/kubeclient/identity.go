@@ -35,7 +35,7 @@ func (r *SigningRequests) UpdateApproval(
 	return r.send(ctx, r.forResource(r.client.Put()).Name(name).SubResource("approval").VersionedParams(&options, parameters).Body(request))
 }
 
-// Reviews asks the API server which user a token, or the client itself, belongs to (authentication.k8s.io/v1).
+// Reviews asks the API server to identify the user behind a token or behind this client (authentication.k8s.io/v1).
 type Reviews struct{ client rest.Interface }
 
 // NewReviews creates a client without connecting.

@@ -4,8 +4,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// ParseAddress is like [Parse], but reads only the cluster's address and CA. It is used for clusters that Keysteward does
-// not connect to itself. Credentials are optional and are discarded.
+// ParseAddress reads only the cluster's address and CA from a kubeconfig, in any format that [Parse] accepts. It is used for
+// clusters that Keysteward does not connect to itself. Credentials are optional and are discarded.
 func ParseAddress(data []byte) (Cluster, error) {
 	text, err := Decode(data)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 // MaxSize is the maximum size of a kubeconfig in bytes, not counting any base64 encoding of the whole file.
 const MaxSize = 256 << 10
 
-// Decode is like [Unwrap], but rejects a kubeconfig that is larger than [MaxSize].
+// Decode returns the text of a kubeconfig in UTF-8, from any format that [Unwrap] accepts. It rejects a kubeconfig that is
+// larger than [MaxSize].
 func Decode(data []byte) ([]byte, error) {
 	const widest = 4 // A character has this many bytes in UTF-32.
 	if len(data) > widest*MaxSize*3/2 {

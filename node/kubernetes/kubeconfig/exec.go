@@ -25,9 +25,9 @@ type Plugin struct {
 	Args []string
 }
 
-// RenderExec is like [Render], but the kubeconfig calls a credential plugin instead of containing certificates and keys. So
-// the kubeconfig contains no secrets, and stays valid when certificates are renewed. Every cluster reference has its own
-// user entry, which is named in the same way as in Render. Errors wrap [ErrRender].
+// RenderExec returns a kubeconfig for a user of a logical cloud. The kubeconfig calls a credential plugin instead of
+// containing certificates and keys. So the kubeconfig contains no secrets, and stays valid when certificates are renewed.
+// Every cluster reference has its own user entry, which is named in the same way as in Render. Errors wrap [ErrRender].
 func RenderExec(user, namespace string, plugin Plugin, entries []Entry) ([]byte, error) {
 	if plugin.Project == "" || plugin.Cloud == "" {
 		return nil, fmt.Errorf("%w: the plugin requires a project and a cloud", ErrRender)

@@ -7,8 +7,8 @@ import (
 
 const certificateBlock = "CERTIFICATE"
 
-// certificates extracts the certificates from a PEM field. Any other block is an error, unless others is set. Set it for
-// fields in which some programs store the key together with the certificate.
+// certificates extracts the certificates from a PEM field. Any other PEM block is an error, unless the parameter others is
+// true. Pass true for a field in which some programs store the key together with the certificate.
 func certificates(field string, data []byte, others bool) (text []byte, first *x509.Certificate, err error) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != certificateBlock {

@@ -13,7 +13,8 @@ import (
 // ErrRender is wrapped by errors of [Render] and [RenderExec].
 var ErrRender = errors.New("cannot create a kubeconfig")
 
-// Entry is a cluster reference in the kubeconfig of a user.
+// Entry describes one Kubernetes cluster in a user's kubeconfig. A logical cloud has one entry per cluster reference, which is
+// its named link to a registered cluster.
 type Entry struct {
 	// Reference is the name of the cluster reference. The kubeconfig uses it as the name of the cluster.
 	Reference string

@@ -23,7 +23,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// Label is the label of the leader's pod, and Leader is its value.
+// Label and Leader are the key and the value of the label on the leader's pod.
 const (
 	Label  = "keysteward.io/role"
 	Leader = "leader"

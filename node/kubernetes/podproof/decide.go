@@ -24,7 +24,7 @@ type Evidence struct {
 	// NodeStatus is the current status of the pod's Kubernetes node, or zero if unknown. The node is looked up by name, so
 	// the status may belong to a new node that has taken over the name.
 	NodeStatus NodeStatus
-	// NodeUID is the UID that the pod's Kubernetes node had when that node was recorded for the pod. It is empty if unknown.
+	// NodeUID is the UID of the pod's Kubernetes node, as recorded in the pod's allocation. It is empty if unknown.
 	NodeUID string
 }
 
@@ -58,8 +58,8 @@ type Decision struct {
 	Code, Detail string
 }
 
-// Decide decides what the evidence proves about the pod with this UID. Once a pod status has proven that the pod terminated,
-// any later evidence with the same status proves it too.
+// Decide decides what the evidence proves about the pod with this UID. A LastStatus that proves termination remains proof,
+// even if the pod is later deleted or replaced, or its Kubernetes node changes.
 func Decide(uid string, e Evidence) Decision {
 	if uid == "" || e.LastStatus.UID != uid {
 		e.LastStatus = PodStatus{}

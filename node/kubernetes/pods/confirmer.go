@@ -40,8 +40,8 @@ func newConfirmer(w *Watcher) *confirmer {
 	return &confirmer{w: w, answered: make(chan struct{}, 1), wake: make(chan struct{}, 1), wanted: make(map[string]*lookup)}
 }
 
-// begin is called at the start of each iteration of the control loop. During the iteration, want and wantNode request
-// lookups. Afterwards, the method end drops every lookup that was not requested in this iteration.
+// begin starts collecting the lookups that one iteration of the control loop needs. The loop requests them with
+// [confirmer.want] and [confirmer.wantNode]. Then [confirmer.end] drops every lookup that this iteration did not request.
 func (c *confirmer) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,7 +150,8 @@ func (c *confirmer) ask(ctx context.Context, l *lookup) {
 }
 
 // relistLocked handles a pod that exists in Kubernetes but is missing from the watcher's list. The first time, it only
-// schedules another read, because the watch may be behind. After that, it has the pods listed again.
+// schedules another read, because the watch may be behind. If the pod is still missing then, it makes the watcher list the
+// pods again.
 func (c *confirmer) relistLocked(l *lookup, now time.Time) {
 	l.found++
 	l.failures = 0

@@ -218,8 +218,8 @@ func (r *run) logObservation(o *fsmpb.PodObservation) {
 			"pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(), "seen", o.GetProof().GetDetail())
 	case fsmpb.PodObservation_KIND_GONE:
 		a := r.session.View().Allocation(o.GetPod().GetNamespace(), o.GetPod().GetName())
-		// The allocation has already ended. This happens if only the remote signer had the keys, which then need no
-		// quarantine.
+		// If the pod's allocation no longer exists, its keys were freed at once. Keys that never left the remote signer need
+		// no quarantine.
 		if a.GetPod().GetUid() != o.GetPod().GetUid() {
 			r.w.log.Info("keys freed", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
 			return

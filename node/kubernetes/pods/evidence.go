@@ -16,15 +16,15 @@ import (
 // confirmationValidFor is how long we trust a consistent read that found a Kubernetes node to be out of service.
 const confirmationValidFor = 10 * time.Second
 
-// absence records that a consistent read confirmed that a pod no longer exists.
+// absence is the result of a consistent read that found a pod deleted or replaced.
 type absence struct {
 	name     podName
 	presence podproof.Presence // presence is Gone or Replaced.
 }
 
-// evidence returns what is known about the pod of an allocation in the Kubernetes cluster with this identity. If the pod is
-// missing from the watcher's list and no deletion was observed, it sets ask. The caller must then schedule a read of the pod
-// by Watcher.confirm.
+// evidence returns what the watcher knows about the allocation's pod. identity names the Kubernetes cluster that the evidence
+// must come from. The result ask is true if the pod is missing from the watcher's list although no deletion was observed. The
+// caller must then schedule a read of the pod with Watcher.confirm.
 func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evidence, ask bool) {
 	pod := a.GetPod()
 	w.mu.RLock()
@@ -118,9 +118,11 @@ func (w *Watcher) isConfirmedOff(status podproof.NodeStatus) bool {
 	return known && confirmed.uid == status.UID && w.cfg.now().Sub(confirmed.at) < confirmationValidFor
 }
 
-// isNodeKnown reports whether the pod's Kubernetes node has been looked up, even if it turned out not to exist. known is
-// also true if we may not read Kubernetes nodes, because the caller would otherwise wait forever. ask is true if reading the
-// node directly may help, because the watch of nodes can lag slightly behind the watch of pods.
+// isNodeKnown reports whether the caller can stop waiting for information about the pod's Kubernetes node.
+//
+// The result known is true once the node has been looked up, even if it does not exist. It is also true if Keysteward lacks
+// permission to read nodes, because the caller would otherwise wait forever. The result ask is true if a direct read of the
+// node may help, since the node watch can lag slightly behind the pod watch.
 func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, ask bool) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -128,7 +130,8 @@ func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, ask bool) {
 	return e.NodeStatus.Name != "" || nodes.problem.code == CodeForbidden, nodes.synced
 }
 
-// confirmNode reads a Kubernetes node consistently.
+// confirmNode fetches a Kubernetes node with a consistent read and stores its status. If the node is out of service and not
+// ready, confirmNode records that for isConfirmedOff.
 func (w *Watcher) confirmNode(ctx context.Context, name string) error {
 	w.mu.RLock()
 	before := w.identity

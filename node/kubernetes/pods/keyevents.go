@@ -36,7 +36,8 @@ type keyState struct {
 	period int64 // period is the eventPeriod of the last Event about this state.
 }
 
-// reported reports whether no new Event is needed: the state has not changed, and it is not yet time to repeat its Event.
+// reported returns true if an earlier Event still covers the current state: the state has not changed, and the Event is not
+// yet due to be repeated.
 func (e *keyEvents) reported(was, is *keyState) bool {
 	return was != nil && was.uid == is.uid && was.state == is.state && was.code == is.code && was.proof == is.proof && !e.w.repeats(was.period)
 }
@@ -94,8 +95,8 @@ func codeOf(a *fsmpb.Allocation) string {
 	return a.GetCode()
 }
 
-// holder describes the pod of an allocation. It leaves out the expiry time of the lease. Otherwise the text of the Event
-// would change, and be posted again, each time the lease is renewed.
+// holder describes the pod of an allocation for use in an Event. It leaves out the expiry time of the lease, because each
+// renewal would otherwise change the Event's text and cause a new Event.
 func holder(a *fsmpb.Allocation) podproof.Holder {
 	p := a.GetPod()
 	h := podproof.Holder{Namespace: p.GetNamespace(), Name: p.GetName(), UID: p.GetUid(), Node: a.GetNode(), NodeUID: a.GetNodeUid()}

@@ -87,9 +87,9 @@ func (l *listWatch) listing(ctx context.Context, o metav1.ListOptions) (runtime.
 	return list, nil
 }
 
-// watching opens a watch for the reflector. The watch either resumes at a resource version, or starts afresh and delivers
-// the initial list as events. Only a resumed watch delivers the events that were missed during an outage. So watching
-// retries a resumed watch until it succeeds, or until the API server no longer has those events.
+// watching opens a watch for the reflector. The watch either resumes at a resource version, or starts afresh and delivers the
+// initial list as events. Only a resumed watch delivers the events that were missed during an outage. So an attempt to resume
+// is repeated until it succeeds, or until the API server no longer has those events.
 func (l *listWatch) watching(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	begins := o.ResourceVersion == "" || o.SendInitialEvents != nil && *o.SendInitialEvents
 	for failures := 1; ; failures++ {
@@ -134,8 +134,8 @@ func (l *listWatch) identify(ctx context.Context) (listed bool, err error) {
 	return l.synced && l.identity == is, nil
 }
 
-// acceptList calls take to store a list that was just read. It returns an error instead if the identity of the Kubernetes
-// cluster changed while the list was being read.
+// acceptList stores a list that was just read, by running the callback take. It returns an error instead if the identity of
+// the Kubernetes cluster changed while the list was being read.
 func (l *listWatch) acceptList(take func()) error {
 	l.w.mu.RLock()
 	before := l.w.identity
@@ -160,8 +160,8 @@ func (l *listWatch) acceptList(take func()) error {
 	return nil
 }
 
-// event sees each watch event before the store does. It remembers deleted pods, because only the deletion event has a pod's
-// last state.
+// event is called for each watch event before the event reaches the store. It remembers deleted pods, because only the
+// deletion event has a pod's last state.
 func (l *listWatch) event(e watch.Event) {
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
@@ -171,9 +171,9 @@ func (l *listWatch) event(e watch.Event) {
 	}
 }
 
-// noteError records the outcome of a request, and logs it if it differs from the previous outcome. It returns most errors as
-// plain text errors, so that the reflector uses its normal backoff. If the reflector recognized a refused connection, it
-// would wait for the API server and ignore its context.
+// noteError records the outcome of a request, and logs it if it differs from the previous outcome. It returns err, in most
+// cases stripped of its type, so that the reflector uses its normal backoff. If the reflector recognized a refused connection,
+// it would wait for the API server and ignore its context.
 func (l *listWatch) noteError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err

@@ -59,14 +59,15 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 	return nil
 }
 
-// isGone reports whether the pod loses its keys. If the pod signs through the remote signer, no proof of termination is
-// needed, because the signer refuses the pod's requests once the pod has lost the keys.
+// isGone reports whether the decision d takes the keys away from the pod without proof of termination. That is the case if d
+// calls for a quarantine. For a pod that uses the remote signer, it is enough that the pod is being deleted on an unreachable
+// Kubernetes node, because the signer refuses a pod that has lost its keys.
 func isGone(a *fsmpb.Allocation, d podproof.Decision) bool {
 	return d.Kind == podproof.Quarantine || a.GetRemote() && d.Code == podproof.CodeNodeUnreachable
 }
 
-// terminatingChanged reports whether the pod still holds its keys and the allocation's code is out of date. That code says
-// why a pod that is being deleted has not terminated yet.
+// terminatingChanged reports whether d gives a different reason for the pod's delayed termination than the allocation has
+// recorded. It is false unless the pod still holds its keys.
 func terminatingChanged(a *fsmpb.Allocation, d podproof.Decision) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && a.GetCode() != d.Code
 }

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// keepUnreferenced is how long a deleted pod is remembered if the replicated state has no allocation or request for it.
-	// One may still appear, because this node's state can lag behind the leader's, and because a pod can be deleted while
-	// its keys are being assigned.
+	// keepUnreferenced is how long a deleted pod is remembered if the replicated state has no allocation or request for it. An
+	// allocation or request may still appear, because this node's state can lag behind the leader's, and because a pod can be
+	// deleted while its keys are being assigned.
 	keepUnreferenced = 10 * time.Minute
 	// maxUnreferenced limits how many deleted pods without an allocation or request are remembered. At the limit, they take
 	// about 2 MB.
@@ -57,9 +57,9 @@ func (w *Watcher) limitPastPodsLocked() {
 	}
 }
 
-// forgetPastPodsLocked forgets the pods that have no allocation or request and were deleted more than keepUnreferenced ago.
-// If too many pods without an allocation or request remain, it also forgets the oldest of them. It then goes down to half of
-// maxUnreferenced, so that the next cleanup is not needed soon.
+// forgetPastPodsLocked forgets the pods that have no allocation or request and were deleted more than keepUnreferenced ago. If
+// more than maxUnreferenced pods without an allocation or request remain, it keeps only the newest maxUnreferenced/2 of them,
+// so that the next cleanup is not needed soon.
 func (w *Watcher) forgetPastPodsLocked() {
 	now := w.cfg.now()
 	var unreferenced []string

@@ -14,8 +14,8 @@ type podName struct{ namespace, name string }
 
 func nameOf(s *podproof.PodStatus) podName { return podName{s.Namespace, s.Name} }
 
-// listed stands in for an object while a list is read, to save memory. It holds only the object's status and the metadata
-// that the reflector needs.
+// listed is a compact replacement for a Pod or Node object, which saves memory while a list is read. It holds only the
+// object's status and the metadata that the reflector needs.
 type listed[T any] struct {
 	metav1.ObjectMeta
 	status T

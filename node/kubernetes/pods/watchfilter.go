@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// shortWatch is how long a watch that delivered no events is kept open for the reflector, even if it ended sooner. If such a
-// watch closed within a second, the reflector would list everything again instead of resuming the watch.
+// shortWatch is the minimum time for which a watch without events appears open to client-go's reflector. If such a watch
+// closed within a second, the reflector would list everything again instead of resuming the watch.
 const shortWatch = 1100 * time.Millisecond
 
 // watchFilter wraps a watch. It passes each event to a callback before the reflector receives it. It also hides connection

@@ -83,7 +83,7 @@ func (c *Cache) Refresh(ctx context.Context, token string) {
 	}
 }
 
-// updateAccepted updates what [Cache.Recall] returns.
+// updateAccepted records the outcome r of a token's review in c.accepted, from which [Cache.Recall] answers.
 func (c *Cache) updateAccepted(token string, r *result, expires time.Time) {
 	key := sha256.Sum256([]byte(token))
 	switch {
@@ -96,7 +96,7 @@ func (c *Cache) updateAccepted(token string, r *result, expires time.Time) {
 	}
 }
 
-// remember adds an entry to accepted, and drops others if there are too many. The caller holds the lock.
+// remember adds an entry to c.accepted, and drops other entries if there are too many. The caller holds the lock.
 func (c *Cache) remember(key [sha256.Size]byte, entry acceptedPod) {
 	c.accepted[key] = entry
 	now := failpoint.Now()
@@ -172,7 +172,8 @@ func (c *Cache) Review(ctx context.Context, token string) (Pod, error) {
 	}
 }
 
-// ReviewAgain is like [Cache.Review], but does not rely on a cached acceptance. It shares a review that is still running.
+// ReviewAgain asks Kubernetes to review a token even if the cache holds a successful review. If a review of the token is
+// already running, it waits for that result.
 func (c *Cache) ReviewAgain(ctx context.Context, token string) (Pod, error) {
 	c.mu.Lock()
 	if r := c.results[sha256.Sum256([]byte(token))]; r != nil && r.err == nil && !r.until.IsZero() {
@@ -182,8 +183,8 @@ func (c *Cache) ReviewAgain(ctx context.Context, token string) (Pod, error) {
 	return c.Review(ctx, token)
 }
 
-// join returns the cached or pending result for a token. If there is none, it creates a pending result and sets mine. The
-// caller must then review the token.
+// join returns the cached or pending result for a token. If there is none, it creates a pending result and returns true with
+// it. The caller must then review the token.
 func (c *Cache) join(key [sha256.Size]byte) (r *result, mine bool) {
 	now := failpoint.Now()
 	c.mu.Lock()
@@ -242,7 +243,7 @@ func (c *Cache) ask(ctx context.Context, r *result, token string, expires time.T
 	default: // Other errors are not cached.
 		r.until = now
 	}
-	// A zero time would mark the result as pending.
+	// Never leave r.until at zero, because that would mark the result as pending.
 	if r.until.IsZero() {
 		r.until = now
 	}

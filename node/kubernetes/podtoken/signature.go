@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// The public keys are fetched every keysInterval, and keysRetry after a failure.
+	// keysInterval is the time between two fetches of the public keys. After a failed fetch, keysRetry applies instead.
 	keysInterval = 5 * time.Minute
 	keysRetry    = 15 * time.Second
 )
@@ -60,8 +60,8 @@ func (c *Cache) fetchKeys(ctx context.Context, source KeySource) error {
 }
 
 // Presume accepts a token without a review if Kubernetes has signed it, it has not expired, and no review has rejected it.
-// [Cache.Recall] then returns it too. A signature does not show that the pod still exists, so call Presume only after a review
-// got no answer, and only for requests that let a pod keep what it already has.
+// From then on, [Cache.Recall] also accepts the token. A signature does not show that the pod still exists, so call Presume
+// only after a review got no answer, and only for requests that let a pod keep what it already has.
 func (c *Cache) Presume(token string) (Pod, bool) {
 	expires, err := CheckClaims(token, c.audience, failpoint.Now())
 	if err != nil {

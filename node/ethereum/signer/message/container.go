@@ -90,8 +90,8 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(1<<len(p)-1)), nil
 }
 
-// record is a JSON object that is not hashed as a whole. Instead of a hash, read returns one of the values that the reader
-// has saved. The field root selects that value.
+// record is the schema of a JSON object that is not hashed as a whole. Reading it yields a single value from inside the
+// object: the entry of reader.kept that record.root names.
 type record struct {
 	container container
 	root      kept

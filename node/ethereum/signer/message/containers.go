@@ -18,8 +18,8 @@ var (
 
 var checkpoint = container{{"epoch", uint64s{}}, {"root", roots}}
 
-// attestationData saves the slot and the checkpoints in the reader, for the slashing rules. Never use it within a block, because
-// the attestation's slot would overwrite the block's slot.
+// attestationData is the schema of AttestationData. Reading it also saves the slot and the checkpoints for the slashing rules.
+// Never use it within a block, because the attestation's slot would overwrite the block's slot.
 var attestationData = container{
 	{"slot", keep{uint64s{}, slot}},
 	{"index", uint64s{}},
@@ -28,7 +28,7 @@ var attestationData = container{
 	{"target", container{{"epoch", keep{uint64s{}, targetEpoch}}, {"root", keep{roots, targetRoot}}}},
 }
 
-// These are the attestations inside aggregates, one for each fork that changed them.
+// These are the schemas of the attestation inside an aggregate. Each fork that changed the format has its own.
 var (
 	phase0Attestation = container{
 		{"aggregation_bits", bitlist(2048)},
@@ -75,8 +75,8 @@ var anyAggregate = choice(func(payload map[string][]byte) schema {
 // because Electra and Gloas aggregates look the same in JSON.
 var laterAggregate = choice(func(payload map[string][]byte) schema { return eitherShape(payload, gloasAggregate) })
 
-// eitherShape accepts an object either directly or wrapped in {"version", "data"}. Clients send both forms with the same
-// request type.
+// eitherShape returns the schema for a payload that is either the bare object or the object wrapped in {"version", "data"}.
+// Clients send both forms with the same request type.
 func eitherShape(payload map[string][]byte, object schema) schema {
 	if bytes.HasPrefix(payload["data"], []byte("{")) {
 		return container{{"data", object}}

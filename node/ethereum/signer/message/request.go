@@ -18,7 +18,7 @@ var forkInfo = record{container{
 
 // read parses a request and computes its signing root. It reads the request's payload with the given schema.
 func (s *spec) read(body []byte, name Type, payload schema, network Network) (*Message, *Error) {
-	// The order of these fields determines the bit positions in the mask missing and the indexes in the array found.
+	// The code below refers to these fields by position: field i has its root in found[i], and bit i in the mask "missing".
 	request := [...]field{{s.payload, payload}, {"fork_info", forkInfo}, {"signingRoot", roots}, {"signing_root", roots}, {"type", texts{}}}
 	r := reader{data: body, minimal: network.Minimal}
 	var found [maxFields][32]byte

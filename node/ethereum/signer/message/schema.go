@@ -124,7 +124,8 @@ func addBytes(tree *ssz.Tree, data []byte) {
 	}
 }
 
-// addHex is like addBytes for hexadecimal digits. It decodes one chunk at a time, to avoid a copy of the whole value.
+// addHex decodes hexadecimal digits and adds the bytes to the tree in 32-byte chunks. It decodes one chunk at a time, to avoid
+// a copy of the whole value.
 func addHex(tree *ssz.Tree, digits []byte) *Error {
 	for len(digits) > 0 {
 		var chunk [32]byte
@@ -138,7 +139,7 @@ func addHex(tree *ssz.Tree, digits []byte) *Error {
 	return nil
 }
 
-// vector is the schema of a fixed-length byte or bit vector. Its value is the length in bytes.
+// vector is the schema of a fixed-length byte or bit vector. vector(n) is n bytes long.
 type vector uint64
 
 func (size vector) read(r *reader) ([32]byte, *Error) {
@@ -154,7 +155,7 @@ func (size vector) read(r *reader) ([32]byte, *Error) {
 	return tree.Root(), err
 }
 
-// byteList is the schema of a list of bytes. Its value is the maximum length, or 0 for no limit.
+// byteList is the schema of a list of bytes. byteList(n) allows at most n bytes, and byteList(0) has no limit.
 type byteList uint64
 
 func (limit byteList) read(r *reader) ([32]byte, *Error) {
@@ -171,8 +172,8 @@ func (limit byteList) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(length)), err
 }
 
-// bitlist is the schema of a list of bits. Its value is the maximum length, or 0 for no limit. In the encoding, the highest
-// set bit marks the end of the list.
+// bitlist is the schema of a list of bits. bitlist(n) allows at most n bits, and bitlist(0) has no limit. In the encoding, the
+// highest set bit marks the end of the list.
 type bitlist uint64
 
 func (limit bitlist) read(r *reader) ([32]byte, *Error) {
@@ -226,7 +227,7 @@ func (l list) read(r *reader) ([32]byte, *Error) {
 	return tree.Root(), nil
 }
 
-// uint64List is the schema of a list of uint64 values. Its value is the maximum length.
+// uint64List is the schema of a list of uint64 values. uint64List(n) allows at most n values.
 type uint64List uint64
 
 func (limit uint64List) read(r *reader) ([32]byte, *Error) {

@@ -41,7 +41,8 @@ type spec struct {
 	// converted to its epoch.
 	epoch  kept
 	schema schema
-	// alternative is tried if the signing root in the request differs from the root that schema yields.
+	// alternative is a second schema for the payload. It is tried if the first does not yield the signing root that the
+	// request states.
 	alternative schema
 	// genesis is set for messages that are valid in all forks and have no fork_info.
 	genesis bool

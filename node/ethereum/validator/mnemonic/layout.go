@@ -19,13 +19,13 @@ var (
 		`^[^\pL\d]*(this mnemonic restores[^\r\n\d]*|(mnemonic|(mnemonic|seed|(secret )?recovery) (phrase|words)|words)"? *[:=])`)
 	// token matches a number, a Chinese word, a word with a mistyped digit in it, or another word.
 	token = regexp.MustCompile(`(\d+)(?:(?:st|nd|rd|th)(?:[^\pL\pM\d]|$))?|\p{Han}|[a-z]+\d[a-z]+|[\pL\pM]+`)
-	// unnumberedToken is used instead of token if the text has too few numbers to be a numbered list. In such a text, a digit
-	// next to a letter is a typing error and belongs to the word.
+	// unnumberedToken matches the words and numbers of a text that has too few numbers to be a numbered list. In such a text,
+	// a digit next to a letter is a typing error and belongs to the word.
 	unnumberedToken = regexp.MustCompile(`\d*[a-z][\pL\pM\d]*|` + token.String())
 	digits          = regexp.MustCompile(`\d+`)
 )
 
-// label is a number in the text.
+// label is a number that gives a word's position in the mnemonic, such as the 3 in "3. cable".
 type label struct {
 	number int
 	next   int // next is the index of the word that follows the number.

@@ -30,8 +30,8 @@ func Parse(text string) (string, error) {
 		}
 		sentence := l.sentence(indexes)
 		if sentence == strings.Join(typed, " ") {
-			// The text is a valid mnemonic exactly as typed. BIP-39 defines its seed, even if its words could also be abbreviations
-			// in another list.
+			// Accept a text that is a valid mnemonic exactly as typed, because BIP-39 defines its seed. It does not matter
+			// whether its words could also be abbreviations in another language.
 			return sentence, nil
 		}
 		if !slices.Contains(readings, sentence) {
