@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -96,17 +97,24 @@ func (c *Cache) updateAccepted(token string, r *result, expires time.Time) {
 	}
 }
 
-// remember adds an entry to c.accepted, and drops other entries if there are too many. The caller holds the lock.
+// remember adds an entry to c.accepted. The caller holds the lock.
 func (c *Cache) remember(key [sha256.Size]byte, entry acceptedPod) {
+	if len(c.accepted) >= maxCached {
+		c.shrinkAccepted()
+	}
 	c.accepted[key] = entry
+}
+
+// shrinkAccepted drops the expired entries of c.accepted. If that frees less than a tenth, it also drops arbitrary entries, so
+// that the next scan is not due at once.
+func (c *Cache) shrinkAccepted() {
 	now := failpoint.Now()
-	for old, v := range c.accepted {
-		if len(c.accepted) <= maxCached {
+	maps.DeleteFunc(c.accepted, func(_ [sha256.Size]byte, v acceptedPod) bool { return !now.Before(v.expires) })
+	for key := range c.accepted {
+		if len(c.accepted) <= maxCached*9/10 {
 			return
 		}
-		if old != key && (!now.Before(v.expires) || len(c.accepted) > maxCached) {
-			delete(c.accepted, old)
-		}
+		delete(c.accepted, key)
 	}
 }
 

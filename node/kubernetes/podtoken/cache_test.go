@@ -246,7 +246,24 @@ func TestAcceptedResultsAreLimited(t *testing.T) {
 		}
 		require.Equal(t, maxCached, cache.size())
 		require.Len(t, cache.results, maxCached)
+		require.LessOrEqual(t, len(cache.accepted), maxCached)
 	})
+}
+
+func TestExpiredTokensAreForgottenBeforeLiveOnes(t *testing.T) {
+	t.Parallel()
+	cache := NewCache(always(testPod, nil), "keysteward")
+	keyOf := func(i int) [32]byte { return [32]byte{byte(i), byte(i >> 8)} }
+	const live = 100
+	for i := range live {
+		cache.remember(keyOf(i), acceptedPod{expires: time.Now().Add(time.Hour), rejected: true})
+	}
+	for i := range 2 * maxCached {
+		cache.remember(keyOf(live+i), acceptedPod{expires: time.Now().Add(-time.Hour)})
+	}
+	for i := range live {
+		require.True(t, cache.accepted[keyOf(i)].rejected, i)
+	}
 }
 
 // BenchmarkAcceptedToken is what each request of a pod costs between two reviews.
