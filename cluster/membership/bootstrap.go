@@ -21,7 +21,7 @@ type Peer struct {
 	Raft string
 }
 
-// ParsePeers parses entries of the form NAME=HOST:PORT. It sorts them by the number at the end of the name, so that n2 comes
+// ParsePeers parses entries of the form NAME=HOST:PORT. It sorts them by the length of the name and then by the name, so that n2 comes
 // before n10.
 func ParsePeers(list []string) ([]Peer, error) {
 	peers := make([]Peer, 0, len(list))
