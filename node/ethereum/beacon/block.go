@@ -16,8 +16,9 @@ type header struct {
 	slot uint64
 }
 
-// header returns the canonical block with the given ID, which is "head" or a slot. It fails if the head is optimistic. The head's
-// ancestors are verified with it, so their flag is ignored: Prysm sets it for a while on blocks that were just finalized.
+// header returns the canonical block with the given ID, which is "head" or a slot. For "head", it fails if the block is
+// optimistic. For a slot, it ignores the optimistic flag: a verified head implies verified ancestors, and Prysm sets the flag
+// for a while on blocks that were just finalized.
 func (c *client) header(ctx context.Context, id string) (h header, exists bool, err error) {
 	answer, err := ask[struct {
 		Optimistic *bool `json:"execution_optimistic"`
@@ -61,7 +62,8 @@ type block struct {
 	slashed  []uint64
 	// payload is nil if the block has no execution payload.
 	payload *payload
-	// owedTo is the fee recipient that the proposer's pool had when the block was read. It is nil for other proposers.
+	// owedTo is the fee recipient of the proposer's pool at the time the block was read. It is nil if the proposer is not one of
+	// the cluster's keys, or if its pool has no fee recipient.
 	owedTo *address
 }
 
@@ -145,7 +147,7 @@ func (c *client) blockFrom(ctx context.Context, path string, root bytes32) (*blo
 		return nil, err
 	}
 	m := answer.Data.Message
-	// A block that seems to be without votes would count as evidence that no validator has voted.
+	// Reject a response without the list. Treating it as an empty list would count as evidence that no validator has voted.
 	if m.Body.Attestations == nil {
 		return nil, fmt.Errorf("block %s from beacon node %s has no list of attestations", root.String(), c.url)
 	}

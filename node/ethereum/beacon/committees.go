@@ -6,15 +6,16 @@ import (
 	"fmt"
 )
 
-// maxValidatorIndex limits the memory that a wrong answer can claim. Mainnet has used about a thirtieth of it.
+// maxValidatorIndex limits the memory that is allocated for a wrong validator index in a response. Mainnet has used about a
+// thirtieth of this range.
 const maxValidatorIndex = 1 << 26
 
 // committees says who had to attest in one epoch. It has all validators, so it stays valid when the cluster's keys change.
 type committees struct {
 	firstSlot uint64
 	members   map[committeeID][]uint32
-	// positions has, by validator index, the slot of the attestation within the epoch, counted from 1. It has 0 for a
-	// validator that was not active.
+	// positions maps a validator index to the slot in which the validator had to attest. The epoch's first slot is 1. The value
+	// 0 means that the validator was not active.
 	positions []uint16
 	active    int
 }
@@ -80,7 +81,8 @@ func (k *committees) slotOf(index uint64) (slot uint64, due bool) {
 
 var errOtherCommittees = errors.New("the bits of an attestation do not fit the committees")
 
-// addVoters adds the validators whose votes an attestation contains. Its bits are those of its committees, one after the other.
+// addVoters adds to voters the validators whose votes the attestation contains. The attestation has one aggregation bit for each
+// member of its committees, in committee order.
 func (k *committees) addVoters(voters *bits, a attestation) error {
 	var indexes []uint64
 	if a.Committees == nil {

@@ -20,7 +20,8 @@ type Mode string
 const (
 	// Warn allows every vote, and reports what Enforce would have refused.
 	Warn Mode = "warn"
-	// Enforce refuses the vote if a beacon node is against it, and allows it if the others are only silent.
+	// Enforce refuses the vote if a beacon node is against it. It allows a vote that lacks confirmation only because beacon
+	// nodes are silent.
 	Enforce Mode = "enforce"
 	// Strict refuses the vote.
 	Strict Mode = "strict"
@@ -28,14 +29,14 @@ const (
 
 // These errors mean that a vote must not be signed.
 var (
-	// ErrUnconfirmed is final.
+	// ErrUnconfirmed means that too few beacon nodes confirm the vote. The request should not be repeated.
 	ErrUnconfirmed = errors.New("attestation not confirmed")
 	// ErrUndecided means that beacon nodes still wait for the slot's block, so the request should be repeated.
 	ErrUndecided = errors.New("attestation not confirmed yet")
 )
 
 const (
-	// maxWait is how long a vote waits for beacon nodes. A proxy leaves a node after a second.
+	// maxWait is how long a vote waits for beacon nodes. It is below one second, after which a proxy tries another cluster node.
 	maxWait = 500 * time.Millisecond
 	// earlySlots is the number of slots at the start of an epoch in which a late block can make honest nodes see different targets.
 	earlySlots = 2
@@ -50,7 +51,8 @@ type Checkpoint struct {
 // String returns the epoch and the start of the root.
 func (c Checkpoint) String() string { return fmt.Sprintf("%d/0x%x", c.Epoch, c.Root[:4]) }
 
-// Vote is the part of an attestation that can trap a validator on a chain.
+// Vote is the slot, source and target of an attestation. After a vote for a wrong chain, a validator may be unable to return to
+// the correct chain without being slashed.
 type Vote struct {
 	Slot           uint64
 	Source, Target Checkpoint
@@ -84,9 +86,9 @@ func (c Confirmation) Check(urls []string) error {
 
 // Confirmer decides whether enough beacon nodes see the source and target of a vote. Each node of the cluster has its own.
 //
-// A source and target that enough beacon nodes have returned stay confirmed for their epoch, and a vote for them takes no lock.
-// Any other vote starts one question to each beacon node, unless that node was already asked in this slot (witness.go). The vote
-// is then judged by the nodes' latest answers. So the number of questions does not depend on what pods ask for.
+// Once enough beacon nodes have returned the same source and target, that pair stays confirmed for its epoch. Checking a vote
+// for a confirmed pair takes no lock. Any other vote triggers a query to each beacon node that was not yet asked in this slot
+// (witness.go), and is then judged by the nodes' latest answers. So the number of queries does not depend on what pods request.
 type Confirmer struct {
 	Confirmation
 
@@ -104,14 +106,16 @@ type Confirmer struct {
 	unconfirmed, disputed Doubt
 }
 
-// confirmedVote is a source that enough beacon nodes have returned in an epoch. The target is nil unless they also agree on that.
+// confirmedVote is a source checkpoint that enough beacon nodes have returned in an epoch. Its target is set only if enough of
+// them also agree on the target.
 type confirmedVote struct {
 	epoch  uint64
 	source Checkpoint
 	target *Checkpoint
 }
 
-// NewConfirmer needs the chain's clock. It asks beacon nodes only while [Confirmer.Run] runs.
+// NewConfirmer returns a Confirmer for a chain with the given genesis time and slot timing. The Confirmer queries beacon nodes
+// only while [Confirmer.Run] runs.
 func NewConfirmer(cfg Config, settings Confirmation, genesis time.Time, slot time.Duration, slotsPerEpoch uint64) (*Confirmer, error) {
 	n, err := newNodes(cfg)
 	if err != nil {
@@ -133,9 +137,9 @@ func NewConfirmer(cfg Config, settings Confirmation, genesis time.Time, slot tim
 	return c, err
 }
 
-// Run asks the beacon nodes until the context ends: whenever a vote needs that, and in the middle of each epoch. Without the
-// latter, a node that gets no votes would never learn that a dissent has ended. The function now returns the time by which
-// the cluster computes slots.
+// Run queries the beacon nodes until the context ends. It does so whenever a vote needs confirmation, and also in the middle of
+// each epoch, so that a cluster node that gets no votes still learns when the beacon nodes agree again. The argument now is the
+// clock from which the cluster computes slots.
 func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	defer c.cfg.HTTP.CloseIdleConnections()
 	var asking sync.WaitGroup
@@ -146,7 +150,7 @@ func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	offset := halfEpoch + c.clock.slot/2
 	for {
 		next := c.clock.startOf(c.clock.epochAt(now().Add(-offset)) + 1).Add(offset)
-		if sleep.For(ctx, min(halfEpoch, next.Sub(now()))) != nil { // The clock can be corrected meanwhile.
+		if sleep.For(ctx, min(halfEpoch, next.Sub(now()))) != nil { // Sleep in steps, because the clock can be corrected.
 			break
 		}
 		if at := now(); !at.Before(next) {
@@ -187,7 +191,8 @@ func (c *Confirmer) isConfirmed(v Vote) bool {
 		if known.epoch != v.Target.Epoch || known.source != v.Source {
 			continue
 		}
-		// Only a wrong source traps a validator, and the votes of two slots justify no target.
+		// In the early slots of an epoch, accept any target. Only a wrong source locks a validator into a chain, and the votes
+		// of two slots are too few to justify a target.
 		if c.isEarly(v.Slot) || known.target != nil && *known.target == v.Target {
 			return true
 		}
@@ -195,7 +200,8 @@ func (c *Confirmer) isConfirmed(v Vote) bool {
 	return false
 }
 
-// awaited returns a channel that is closed at the next change, or nil if the vote has nothing to wait for.
+// awaited returns a channel that is closed when the state of any beacon node changes. It returns nil if the vote is confirmed,
+// or if no pending answer is worth waiting for.
 func (c *Confirmer) awaited(v Vote, present uint64) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -210,7 +216,7 @@ func (c *Confirmer) awaited(v Vote, present uint64) <-chan struct{} {
 	return nil
 }
 
-// stance is what a beacon node counts as for a vote.
+// stance is a beacon node's position on a vote.
 type stance uint8
 
 const (
@@ -231,7 +237,7 @@ func (c *Confirmer) stanceOf(w *witness, v Vote, present uint64) stance {
 		return against
 	case seen.Target == v.Target, c.isEarly(v.Slot):
 		return inFavor
-	case c.isEarly(seen.Slot) && seen.Slot < present: // The node may have had a late block since.
+	case c.isEarly(seen.Slot) && seen.Slot < present: // A late block may have changed the node's target since it answered.
 		return abstains
 	}
 	return against
@@ -245,7 +251,7 @@ func (c *Confirmer) voteOf(w *witness, slot uint64) *Vote {
 	return w.vote
 }
 
-// decide judges a vote by the answers that there are.
+// decide allows or refuses a vote, based on the answers that the beacon nodes have given so far.
 func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -253,8 +259,8 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 		c.metrics.confirmed.Inc()
 		return nil
 	}
-	// hopeful counts the nodes that are in favor, or can still be once they have the block. unheard counts those of the latter
-	// that have not answered in this epoch.
+	// hopeful counts the nodes that are in favor or are still waiting for the slot's block. unheard counts the waiting nodes
+	// that have no usable answer from this epoch.
 	var opposed, hopeful, unheard int
 	for _, w := range c.witnesses {
 		s := c.stanceOf(w, v, present)
@@ -316,7 +322,8 @@ func (c *Confirmer) explain(v Vote, present uint64) string {
 		v.Source, v.Target, c.Needed, len(views), strings.Join(views, ", "))
 }
 
-// compare updates the confirmed votes, and which beacon nodes dissent, after an answer for the slot. The caller holds the lock.
+// compare runs after a beacon node has answered for the slot. It updates the confirmed votes and each beacon node's dissents
+// flag. The caller holds the lock.
 func (c *Confirmer) compare(slot uint64) {
 	var seen []Vote
 	for _, w := range c.witnesses {
@@ -331,7 +338,8 @@ func (c *Confirmer) compare(slot uint64) {
 		if v := c.voteOf(w, slot); v != nil {
 			w.dissents = !c.isConfirmed(*v) && slices.ContainsFunc(seen, func(other Vote) bool { return c.disagree(*v, other) })
 		} else if w.syncing && len(seen) > 0 {
-			// When a majority of the clients follows an invalid chain, the correct nodes can fall into syncing.
+			// Count a syncing node as dissenting: when most clients follow an invalid chain, correct nodes can fall back to
+			// syncing.
 			w.dissents = true
 		}
 	}
@@ -359,7 +367,7 @@ func (c *Confirmer) confirmIfAgreed(v Vote, seen []Vote) {
 		agreed.target = &v.Target
 		c.unconfirmed = Doubt{}
 	}
-	// A late vote can still need the previous epoch.
+	// Drop redundant and old entries, but keep those of the previous epoch, which a late vote can still need.
 	list := slices.DeleteFunc(slices.Clone(*c.confirmed.Load()), func(old confirmedVote) bool {
 		sameSource := old.epoch == agreed.epoch && old.source == agreed.source
 		implied := sameSource && (old.target == nil || agreed.target != nil && *old.target == v.Target)

@@ -56,7 +56,8 @@ func (d *Doubt) unlessOlder(now time.Time, memory time.Duration) Doubt {
 	return *d
 }
 
-// doubtMemory is two epochs, because that much time can pass between two attestations of a key.
+// doubtMemory returns how long a [Doubt] is kept after its last vote. That is two epochs, the longest time between two
+// attestations of a key.
 func (c *Confirmer) doubtMemory() time.Duration { return c.clock.startOf(2).Sub(c.clock.genesis) }
 
 // ConfirmReport is the state of a node's [Confirmer]. Members of different versions exchange it.
@@ -64,7 +65,7 @@ type ConfirmReport struct {
 	Needed int    `json:"needed"`
 	Mode   Mode   `json:"mode"`
 	Views  []View `json:"views"`
-	// Unconfirmed has the votes that were signed because beacon nodes were silent. It ends when a vote is confirmed.
+	// Unconfirmed sums up the votes that were signed although beacon nodes were silent. It is reset when a vote is confirmed.
 	Unconfirmed Doubt `json:"unconfirmed,omitzero"`
 	// Disputed has the votes that were signed only because the mode is Warn.
 	Disputed Doubt `json:"disputed,omitzero"`

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// fewDuties is the number of duties that can all be missed by chance.
+// fewDuties is the largest number of missed duties that is still put down to chance.
 const fewDuties = 3
 
 func holderOf(view *fsm.View, k *fsmpb.Key) Holder {
@@ -63,7 +63,7 @@ type tally struct {
 	circumstances
 
 	w *Watcher
-	// before and keys are by validator index.
+	// before and keys hold each key's duties by validator index: before as last published, and keys with this epoch added.
 	before, keys    map[uint64]KeyDuties
 	pods            map[Holder]*podTally
 	missed, mispaid []Proposal
@@ -73,8 +73,8 @@ type podTally struct {
 	Group
 
 	reasons map[string]int
-	// unexcused counts the missed attestations that the cluster would have signed, and stopped those of them whose key has
-	// attested before.
+	// unexcused counts the missed attestations that the cluster would have signed if asked. stopped counts the unexcused misses
+	// of keys that have attested before.
 	unexcused, stopped int64
 }
 
@@ -94,7 +94,8 @@ func (w *Watcher) newTally(view *fsm.View, r *epochRecord) *tally {
 	return t
 }
 
-// heldSince returns when the key's pod got it. It also reports whether that was before the epoch, which is true without a pod.
+// heldSince returns when the key was assigned to its pod. The result settled is true if that was before the epoch began, or if
+// no pod holds the key.
 func (t *tally) heldSince(k *fsmpb.Key) (wallMs int64, settled bool) {
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_HELD {
 		return 0, true
@@ -159,7 +160,7 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 	if d.Attested > 0 || len(t.view.SigningHistory(k.GetPubkey()).GetAttestation().GetSigningRoot()) > 0 {
 		pod.stopped++
 	}
-	// A quarantine is meant to miss epochs.
+	// A quarantined key does not count as failing, because it is meant to miss epochs.
 	if d.MissedInRow > 1 && !isExcused(before.Why) && k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
 		pod.Failing++
 	}
@@ -245,7 +246,8 @@ func (t *tally) groups() (pools, pods []Group) {
 	return pools, pods
 }
 
-// hasStopped reports whether the last summary says so of the pool. A new leader does not know which keystores have attested before.
+// hasStopped reports whether the last summary marks the pool as stopped. A new leader relies on the summary, because it does not
+// know which keys that pods hold as keystores have attested before.
 func (w *Watcher) hasStopped(pool string) bool {
 	s := w.Summary()
 	return s != nil && slices.ContainsFunc(s.Pools, func(g Group) bool { return g.Pool == pool && g.Stopped })
@@ -266,7 +268,7 @@ func (t *tally) publish(elsewhere map[string]int) {
 	pools, pods := t.groups()
 	fresh := t.epoch > w.counted
 	w.metrics.count(t.epoch, pods, fresh)
-	// The leader that counted this epoch knew more about it than this one, such as the epoch before.
+	// Keep the summary if an earlier leader has counted this epoch. That leader had more data, such as the preceding epoch.
 	if !fresh {
 		return
 	}

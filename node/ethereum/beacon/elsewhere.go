@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// maxPausedAtOnce limits the findings for one pool in one epoch. More can be a fault of the beacon node, which must not
-	// stop the fleet. Each pool has its own count, so that one owner's keys cannot hide those of another.
+	// maxPausedAtOnce is how many keys of one pool can be paused in one epoch for signing outside the cluster. If more are
+	// found, none is paused, because a faulty beacon node must not stop the fleet. The limit is per pool, so that one owner's
+	// keys cannot hide those of another.
 	maxPausedAtOnce = 64
-	// clockMargin is the number of slots by which the clock that timed a proof can be behind that of a validator client.
+	// clockMargin allows for clock skew, in slots: the timestamp of a proof of termination can lag a validator client's clock.
 	clockMargin = 2
 	// findingsAtOnce is the maximum number of findings in one command.
 	findingsAtOnce = 1000
@@ -28,15 +29,16 @@ func findingOf(k *fsmpb.Key, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
 	return &fsmpb.ObserveActivity_Finding{Pubkey: k.GetPubkey(), ProvenWallMs: k.GetProvenWallMs(), BlockSlot: blockSlot}
 }
 
-// firstEpoch returns the first whole epoch after the key's last proof or confirmation, and after the last restore.
+// firstEpoch returns the first epoch in which a key's activity can count as signing outside the cluster. That is the first whole
+// epoch after the key's last proof of termination or operator confirmation, and after the last restore.
 func (w *Watcher) firstEpoch(view *fsm.View, k *fsmpb.Key) uint64 {
 	restore := view.Meta().GetRestore()
 	since := time.UnixMilli(max(k.GetProvenWallMs(), restore.GetWallMs(), restore.GetConfirmedWallMs()))
 	return (w.clock.slotAt(since)+clockMargin)/w.clock.perEpoch + 1
 }
 
-// pauseElsewhere pauses the keys that signed outside the cluster in an epoch. It returns their number for each pool in which they
-// are too many to be paused.
+// pauseElsewhere pauses the keys that signed outside the cluster in an epoch. It skips pools with more than maxPausedAtOnce such
+// keys, and returns the number of such keys for each skipped pool.
 func (w *Watcher) pauseElsewhere(ctx context.Context, s Session, keys map[uint64]*fsmpb.Key, r *epochRecord) (map[string]int, error) {
 	view := s.View()
 	lastBlock := make(map[uint64]uint64)
@@ -79,7 +81,8 @@ func (w *Watcher) signedElsewhere(view *fsm.View, k *fsmpb.Key, epoch uint64, vo
 	return f
 }
 
-// report proposes findings, if the cluster's feature level has them.
+// report records in the replicated state which keys were active outside the cluster in an epoch, and which were quiet. It
+// records nothing if the cluster's feature level is too low.
 func (w *Watcher) report(ctx context.Context, s Session, epoch uint64, active, quiet findings) error {
 	var commands []*fsmpb.ObserveActivity
 	for part := range slices.Chunk(active, findingsAtOnce) {

@@ -12,9 +12,9 @@ import (
 // livenessBatch is the number of validators in one request. The response has about 1 MB.
 const livenessBatch = 25_000
 
-// live returns those of the validators that the beacon node has seen at work in a recent epoch. Only this can show a vote on
-// another fork. That a validator is not among them proves nothing: some beacon nodes see only a part of the votes, forget them
-// with a restart, or do not serve this request.
+// live returns the validators among indexes that the beacon node saw active in the epoch, which must be recent. Unlike canonical
+// blocks, this liveness request can reveal a vote on another fork. A validator's absence proves nothing: some beacon nodes see
+// only part of the votes, forget them after a restart, or do not serve the request.
 func (c *client) live(ctx context.Context, epoch uint64, indexes []uint64) (live bits, err error) {
 	for batch := range slices.Chunk(indexes, livenessBatch) {
 		texts := make([]string, len(batch))

@@ -11,14 +11,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// proofOf identifies one confirmation of a key.
+// proofOf identifies one confirmation that a key's last holder has stopped, by the key and the time of the confirmation.
 type proofOf struct {
 	pubkey validator.PublicKey
 	wallMs int64
 }
 
-// checkQuarantines ends a quarantine after two consecutive epochs without activity. Any sign of activity counts, but its absence
-// counts only in an epoch that passes [votes.checkConclusive].
+// checkQuarantines ends the quarantine of keys that were inactive on the chain for two consecutive epochs. Any sign of activity
+// counts against a key. Inactivity counts only in an epoch that passes [votes.checkConclusive].
 func (w *Watcher) checkQuarantines(ctx context.Context, c *client, s Session, present uint64) error {
 	view := s.View()
 	if w.checked >= present || present < inclusionEpochs {
@@ -89,7 +89,8 @@ func (w *Watcher) checkKeys(ctx context.Context, c *client, s Session, keys []*f
 	return w.noteQuiet(ctx, s, keys, settled.epoch)
 }
 
-// noteQuiet records that the keys were inactive in an epoch, and frees those that were also inactive in the one before.
+// noteQuiet records that the keys were inactive in an epoch. It ends the quarantine of the keys that were also inactive in the
+// previous epoch.
 func (w *Watcher) noteQuiet(ctx context.Context, s Session, keys []*fsmpb.Key, epoch uint64) error {
 	quiet := make(map[proofOf]uint64, len(keys))
 	var cleared findings
@@ -107,8 +108,8 @@ func (w *Watcher) noteQuiet(ctx context.Context, s Session, keys []*fsmpb.Key, e
 	return nil
 }
 
-// indexesOf returns the validator index of each key that has a validator. It asks about keys for which the state has none, because
-// the state can be an epoch old.
+// indexesOf returns the validator index of each key that has a validator. If the replicated state has no index for a key,
+// indexesOf asks the beacon node, because the replicated state can be an epoch behind.
 func (c *client) indexesOf(ctx context.Context, keys []*fsmpb.Key) (map[*fsmpb.Key]uint64, error) {
 	indexes := make(map[*fsmpb.Key]uint64, len(keys))
 	var unknown []*fsmpb.Key

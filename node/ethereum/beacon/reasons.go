@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// These are the reasons for a missed attestation. Nothing is known about pods with keystores.
+// These are the reasons for a missed attestation. No reason is known for a pod that signs with its own keystores.
 const (
 	WhyUnassigned = "unassigned"
 	WhyOutage     = "outage"
@@ -24,17 +24,18 @@ const (
 // isExcused reports whether the cluster itself kept the key from signing, so that its pod is not at fault.
 func isExcused(why string) bool { return why == WhyOutage || why == WhyRestore || why == WhyPaused }
 
-// minOutage is the shortest time without a log entry that counts as an outage. A working leader writes one every 5 seconds, and a
-// signing request outlasts a change of the leader.
+// minOutage is the shortest gap between Raft log entries that counts as an outage. Shorter gaps are harmless: a working leader
+// writes an entry every 5 seconds, and a signing request survives a leader change.
 const minOutage = 8 * time.Second
 
-// circumstances explains missed duties by what held in their slot, which can be hours ago.
+// circumstances has the data that explains a missed duty: the pauses, outages and restore at the time of the duty's slot. That
+// slot can be hours ago.
 type circumstances struct {
 	view    *fsm.View
 	clock   slotClock
 	pauses  *pauseHistory
 	outages []Span
-	// unsigned is nil if no note was taken at the end of the epoch.
+	// unsigned is the set of validators for which no attestation was signed in the epoch. It is nil if that was not recorded.
 	unsigned map[uint64]bool
 }
 
@@ -57,7 +58,8 @@ func (c *circumstances) excuse(k *fsmpb.Key, slot uint64) string {
 	return ""
 }
 
-// restoreSpan lasts until the end of the epoch after the confirmation, because the low watermarks stop the signing until then.
+// restoreSpan returns the period in which the last restore prevented signing. The period includes the whole epoch after the one
+// in which the restore was confirmed, because the low watermarks block signing until then.
 func (c *circumstances) restoreSpan() Span {
 	r := c.view.Meta().GetRestore()
 	if r == nil {
@@ -94,9 +96,9 @@ func (c *circumstances) whyMissed(k *fsmpb.Key, slot uint64) string {
 
 // pauseHistory has the pauses that have ended. It takes them from the audit records, so it also knows those of earlier leaders.
 type pauseHistory struct {
-	// restore is the number of the restore whose audit records are read, and next is the first record that was not read.
+	// restore is the number of the last restore; a new restore resets the history. next is the first unread audit record.
 	restore, next uint64
-	// began and ended are by the name of the target.
+	// began has the start of each current pause, and ended has the finished pauses. Both are keyed by the paused target's name.
 	began map[string]time.Time
 	ended map[string][]Span
 }
@@ -145,7 +147,7 @@ type unsignedNotes struct {
 	byEpoch map[uint64][]uint64
 }
 
-// note must run right after the epoch.
+// note records the validators for which no attestation was signed in the epoch. It must run right after the epoch ends.
 func (n *unsignedNotes) note(view *fsm.View, epoch uint64) {
 	unsigned := []uint64{}
 	for k := range view.Keys(nil) {

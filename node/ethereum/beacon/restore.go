@@ -15,13 +15,13 @@ import (
 var (
 	// ErrRunning means that validators may still run elsewhere.
 	ErrRunning = errors.New("validators of the lost cluster may still run")
-	// ErrActive is [ErrRunning] with evidence on the chain.
+	// ErrActive means that the chain shows activity of the lost cluster's validators. It wraps [ErrRunning].
 	ErrActive = fmt.Errorf("%w", ErrRunning)
 )
 
 const (
-	// restoreSlots is the number of slots after the end of an epoch that must be in the window before the epoch counts for a
-	// restore. Waiting for late votes would cost a restored cluster another epoch of duties.
+	// restoreSlots is how many slots of the next epoch must be read before an epoch is checked for activity after a restore. It
+	// is small, because waiting for late votes would cost the restored cluster another epoch of duties.
 	restoreSlots = 2
 	// maxNamed is how many keys an error lists.
 	maxNamed = 5
@@ -31,7 +31,7 @@ const (
 type restoreEvidence struct {
 	epoch  uint64
 	active bits
-	// doubt says why the other validators are not proven to be inactive.
+	// doubt says why validators that are missing from active may still be running. It is nil if the evidence is conclusive.
 	doubt error
 }
 
@@ -74,9 +74,10 @@ func (w *Watcher) checkRestore(ctx context.Context, c *client, view *fsm.View) e
 	return nil
 }
 
-// CheckRestored returns an error unless the latest whole epoch since the restore shows no activity of the keys that the cluster
-// would sign with, or assign, after the confirmation. The error wraps [ErrRunning]. A cluster that never used the remote signer
-// needs no check, because quarantines protect its keys. Only the leader's watcher has the evidence.
+// CheckRestored checks that the lost cluster has stopped signing. It looks at the keys that this cluster would sign with or
+// assign once the restore is confirmed. Unless the latest whole epoch since the restore shows them inactive, it returns an error
+// that wraps [ErrRunning]. A cluster that never used the remote signer always passes, because quarantines protect its keys. Only
+// the leader's watcher has the evidence.
 func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) error {
 	keys := unusedKeys(view)
 	if len(keys) == 0 {
@@ -111,8 +112,8 @@ func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) error {
 	return nil
 }
 
-// unusedKeys returns the keys that have a validator, and for which no keystore should be in use. It returns none if the remote
-// signer was never used.
+// unusedKeys returns the keys that must be inactive on the chain after a restore: quarantined keys that have a validator and
+// that no pod holds as a keystore. It returns nil if the remote signer was never used.
 func unusedKeys(view *fsm.View) (list []*fsmpb.Key) {
 	remote := false
 	for k := range view.Keys(nil) {
@@ -121,7 +122,7 @@ func unusedKeys(view *fsm.View) (list []*fsmpb.Key) {
 			continue
 		}
 		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
-			continue // The key may run at its old place, and the restore's confirmation does not free it.
+			continue // An imported key may still run in its previous setup, and confirming the restore does not release it.
 		}
 		if h := k.GetHolder(); h == nil || view.Allocation(h.GetNamespace(), h.GetName()).GetRemote() {
 			list = append(list, k)

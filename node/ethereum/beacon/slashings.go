@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// recordSlashings records the status of the validators that a block has slashed. That pauses their pool if it asks for it. The
-// [Controller] retires their keys once the slashing is finalized.
+// recordSlashings records the status of the validators that a block has slashed. This pauses their pool if the pool is set to
+// pause after a slashing. The [Controller] retires their keys once the slashing is finalized.
 func (w *Watcher) recordSlashings(ctx context.Context, c *client, s Session) error {
 	for batch := range slices.Chunk(w.slashed, c.cfg.Batch) {
 		found, err := c.validatorsOf(ctx, batch)

@@ -41,7 +41,8 @@ func (c Counts) Plus(d Counts) Counts {
 	return c
 }
 
-// Holder has no pod for shared keys, and for those that no pod held for the whole epoch.
+// Holder is the pool and pod to which a key's duties are attributed. Namespace and Pod are empty for the keys of a shared pool,
+// and for keys that no pod held for the whole epoch.
 type Holder struct {
 	Pool      string `json:"pool"`
 	Namespace string `json:"namespace,omitempty"`
@@ -53,14 +54,15 @@ type Group struct {
 	Holder
 	Counts
 
-	// Failing counts the keys that missed this epoch and the one before, or all keys if too many missed it for chance. It leaves
-	// out keys that missed it because of a pause, a restore or an outage of the cluster.
+	// Failing counts the keys that missed their attestation in both this epoch and the previous one. One miss is enough if the
+	// pod attested with no key and chance cannot explain that. Misses due to a pause, a restore or a cluster outage do not
+	// count.
 	Failing int64 `json:"failing,omitempty"`
-	// FailingSync counts the keys that missed most of their sync messages, with the same exceptions.
+	// FailingSync counts the keys that missed most of their sync messages, apart from pauses, restores and outages.
 	FailingSync int64 `json:"failingSync,omitempty"`
 	// Why is the most frequent reason for missed attestations.
 	Why string `json:"why,omitempty"`
-	// Stopped is true for a pool of which no key attested, although several had done so before and were free to.
+	// Stopped is true if none of a pool's keys attested, although several have attested before and were allowed to sign.
 	Stopped bool `json:"stopped,omitempty"`
 }
 
@@ -68,13 +70,13 @@ type Group struct {
 type KeyDuties struct {
 	Counts
 
-	// Epoch is the last one that was read, and MissedInRow counts back from it.
+	// Epoch is the last epoch that was read. MissedInRow counts the consecutive missed attestations up to that epoch.
 	Epoch       uint64
 	MissedInRow int64
 	Why         string
 	// NextProposal is zero if none is known.
 	NextProposal time.Time
-	// since identifies the allocation, because another pod does not inherit MissedInRow.
+	// since is when the key was assigned to its pod, in Unix milliseconds. MissedInRow restarts when that changes.
 	since int64
 }
 
@@ -91,7 +93,7 @@ type Proposal struct {
 	OwedTo string `json:"owedTo,omitempty"`
 }
 
-// Hour sums up the epochs that began in it.
+// Hour sums up the duties of the epochs that began within one hour.
 type Hour struct {
 	Counts
 
@@ -99,7 +101,7 @@ type Hour struct {
 	// Epochs counts the epochs that were read, and First is the start of the first one. Version 9b7ab5f5 sets neither.
 	Epochs int       `json:"epochs,omitempty"`
 	First  time.Time `json:"first,omitzero"`
-	// Pools has the pools that first had duties in the hour. Version 9b7ab5f5 does not set it.
+	// Pools has the counts of the first maxPoolsOfHour pools that had duties in the hour. Version 9b7ab5f5 does not set it.
 	Pools map[string]PoolHour `json:"pools,omitempty"`
 }
 
@@ -110,7 +112,7 @@ type PoolHour struct {
 }
 
 func (h *Hour) add(pools []Group) {
-	// Earlier summaries share the map.
+	// Copy the map before changing it, because summaries that are already published share it.
 	byPool := make(map[string]PoolHour, len(h.Pools))
 	maps.Copy(byPool, h.Pools)
 	for _, p := range pools {
@@ -133,19 +135,20 @@ type Span struct {
 
 func (s Span) overlaps(other Span) bool { return s.From.Before(other.To) && other.From.Before(s.To) }
 
-// Summary is what the chain saw, in bounded size. Members of different versions exchange it.
+// Summary reports the duties of the cluster's validators as the chain recorded them. Its size is bounded. Members of different
+// versions exchange it.
 type Summary struct {
 	// At is the time of the last change.
 	At time.Time `json:"at"`
-	// Epoch is the last one that was read, or 0 if none was. Pools, Pods and Elsewhere are about it.
+	// Epoch is the last epoch that was read, or 0 if none was. Pools, Pods and Elsewhere describe that epoch.
 	Epoch uint64    `json:"epoch"`
 	Began time.Time `json:"began,omitzero"`
 	Ended time.Time `json:"ended,omitzero"`
 	Pools []Group   `json:"pools,omitempty"`
-	// Pods has the worst first.
+	// Pods is sorted so that the pods with the most failing keys come first.
 	Pods []Group `json:"pods,omitempty"`
-	// ElsewhereByPool counts the keys that signed outside the cluster, for each pool in which they were too many to be paused.
-	// Elsewhere is their sum, which is all that members of older versions report and read.
+	// ElsewhereByPool counts the keys that signed outside the cluster but were not paused, because their pool had too many such
+	// keys. Elsewhere is the total over all pools. Members of older versions know only Elsewhere.
 	ElsewhereByPool map[string]int `json:"elsewhereByPool,omitempty"`
 	Elsewhere       int            `json:"elsewhere,omitempty"`
 	// Hours, Missed and Mispaid cover a day, and have the oldest first.
@@ -155,11 +158,11 @@ type Summary struct {
 	Upcoming []Proposal `json:"upcoming,omitempty"`
 	// Outages has the last periods in which the cluster had no leader.
 	Outages []Span `json:"outages,omitempty"`
-	// Problem is why the last attempt failed although a beacon node was usable.
+	// Problem is why the last attempt to read duties failed although a beacon node was usable.
 	Problem string `json:"problem,omitempty"`
 }
 
-// IsNewerThan reports whether the summary is the one that a leader should continue.
+// IsNewerThan reports whether s is more recent than other. A new leader continues the most recent summary.
 func (s *Summary) IsNewerThan(other *Summary) bool {
 	return s.Epoch > other.Epoch || s.Epoch == other.Epoch && s.At.After(other.At)
 }

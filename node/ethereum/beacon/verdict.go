@@ -16,8 +16,8 @@ type Request struct {
 
 	// Included is the time of the transaction's block.
 	Included time.Time
-	// Passed is a block time. The system contract passed the request on to the beacon chain in that block or an earlier one.
-	// Passed is zero while the request may still be in the contract's queue.
+	// Passed is the time of a block by which the system contract had passed the request on to the beacon chain. It is zero while
+	// the request may still be in the contract's queue.
 	Passed time.Time
 }
 

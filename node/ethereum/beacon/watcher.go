@@ -17,7 +17,7 @@ import (
 )
 
 // Watcher is a controller that follows the blocks of the canonical chain, and finds in them what the cluster's validators did.
-// Duties stay in its memory. Only slashings, and findings about keys that may run elsewhere, are proposed.
+// It keeps duties in memory. It replicates only slashings, and findings about keys that may run outside the cluster.
 //
 // Once in each slot it moves its [window] to the head. Then it does what has become possible:
 //
@@ -33,7 +33,7 @@ type Watcher struct {
 	log     *slog.Logger
 	metrics *dutyMetrics
 	summary atomic.Pointer[Summary]
-	// keys is by validator index. It is nil outside a session, and so is sinceRestore.
+	// keys has the duties by validator index. Both keys and sinceRestore are nil while this node is not the leader.
 	keys         atomic.Pointer[map[uint64]KeyDuties]
 	sinceRestore atomic.Pointer[restoreEvidence]
 	unsigned     unsignedNotes
@@ -41,7 +41,7 @@ type Watcher struct {
 	progress
 }
 
-// progress lasts for one leadership session.
+// progress is the watcher's working state, which is reset for each leadership session.
 type progress struct {
 	chain *window
 	// trusted is the beacon node that has passed [client.checkNode] in the epoch trustedIn.
@@ -53,18 +53,19 @@ type progress struct {
 	// next is the oldest epoch that is not judged yet, and attempts counts the failures since the last epoch without any.
 	next     uint64
 	attempts int
-	// counted is the last epoch that is in the totals, also if an earlier leader has counted it.
+	// counted is the last epoch that was added to the summary's totals, by this leader or an earlier one.
 	counted uint64
-	// checked and planned are the epochs in which the quarantines were last checked, and the proposers last read.
+	// checked is the epoch of the last quarantine check. planned is the epoch in which the proposers were last read.
 	checked, planned uint64
-	// quiet has the last epoch without activity of each key that waits for the chain.
+	// quiet has, for each quarantined key that must be seen inactive on the chain, the last epoch without activity.
 	quiet map[proofOf]uint64
 	// slashed has the keys whose slashing is in a block, but not yet in the state.
 	slashed []*fsmpb.Key
 	pauses  pauseHistory
 }
 
-// NewWatcher needs the chain's clock. An error either wraps ErrConfig or comes from registering the metrics.
+// NewWatcher returns a Watcher for a chain with the given genesis time and slot timing. An error either wraps ErrConfig or comes
+// from registering the metrics.
 func NewWatcher(cfg Config, genesis time.Time, slot time.Duration, slotsPerEpoch uint64) (*Watcher, error) {
 	n, err := newNodes(cfg)
 	if err != nil {
@@ -80,7 +81,8 @@ func NewWatcher(cfg Config, genesis time.Time, slot time.Duration, slotsPerEpoch
 func (w *Watcher) Run(ctx context.Context, s Session, earlier *Summary, withoutLeader Span) error {
 	w.begin(earlier, withoutLeader, time.Now())
 	defer w.end()
-	// Notes must be taken on time, however long a beacon node takes.
+	// Record the unsigned attestations at the end of each epoch. A separate goroutine keeps a slow beacon node from delaying
+	// that.
 	var noting sync.WaitGroup
 	defer noting.Wait()
 	noting.Go(func() {
@@ -94,7 +96,7 @@ func (w *Watcher) Run(ctx context.Context, s Session, earlier *Summary, withoutL
 	})
 	for {
 		w.step(ctx, s, time.Now())
-		// By the middle of a slot, its block has almost always arrived.
+		// Sleep until the next midpoint of a slot. By then, the slot's block has almost always arrived.
 		half := w.clock.slot / 2
 		next := w.clock.timeOf(w.clock.slotAt(time.Now().Add(half))).Add(half)
 		if sleep.For(ctx, time.Until(next)) != nil {
@@ -113,7 +115,7 @@ func (w *Watcher) begin(earlier *Summary, withoutLeader Span, now time.Time) {
 		stopped = withoutLeader.From
 		w.update(func(s *Summary) { s.addOutage(withoutLeader) })
 	}
-	// The first epoch is one that was judged before, because a key fails only if it misses two in a row.
+	// Start with an epoch that was already judged, because a key counts as failing only after two missed epochs in a row.
 	w.next = max(w.clock.epochAt(stopped), inclusionEpochs+1) - inclusionEpochs - 1
 	if s := w.Summary(); s != nil && s.Epoch > 0 {
 		w.counted = s.Epoch
@@ -145,7 +147,7 @@ func (w *Watcher) step(ctx context.Context, s Session, now time.Time) {
 		}
 		return w.read(ctx, c, s, head)
 	})
-	if !reached { // [Controller.Watch] reports a beacon node that cannot be used at all.
+	if !reached { // Drop the error, because [Controller.Watch] already reports unusable beacon nodes.
 		err = nil
 	}
 	if ctx.Err() == nil {
@@ -222,14 +224,14 @@ func (w *Watcher) follow(ctx context.Context, c *client, view *fsm.View, to head
 	return err
 }
 
-// plan reads who has which duty in the present epoch, because not every beacon node says that later. It publishes the proposals
-// of this epoch and the next.
+// plan reads and caches the committees and proposers of the present epoch, because not every beacon node serves them later. It
+// publishes the cluster's block proposals for this epoch and the next.
 func (w *Watcher) plan(ctx context.Context, c *client, view *fsm.View, epoch uint64) error {
 	_, committeesErr := w.chain.committeesOf(ctx, c, epoch)
 	_, syncErr := w.chain.syncCommitteeOf(ctx, c, epoch)
 	present, proposersErr := w.chain.proposersOf(ctx, c, epoch)
 	if proposersErr == nil && w.planned < epoch {
-		next, _ := c.proposers(ctx, epoch+1) // Before Fulu, a beacon node need not know these.
+		next, _ := c.proposers(ctx, epoch+1) // Ignore errors: before Fulu, the next epoch's proposers may be unknown.
 		var upcoming []Proposal
 		for _, d := range slices.Concat(present, next) {
 			if k := view.Key(w.ours[uint64(d.Index)].GetPubkey()); k != nil && len(upcoming) < maxProposals {
@@ -255,7 +257,8 @@ func (w *Watcher) noteProblem(err error) {
 	})
 }
 
-// update publishes a changed copy of the summary. The function must replace lists instead of changing them.
+// update applies change to a shallow copy of the summary, and publishes the copy. So change must replace slices instead of
+// modifying them.
 func (w *Watcher) update(change func(*Summary)) {
 	next := Summary{}
 	if last := w.summary.Load(); last != nil {
@@ -282,7 +285,8 @@ func (w *Watcher) Key(index uint64) (d KeyDuties, known bool) {
 	return d, known
 }
 
-// inUse returns the keys with a validator by its index, except those that are retired or have not moved in yet.
+// inUse returns the keys that have a validator, by validator index. It omits retired keys, and keys that have been in quarantine
+// since their import.
 func inUse(view *fsm.View) map[uint64]*fsmpb.Key {
 	keys := make(map[uint64]*fsmpb.Key)
 	for k := range view.Keys(nil) {

@@ -23,7 +23,8 @@ type window struct {
 	syncPeriod     uint64
 }
 
-// epochFacts has what blocks do not say about an epoch. Committees and proposers are nil until they are read.
+// epochFacts has the data about an epoch that is not in its canonical blocks. Committees and proposers are nil until they are
+// read.
 type epochFacts struct {
 	committees    *committees
 	proposers     []proposerDuty
@@ -55,9 +56,9 @@ func (w *window) lengthUpTo(root bytes32) int {
 	return 1 + slices.IndexFunc(w.blocks, func(b *block) bool { return b.root == root })
 }
 
-// moveTo makes the block with this root the tip, and returns the blocks that are new. It follows the parent roots back to a known
-// block. If it first reaches the start of the epoch from, or a block that the beacon node lacks, the window begins again there.
-// After an error the window is unchanged.
+// moveTo makes the block with this root the tip, and returns the added blocks. It fetches ancestors until it reaches a block in
+// the window. It stops early at a block that the beacon node lacks, or at the start of the epoch given by the argument from. The
+// fetched blocks then replace the whole window. After an error the window is unchanged.
 func (w *window) moveTo(ctx context.Context, c *client, root bytes32, from uint64) (added []*block, err error) {
 	kept := w.lengthUpTo(root)
 	for kept == 0 {
@@ -87,7 +88,8 @@ func (w *window) moveTo(ctx context.Context, c *client, root bytes32, from uint6
 	return added, nil
 }
 
-// dropAfter keeps only this number of blocks.
+// dropAfter truncates the window after a reorg. The argument kept is how many of the oldest blocks remain. The votes and
+// proposers of the dropped blocks are remembered.
 func (w *window) dropAfter(kept int) {
 	if kept == len(w.blocks) {
 		return
@@ -102,7 +104,8 @@ func (w *window) dropAfter(kept int) {
 	} else {
 		clear(w.syncCommittees)
 	}
-	// Blocks decide the proposers of the next epoch at the earliest, and the committees of the one after it.
+	// Forget the duties that the reorg may have changed. A block in epoch N affects proposers from epoch N+1 on, and committees
+	// from N+2 on.
 	for epoch, facts := range w.epochs {
 		if epoch > forkEpoch {
 			facts.proposers = nil
@@ -116,7 +119,7 @@ func (w *window) dropAfter(kept int) {
 func (w *window) rememberDropped(b *block) {
 	for _, a := range b.attestations {
 		if facts := w.epochs[uint64(a.Data.Slot)/w.perEpoch]; facts != nil && facts.committees != nil {
-			_ = facts.committees.addVoters(&facts.droppedVoters, a) // Bits that do not fit are no evidence.
+			_ = facts.committees.addVoters(&facts.droppedVoters, a) // Skip an attestation that does not fit the committees.
 		}
 	}
 	facts := w.facts(b.slot / w.perEpoch)
@@ -149,7 +152,7 @@ func (w *window) committeesOf(ctx context.Context, c *client, epoch uint64) (*co
 	if err != nil {
 		return nil, err
 	}
-	// The answer does not say which chain it is from.
+	// Check that the window's tip is still canonical, because the response does not say which fork the committees belong to.
 	h, exists, err := c.headerAt(ctx, w.tip().slot)
 	if err != nil {
 		return nil, err
@@ -198,7 +201,7 @@ type votes struct {
 	epoch      uint64
 	committees *committees
 	included   bits
-	// voted also has the votes that a reorg has dropped, and active adds the proposers of all blocks.
+	// voted is included plus the voters in blocks that a reorg has dropped. active is voted plus the proposers of all blocks.
 	voted, active bits
 	// whole is true if the window reaches back to the start of the epoch.
 	whole bool
@@ -233,8 +236,9 @@ func (w *window) votesOf(ctx context.Context, c *client, epoch uint64) (*votes, 
 	return v, nil
 }
 
-// checkConclusive returns an error unless a missing vote shows that its validator did not run. A chain with few votes may be a
-// minority's fork, while the validator votes on another one.
+// checkConclusive checks that a missing vote in this epoch proves that the validator was not running. That requires all blocks
+// of the epoch, and the votes of at least half of the validators. A chain with fewer votes may be a minority fork, and the
+// validator may be voting on another fork.
 func (v *votes) checkConclusive() error {
 	if !v.whole {
 		return fmt.Errorf("the beacon node has not served all blocks of epoch %d", v.epoch)

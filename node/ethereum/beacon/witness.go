@@ -13,7 +13,7 @@ import (
 // pollInterval is the time between two requests to a beacon node that does not have the slot's block yet.
 const pollInterval = 50 * time.Millisecond
 
-// witness is a beacon node that a [Confirmer] asks. The confirmer's lock protects all fields below questions.
+// witness is a beacon node that a [Confirmer] queries. Confirmer.mu protects all fields except client, name and questions.
 type witness struct {
 	client    *client
 	name      string
@@ -42,7 +42,7 @@ type question struct {
 	due  time.Time
 }
 
-// awaitsBlock reports whether the node responds, but must not be asked for its vote yet.
+// awaitsBlock reports whether the beacon node responds but still lacks the slot's block, so it is too early to ask for its vote.
 func (w *witness) awaitsBlock() bool {
 	return w.asking && !w.silent && time.Since(w.lackedBlockAt) < maxWait
 }
@@ -66,7 +66,8 @@ func (c *Confirmer) askAll(now time.Time) {
 	}
 }
 
-// giveUpWaiting marks the beacon nodes that have let a vote wait in vain.
+// giveUpWaiting marks as silent the beacon nodes that have not answered within maxWait, so that later votes do not wait for
+// them.
 func (c *Confirmer) giveUpWaiting() {
 	c.change(func() {
 		for _, w := range c.witnesses {
@@ -86,7 +87,7 @@ func (c *Confirmer) change(do func()) {
 	c.changed = make(chan struct{})
 }
 
-// serve asks one beacon node its questions until the context ends.
+// serve sends the queued questions to one beacon node and records the answers, until the context ends.
 func (c *Confirmer) serve(ctx context.Context, w *witness) {
 	for {
 		select {
@@ -102,8 +103,9 @@ func (c *Confirmer) serve(ctx context.Context, w *witness) {
 	}
 }
 
-// ask waits until the beacon node has the slot's block, or attestations are due. Prysm keeps its first answer of a slot for all
-// its clients, so an earlier question would make them vote for an old head.
+// ask returns what the beacon node would vote for in the slot. It first waits until the node has the slot's block, or until
+// attestations are due. Asking earlier would make validators vote for an old head, because Prysm caches its first answer of a
+// slot for all its clients.
 func (c *Confirmer) ask(ctx context.Context, w *witness, q question) (*Vote, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.clock.slot*2/3)
 	defer cancel()
@@ -122,11 +124,11 @@ func (c *Confirmer) ask(ctx context.Context, w *witness, q question) (*Vote, err
 	}
 }
 
-// record ends the open question.
+// record stores the beacon node's answer or error, and closes the open question.
 func (w *witness) record(vote *Vote, err error) {
 	w.asking = false
 	w.failure = err
-	// A node whose execution client is offline has no opinion about the chain.
+	// A node whose execution client is offline counts as silent rather than syncing, so that it is not taken to dispute a vote.
 	w.syncing = errors.Is(err, errSyncing) && !errors.Is(err, errExecutionOffline)
 	w.silent = err != nil && !w.syncing
 	if !w.silent {

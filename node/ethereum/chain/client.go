@@ -67,7 +67,7 @@ func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 	return nil
 }
 
-// batch works like Batch, but returns a plain error that does not mention the client.
+// batch sends the calls in HTTP requests of at most batchCalls calls each. Its error does not name the client.
 func (c *Client) batch(ctx context.Context, calls []rpc.BatchElem) error {
 	for chunk := range slices.Chunk(calls, batchCalls) {
 		if err := c.request(ctx, chunk); err != nil {
@@ -155,7 +155,7 @@ func (l *Logs) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// GetBlock reads a block by number or tag. *result stays nil if there is none.
+// GetBlock builds the call that reads a block by number or tag. *result stays nil if there is no such block.
 func GetBlock(number any, result **Block) rpc.BatchElem {
 	if n, ok := number.(uint64); ok {
 		number = hexutil.Uint64(n)
@@ -163,12 +163,13 @@ func GetBlock(number any, result **Block) rpc.BatchElem {
 	return rpc.BatchElem{Method: "eth_getBlockByNumber", Args: []any{number, false}, Result: result}
 }
 
-// GetReceipt reads a transaction's receipt. *result stays nil if there is none.
+// GetReceipt builds the call that reads a transaction's receipt. *result stays nil if there is no receipt.
 func GetReceipt(tx common.Hash, result **Receipt) rpc.BatchElem {
 	return rpc.BatchElem{Method: "eth_getTransactionReceipt", Args: []any{tx}, Result: result}
 }
 
-// GetNonce reads how many transactions an account had sent as of a block. at is the block's number or tag.
+// GetNonce builds the call that reads how many transactions an account had sent as of a block. The argument at is the block's
+// number or tag.
 func GetNonce(account common.Address, at any, result *hexutil.Uint64) rpc.BatchElem {
 	if n, ok := at.(uint64); ok {
 		at = hexutil.Uint64(n)
@@ -176,7 +177,7 @@ func GetNonce(account common.Address, at any, result *hexutil.Uint64) rpc.BatchE
 	return rpc.BatchElem{Method: "eth_getTransactionCount", Args: []any{account, at}, Result: result}
 }
 
-// SendTransaction submits a signed transaction.
+// SendTransaction builds the call that submits a signed transaction.
 func SendTransaction(raw []byte) rpc.BatchElem {
 	return rpc.BatchElem{Method: "eth_sendRawTransaction", Args: []any{hexutil.Bytes(raw)}, Result: new(common.Hash)}
 }

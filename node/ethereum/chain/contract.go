@@ -95,8 +95,7 @@ func ParseDepositEvent(log *types.Log, contract common.Address) (DepositEvent, e
 	}, nil
 }
 
-// CountDeposits reads the number of deposits up to and including a block. DepositCount decodes the
-// result.
+// CountDeposits builds the call that reads the number of deposits up to and including a block. DepositCount decodes the result.
 func CountDeposits(contract common.Address, at any, result *hexutil.Bytes) rpc.BatchElem {
 	if n, ok := at.(uint64); ok {
 		at = hexutil.Uint64(n)

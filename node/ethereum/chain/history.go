@@ -131,8 +131,7 @@ func (c *Client) MissingBlock(number uint64) *waiting.Reason {
 		c.URL, number)
 }
 
-// signedAfter returns the highest final block that was recorded with a transaction of an open deposit. Each transaction
-// records the block that was final when it was signed.
+// signedAfter returns the highest block number that was final when any transaction of an open deposit was signed.
 func signedAfter(view *fsm.View, chainID uint64) (number uint64) {
 	for d := range OpenDeposits(view) {
 		if d.GetChainId() == chainID {

@@ -24,8 +24,8 @@ func IsPruned(err error) bool {
 // MayBePruned reports whether the block is so old that a healthy client may have dropped it.
 func (s Status) MayBePruned(number uint64) bool { return number+keptBlocks < uint64(s.Head.Number) }
 
-// AllButPruned works like All, but tolerates calls that fail because the client has dropped the block. The results of those
-// calls stay unset.
+// AllButPruned makes the calls, and fails if a call fails for any reason other than a pruned block. The results for pruned
+// blocks stay unset.
 func (c *Client) AllButPruned(ctx context.Context, calls ...rpc.BatchElem) error {
 	if err := c.Batch(ctx, calls); err != nil {
 		return err

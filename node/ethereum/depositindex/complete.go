@@ -95,9 +95,9 @@ func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting
 	return &waiting.Reason{Code: waiting.EventsIncomplete, Detail: text}
 }
 
-// recordGap records that an event is missing. It normally returns w, and the next update repeats the request. But the event
-// may also be in blocks that are already indexed. So if a second client reports the gap, or readAgainAfter has passed,
-// recordGap drops the checkpoints since the previous event and returns nil. Those blocks are then read again.
+// recordGap records that an event is missing. It normally returns w, and the next update repeats the request. But the event may
+// be in blocks that are already indexed. To have those blocks read again, recordGap drops the checkpoints since the previous
+// event and returns nil. It does that when a second client reports the gap, or after readAgainAfter.
 func (x *Index) recordGap(client string, w *waiting.Reason) error {
 	now := x.cfg.Now()
 	first := x.gap == nil

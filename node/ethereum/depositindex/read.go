@@ -124,7 +124,7 @@ func (x *Index) ask(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	}
 	calls = append(calls, chain.GetBlock(q.to, &q.after))
 	if err := c.Batch(ctx, calls); err != nil {
-		x.shorten(c.URL, q) // The response may have been too large.
+		x.shorten(c.URL, q) // Request fewer blocks next time, because the response may have been too large.
 		return err
 	}
 	for i, call := range calls {

@@ -56,8 +56,8 @@ func (x *Index) newestBelow(head uint64) *checkpoint {
 	return nil
 }
 
-// dropAfter drops the checkpoints that are newer than the checkpoint last. It drops last as well if a reorg has replaced its
-// block. It returns true if there was nothing to drop.
+// dropAfter drops all checkpoints after the given one. It also drops the given checkpoint if a reorg has replaced its block. It
+// returns true if there was nothing to drop.
 func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, url string, e chain.Status) (done bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -94,10 +94,10 @@ func (x *Index) keepCheckpoints(kept int) error {
 	}, func() { x.read = x.read[:kept:kept] })
 }
 
-// handleOtherChain is called when the client's chain lacks a block that the index has recorded as final. The replicated
-// state decides whether the index or the client is wrong. The index is wrong if the state confirms a final block of the
-// client's chain at the same height or above, or if the state has no record of the chain. All blocks are then read again.
-// Otherwise the chain was reset, and handleOtherChain returns a reason to wait.
+// handleOtherChain decides whether the index or the execution client is wrong when the client lacks a block that the index has
+// as final. The index is wrong if the replicated state has no record of the chain, or confirms one of the client's final blocks
+// at that height or above. All blocks are then read again. Otherwise the client's chain was reset, and the result is a reason to
+// wait.
 func (x *Index) handleOtherChain(
 	c *chain.Client, version uint64, known checkpoint, now *chain.Block, e chain.Status, h chain.History,
 ) error {

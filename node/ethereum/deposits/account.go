@@ -89,8 +89,8 @@ func (p *pass) checkNonces() *waiting.Reason {
 			"or set an account that only Keysteward uses (--funding-keystore)",
 			address, p.chain.pending-1, next)
 	}
-	// If the state has allocated a nonce that the chain has not used, the transaction with that nonce cannot be final. If the
-	// state has no such unfinished transaction, the chain has lost a final one.
+	// Check that every nonce that is allocated but unused on the chain belongs to an unfinished transaction. Otherwise the state
+	// has that transaction as final, and the chain has lost it.
 	open := make(map[uint64]bool)
 	for _, d := range openTransactions(p.view) {
 		if p.ours(d) {

@@ -68,9 +68,8 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 	return keys, nil
 }
 
-// checkTerms returns a reason to wait if this leader's flags forbid the withdrawal address or the amount that a pool has set
-// for the key. The flags override the pool's settings, so that an admin's credential alone cannot redirect the funding
-// account's ETH.
+// checkTerms checks the withdrawal address and amount that the key's pool has set. It returns a reason to wait if this leader's
+// flags forbid either. The flags take precedence, so that an admin's credential alone cannot redirect the funding account's ETH.
 func (p *pass) checkTerms(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
 	t := view.TermsOf(k)
 	switch {

@@ -53,7 +53,7 @@ type Controller struct {
 	thirdParty     thirdPartySearch
 	// importsChecked is the block that was final when checkImports last completed.
 	importsChecked uint64
-	// waivedFrom throttles checkImports: keys whose deposit check was waived are not looked up again until this block is final.
+	// waivedFrom is the block that must be final before checkImports again looks up keys whose deposit check was waived.
 	waivedFrom uint64
 	// offersChecked lets checkOffered skip its lookup if nothing has changed. It has two values from the last lookup: the
 	// number of the final block, and the number of keys that were waiting for an external payer's deposit.
@@ -224,11 +224,12 @@ func (p *pass) steps() []func(context.Context) error {
 	}
 }
 
-// failuresToReport is the number of consecutive failures before the status shows them. One or
-// two are normal when a session ends or proposals conflict.
+// failuresToReport is how many passes must fail in a row before the deposit status shows the error. One or two failures are
+// normal when a leadership session ends or proposals conflict.
 const failuresToReport = 3
 
-// reportFailure ends a pass with an error that is not a reason to wait.
+// reportFailure handles an unexpected error that ends a pass. It records the error in the deposit status once failuresToReport
+// passes have failed in a row.
 func (p *pass) reportFailure(ctx context.Context, err error) error {
 	if ctx.Err() != nil || p.failures < failuresToReport-1 {
 		return err

@@ -47,7 +47,8 @@ func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
 	return feesOf(w, maxWei), nil
 }
 
-// feesOf returns the same fees as feesNow, but does not check that maxWei is high enough.
+// feesOf returns the fees for a new transaction. The fee cap is twice the base fee plus the tip, but at most maxWei, even if
+// that is too low for inclusion.
 func feesOf(w chainView, maxWei uint64) fees {
 	tip := maxBig(w.tip, big.NewInt(minTip))
 	capWei := new(big.Int).Lsh(w.Head.BaseFee.ToInt(), 1)

@@ -91,7 +91,7 @@ func (p *pass) depositsOf(ctx context.Context, at depositindex.Place) (chain.Log
 	return logs, nil
 }
 
-// getDeposits reads the DepositEvents of a block.
+// getDeposits builds the call that reads the DepositEvents of a block into logs.
 func (p *pass) getDeposits(block common.Hash, logs *chain.Logs) rpc.BatchElem {
 	filter := map[string]any{
 		"blockHash": block, "address": common.Address(p.cfg.Network.DepositContract), "topics": []common.Hash{chain.DepositTopic},

@@ -23,7 +23,7 @@ const (
 // missingKeys returns how many keys to generate for requests and as spare keys.
 func missingKeys(view *fsm.View) int { return view.Shortfall() + view.SpareShortfall() }
 
-// setSpareKeys records this leader's number of spare keys in the state.
+// setSpareKeys records in the replicated state how many spare keys this leader is configured to keep.
 func (p *pass) setSpareKeys(ctx context.Context) error {
 	want := uint32(p.cfg.SpareKeys) //nolint:gosec // checked against fsm.MaxSpareKeys
 	if p.cfg.Off || !p.cfg.Configured() {

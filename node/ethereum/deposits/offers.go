@@ -12,9 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// offerGap ends the search for offered keys (keys whose deposits an external party is asked to pay). The search stops after
-// this many consecutive key indexes without a deposit. The gap is larger than a batch of offered keys, because a whole batch
-// may be unpaid.
+// offerGap is how many consecutive key indexes without a deposit end the search for offered keys. A key is offered when an
+// external party is asked to pay its deposit. The gap is larger than one batch of offered keys, because a whole batch may be
+// unpaid.
 const offerGap = fsm.MaxOffer + 240
 
 // watchOffers tracks the deposits for offered keys, which an external party pays instead of the funding account. If this
@@ -142,9 +142,9 @@ func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found
 	return found, notFinal, nil
 }
 
-// stakeInState returns the stake of a validator that was found in the beacon state. The beacon state has only the current
-// withdrawal credentials, and the owner may have changed them since the deposit, for example to compounding. If the current
-// credentials could result from such a change, the stake gets the original ones that the payer was asked to use.
+// stakeInState returns the stake of a validator that was found in the beacon state. That state has only the current withdrawal
+// credentials, which the owner may have changed since the deposit, for example to compounding. So the result has the credentials
+// that the payer was asked to use, provided that these could have been changed into the current ones.
 func (p *pass) stakeInState(e depositindex.Event) *fsmpb.Stake {
 	view := p.session.View()
 	if t := view.TermsOf(view.Key(e.Key[:])); t != nil && validator.Credentials(t.GetCredentials()).CanBecome(e.Credentials) {

@@ -170,10 +170,10 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 	return p.neverIncluded(ctx, c.deposit)
 }
 
-// neverIncluded is called when another transaction seems to have used the deposit's nonce. It reports whether the key's
-// DepositEvents confirm that the deposit is lost. An event from one of the deposit's own transactions shows that it is not
-// lost, unless a reorg has replaced the event's block. An event from a third party delays the decision until its block is
-// final; retireForeign then retires the key.
+// neverIncluded checks the key's DepositEvents to confirm that a deposit is lost, after another transaction seems to have used
+// its nonce. It ignores events in blocks that a reorg has replaced. An event from one of the deposit's own transactions shows
+// that the deposit is not lost. A third party's event delays the decision until its block is final; retireForeign then retires
+// the key.
 func (p *pass) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *waiting.Reason, error) {
 	seen, err := p.index.Seen(validator.PublicKey(d.GetPubkey()))
 	if err != nil {

@@ -41,7 +41,8 @@ type nonces struct {
 // signed.
 func (p *pass) recoverNonces(ctx context.Context) error {
 	if p.view.RestoreOpen() {
-		p.thirdParty = thirdPartySearch{} // An apparent third-party deposit may be one that this cluster made after the backup.
+		// Forget the third-party deposits found so far, because this cluster may have made them itself after the backup.
+		p.thirdParty = thirdPartySearch{}
 	}
 	var list []*nonces
 	var calls []rpc.BatchElem
@@ -116,8 +117,8 @@ func (p *pass) reportUnconfirmed(context.Context) error {
 	return nil
 }
 
-// dropLossClaims removes the claims that a deposit is lost while a restore is open. A deposit may only appear lost because
-// the backup lacks what the cluster did afterwards.
+// dropLossClaims ensures that, during an open restore, no deposit is declared lost: it removes such claims from the list. A
+// deposit can seem lost merely because the backup lacks the cluster's later actions.
 func (p *pass) dropLossClaims(claims []claim) []claim {
 	if !p.view.RestoreOpen() {
 		return claims

@@ -17,7 +17,7 @@ import (
 func (p *pass) retireForeign(ctx context.Context) error {
 	view := p.session.View()
 	if !p.searched(view, p.chain.Genesis) {
-		return nil // Until searchSeed is done, an unknown deposit may come from an earlier use of this seed.
+		return nil // Wait for searchSeed, because an unknown deposit may come from an earlier use of this seed.
 	}
 	earlier, err := p.earlierDeposits(ctx, view)
 	if err != nil {
@@ -70,7 +70,8 @@ func (p *pass) finalDeposit(ctx context.Context, key validator.PublicKey) (*depo
 		return nil, err
 	}
 	for _, at := range events {
-		p.thirdParty.recheck(key) // The key may have been generated after the event was indexed.
+		// Have findThirdParty look up this key, which may have been generated after the event was indexed.
+		p.thirdParty.recheck(key)
 		if !p.chain.IsFinal(at.BlockNumber) {
 			continue
 		}

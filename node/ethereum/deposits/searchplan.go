@@ -49,8 +49,8 @@ func searchPlan(meta *fsmpb.Meta, holes []indexRange, found uint64, wide bool) [
 	end := max(found+gapLimit, meta.GetNextIndex())
 	r := meta.GetRestore()
 	if r.GetOpen() {
-		// The same backup may have been restored before, into a cluster that is now lost too. That cluster would have generated
-		// keys starting at the same index as this one.
+		// Search one chunk further. Another cluster, now also lost, may have been restored from the same backup, and would have
+		// generated keys from the same index on.
 		end = max(end, meta.GetNextIndex()+generateChunk)
 	}
 	// A restore skips the key indexes that the old cluster may have used after the backup. The old cluster used them in order,
@@ -83,9 +83,8 @@ func earlierRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	return ranges
 }
 
-// holesOf returns long ranges of unused key indexes. It considers only ranges that are followed by an adopted key (one that
-// was found with an existing deposit). The cluster has skipped these ranges, and searching them could delay a restore for
-// days.
+// holesOf returns the long ranges of key indexes that the cluster skipped when it took over a key with an existing deposit at a
+// much higher index. The search leaves out most of each range, because searching it all could delay a restore for days.
 func holesOf(view *fsm.View) (holes []indexRange) {
 	keys := slices.SortedFunc(view.Keys(nil), func(a, b *fsmpb.Key) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
 	next := uint64(0)
@@ -133,7 +132,7 @@ func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
 func (p *pass) hasUnknownDeposits(view *fsm.View) (bool, error) {
 	unknown := p.index.Status().Events
 	if unknown > wideGap || p.index.Anchor() > 0 {
-		return true, nil // There are too many events to count, or the index lacks those before its anchor.
+		return true, nil // Assume unknown deposits if the events are too many to check, or if the index lacks the older ones.
 	}
 	for k := range view.Keys(nil) {
 		events, err := p.index.Seen(validator.PublicKey(k.GetPubkey()))

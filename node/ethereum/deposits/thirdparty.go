@@ -77,7 +77,8 @@ func (p *pass) findThirdParty(ctx context.Context) error {
 	// has that deposit.
 	view := p.session.View()
 	if !p.searched(view, p.chain.Genesis) {
-		p.thirdParty = thirdPartySearch{} // Until searchSeed is done, the events may come from an earlier use of this seed.
+		// Discard the findings and wait for searchSeed, because the events may come from an earlier use of this seed.
+		p.thirdParty = thirdPartySearch{}
 		return nil
 	}
 	s.addIndexed(added, overflow)

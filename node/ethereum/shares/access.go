@@ -21,10 +21,11 @@ const (
 // allowed, the other pods could not sign with the key until that slot.
 const slotsAhead = 2
 
-// ErrAskLeader means that only the leader can decide, once the pod has reported its keys.
+// ErrAskLeader means that the request must be checked by the leader. The leader itself returns it while it is new and the pod
+// has not yet reported its keys.
 var ErrAskLeader = errors.New("the pod has not yet reported its keys to the leader")
 
-// Kind is the kind of a message, as far as shares depend on it.
+// Kind classifies a message to be signed. It distinguishes only the messages that this package treats specially.
 type Kind uint8
 
 // These are the kinds of messages.
@@ -45,9 +46,9 @@ type Request struct {
 	Root [32]byte
 }
 
-// Check decides whether a pod may ask for this signature. It returns nil, an [*fsm.Refusal], or [ErrAskLeader]. Every request of a
-// pod passes it before anything is written to the log. All checks use one state, so a pod that is joining or leaving cannot pass
-// between them. A refusal is outdated if the view is.
+// Check decides whether a pod may ask for this signature. It returns nil, an [*fsm.Refusal], or [ErrAskLeader]. Every request of
+// a pod must pass Check before anything is written to the Raft log. All checks use the same view, so a pod cannot evade one by
+// joining or leaving a pool meanwhile. A stale view can cause a wrong refusal.
 func (s *Shares) Check(view *fsm.View, r *Request) error {
 	if refusal := view.RefuseSigner(r.Pod, r.Key[:]); refusal != nil {
 		return refusal
@@ -65,7 +66,8 @@ func (s *Shares) Check(view *fsm.View, r *Request) error {
 	}
 	m := view.PoolPod(r.Pod)
 	inShare := s.isOrWasInShare(m, r.Key)
-	// A failed pod could win the race for a block, and then not publish it.
+	// Refuse a failed pod's block if another pod can propose. The failed pod could get its block signed first, and not publish
+	// it.
 	doubtful := r.Kind == Block && hasFailed(m)
 	if inShare && !doubtful {
 		return nil
@@ -86,7 +88,7 @@ func (s *Shares) Check(view *fsm.View, r *Request) error {
 	return nil
 }
 
-// checkGiven returns nil if the leader gives the key to the pod, or lately did.
+// checkGiven returns nil if the leader has assigned the key to the pod, or took it away less than graceEpochs ago.
 func (t *tracker) checkGiven(m *fsmpb.PoolPod, key validator.PublicKey) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

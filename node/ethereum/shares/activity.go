@@ -6,8 +6,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// isActive reports whether a key has to attest in every epoch. If no beacon node has reported the key's status, that is assumed
-// once the key has attested.
+// isActive reports whether a key has to attest in every epoch. If no beacon node has reported the key's status, the key counts
+// as active once it has attested.
 func isActive(view *fsm.View, key []byte) bool {
 	if status := view.Key(key).GetValidatorStatus(); status != "" {
 		return strings.HasPrefix(status, "active")
@@ -15,7 +15,7 @@ func isActive(view *fsm.View, key []byte) bool {
 	return attestedSince(view, key, 0)
 }
 
-// mayBeActive is like isActive, but also true for a key about which nothing is known.
+// mayBeActive reports whether the key's validator is active, or its status is unknown.
 func mayBeActive(view *fsm.View, key []byte) bool {
 	status := view.Key(key).GetValidatorStatus()
 	return status == "" || strings.HasPrefix(status, "active")
@@ -24,10 +24,11 @@ func mayBeActive(view *fsm.View, key []byte) bool {
 // isPaused reports whether no pod may attest with the key.
 func isPaused(view *fsm.View, key []byte) bool { return view.RefusePaused(nil, key) != nil }
 
-// canAttest reports whether a pod can show with this key that it works.
+// canAttest reports whether the key is active and not paused, so that a working pod is expected to attest with it.
 func canAttest(view *fsm.View, key []byte) bool { return isActive(view, key) && !isPaused(view, key) }
 
-// attestedSince ignores low watermarks, which have no root.
+// attestedSince reports whether the key has signed an attestation for this epoch or a later one. A low watermark, which has no
+// signing root, does not count.
 func attestedSince(view *fsm.View, key []byte, epoch uint64) bool {
 	a := view.SigningHistory(key).GetAttestation()
 	return len(a.GetSigningRoot()) > 0 && a.GetTarget() >= epoch
@@ -37,7 +38,8 @@ func attestedLately(view *fsm.View, key []byte, present uint64) bool {
 	return attestedSince(view, key, max(present, 1)-1)
 }
 
-// findLendable returns an active key, or nil if there is none. It prefers one that is certain to attest again.
+// findLendable picks an active key that a pod can borrow to prove that it attests. It prefers a key that has attested recently
+// and is not paused. It returns nil if no key is active.
 func findLendable(view *fsm.View, keys [][]byte, present uint64) (found []byte) {
 	for _, key := range keys {
 		if !isActive(view, key) {

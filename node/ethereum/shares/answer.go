@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Share is a PoolShare (openapi.yaml).
+// Share tells a pod which keys and settings its validator client should use. It is PoolShare in openapi.yaml.
 type Share struct {
 	ShareVersion   string                `json:"shareVersion"`
 	Keys           []validator.PublicKey `json:"keys,omitempty"`
@@ -27,7 +27,7 @@ type Share struct {
 	SlotsPerEpoch  int64                 `json:"slotsPerEpoch"`
 }
 
-// answer is the last answer to a pod.
+// answer caches the leader's latest choice of keys for a pod.
 type answer struct {
 	at     time.Time
 	table  *table
@@ -35,15 +35,17 @@ type answer struct {
 
 	keys    []validator.PublicKey
 	version string
-	// covered is true if the pod keeps no key.
+	// covered is true if the pod has no key that it must keep until another pod takes over.
 	covered bool
-	// onlyOwn is true if the pod has and needs no keys but its own.
+	// onlyOwn is true if the pod has only its regular keys: no extra copies for failed pods, no borrowed key and none to hand
+	// over.
 	onlyOwn bool
-	// loadedAt is the version of the pod's keys in which all of these were found.
+	// loadedAt is the pod's loadedVersion at which its client was last found to have all keys of this answer.
 	loadedAt string
 }
 
-// lendable is an active key of a pool, or nil. It is valid for one slot, because finding it can take a scan of all keys.
+// lendable caches the active key that a pool's pods can borrow to prove that they attest. The key is nil if there is none. It is
+// cached for one slot, because finding it can take a scan of all keys.
 type lendable struct {
 	key   []byte
 	at    time.Time
@@ -66,7 +68,7 @@ func (s *Shares) withoutKeys(pool *fsmpb.Pool, reason string) Share {
 	return share
 }
 
-// allocated answers a pod with a fixed number of keys.
+// allocated answers the report of a pod that has a fixed allocation of keys instead of being in a shared pool.
 func (s *Shares) allocated(view *fsm.View, r *Report) (Share, error) {
 	a := view.Allocation(r.Pod.GetNamespace(), r.Pod.GetName())
 	if a.GetPod().GetUid() != r.Pod.GetUid() || !a.GetRemote() || a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD {
@@ -93,7 +95,7 @@ func publicKeys(list [][]byte) []validator.PublicKey {
 	return keys
 }
 
-// versionOf does not depend on the order.
+// versionOf returns a hash that identifies a set of keys, regardless of their order.
 func versionOf(keys []validator.PublicKey) string {
 	sum := uint64(len(keys))
 	for i := range keys {
@@ -115,7 +117,7 @@ func (t *tracker) answer(view *fsm.View, pool *fsmpb.Pool, r *Report) Share {
 	share := t.shareOf(pool)
 	share.LoadedVersion = p.loadedVersion
 	share.ShareVersion = r.ShareVersion
-	// The keys of a pod stay as they are while its client is down, and until a new leader knows them.
+	// Do not change the pod's keys while its client is down, or before the pod has reported them to a new leader.
 	if p.live && !p.inherited {
 		if t.mustDecide(view, table, m, p, now) {
 			p.answer = t.decide(view, table, m, p, now)
@@ -131,7 +133,8 @@ func (t *tracker) answer(view *fsm.View, pool *fsmpb.Pool, r *Report) Share {
 	return share
 }
 
-// mustDecide reports whether the last answer is outdated. Time alone changes it only while keys are handed over or borrowed.
+// mustDecide reports whether the pod's keys must be chosen again. That is the case if the table or the pod's record has changed.
+// While keys are handed over or borrowed, it is also the case once per slot.
 func (t *tracker) mustDecide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod, now time.Time) bool {
 	a := &p.answer
 	if a.table != table || a.member != m {
@@ -143,7 +146,7 @@ func (t *tracker) mustDecide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *
 	return !a.onlyOwn || p.work != fsmpb.PoolPod_WORK_WORKING && t.keyToLend(view, m.GetPool(), table, now) != nil
 }
 
-// decide chooses the keys of a pod, as the package comment lists them.
+// decide chooses the keys that a pod's client should load. See "The keys of a pod" in the package comment.
 func (t *tracker) decide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod, now time.Time) answer {
 	id := idOf(m.GetPod())
 	share := table.shares[id]
@@ -177,7 +180,7 @@ func (t *tracker) decide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod,
 	return a
 }
 
-// keyToLend returns an active key of the pool, or nil if it has none.
+// keyToLend returns an active key that a pod can borrow to prove that it attests, or nil if the pool has no active key.
 func (t *tracker) keyToLend(view *fsm.View, pool uint32, table *table, now time.Time) []byte {
 	l := t.lendable[pool]
 	age := now.Sub(l.at)
@@ -187,7 +190,7 @@ func (t *tracker) keyToLend(view *fsm.View, pool uint32, table *table, now time.
 	return t.lendable[pool].key
 }
 
-// whyNotReady returns "" if the pod is ready for Kubernetes.
+// whyNotReady returns why the pod should fail its Kubernetes readiness probe, or "" if it is ready.
 func (t *tracker) whyNotReady(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod, group string) string {
 	switch {
 	case !p.live:

@@ -10,24 +10,26 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Coverage is what the leader knows of the clients of a shared pool. It leaves out keys that are paused, or known to have no duties.
+// Coverage is the leader's view of how well working pods serve the keys of a shared pool. It leaves out keys that are paused, or
+// known to have no duties.
 type Coverage struct {
 	Pool string `json:"pool"`
-	// Unserved keys are in no working pod, and Lacking ones in fewer than the pool's copies.
+	// Unserved counts the keys that no working pod has. Lacking counts the keys that fewer working pods have than the pool
+	// requires.
 	Unserved int `json:"unserved,omitempty"`
 	Lacking  int `json:"lacking,omitempty"`
 	// OneGroup counts the keys whose working pods are all in one group. It is 0 for a pool without groups.
 	OneGroup int `json:"oneGroup,omitempty"`
-	// Loaded is the number of keys by the UID of the pod, and Working has the UIDs of the pods that work.
+	// Loaded maps a pod's UID to the number of keys that its client has loaded. Working has the UIDs of the pods that work.
 	Loaded  map[string]int  `json:"loaded,omitempty"`
 	Working map[string]bool `json:"working,omitempty"`
 }
 
-// restingPauses is how many scan pauses a large pool's coverage lasts if neither its table nor a pod changes. Only a pause or
-// a validator's status can make it outdated then.
+// restingPauses is how long a large pool's [Coverage] is cached while its table and pods are unchanged, in multiples of
+// scanPause. In that time, only a signing pause or a change of a validator's status can make the counts outdated.
 const restingPauses = 16
 
-// countedCoverage is valid for at least one slot, unless the table or a pod changes.
+// countedCoverage is a cached [Coverage]. It is valid for at least one slot, unless the table or a pod changes.
 type countedCoverage struct {
 	Coverage
 
@@ -45,7 +47,8 @@ func (c countedCoverage) outdated(table *table, changes uint64, now time.Time, s
 	return c.table != table || c.changes != changes || age >= max(slot, restingPauses*pause)
 }
 
-// Coverage is empty unless this node has led for long enough to have a report from every pod.
+// Coverage returns, for each shared pool, how well its keys are served. It returns nil unless this node has been the leader long
+// enough to have a report from every pod.
 func (s *Shares) Coverage() (list []Coverage) {
 	if s == nil {
 		return nil

@@ -1,8 +1,9 @@
-// Package shares divides the keys of shared pools among their pods.
+// Package shares divides the keys of shared pools among their pods. A pod's share is the set of keys assigned to it. A pool's
+// setting "copies" is the number of pods that should have each key.
 //
-// No signature is safe because of a share: the signing history decides between pods. Shares only keep pods from doing needless
-// work, and a compromised pod from blocking all keys. An extra copy of a key is therefore harmless, and no pod loses a key on
-// suspicion. Its keys are given to other pods as well.
+// Slashing protection does not depend on shares: the signing history decides between pods. Shares only save needless work, and
+// stop a compromised pod from blocking all keys. An extra copy of a key is therefore harmless. A pod that seems to have failed
+// keeps its keys, and other pods get them as well.
 //
 // Every node computes the same shares from the state (table.go, shares.go), decides who may ask for a signature (access.go), and
 // tells the leader what it has answered (journal.go). The leader tracks the pods (tracker.go, pod.go), tells each one which keys
@@ -10,7 +11,7 @@
 //
 // # States of a pod
 //
-// The log has two states for each pod. Its presence follows the reports of its proxy:
+// The replicated state has two values for each pod: presence and work. Presence follows the reports of the pod's proxy:
 //
 //	from     to       cause                                                         function
 //	absent   ready    The proxy reports a client that answers.                      tracker.join
@@ -23,7 +24,7 @@
 //	any      absent   The pool no longer lists the pod's namespace.                 tracker.presence
 //	silent   absent   Another UID of the pod's name joins.                          tracker.join
 //
-// Its work follows only its signatures. An attestation counts if it is signed or loses a race:
+// Work follows only the pod's signatures. An attestation counts if it is signed, or loses the race against another pod's:
 //
 //	from     to       cause                                                         function
 //	any      working  A node answers an attestation of the pod.                     pod.attest
@@ -38,8 +39,8 @@
 //
 // # The keys of a pod
 //
-//	own       The pod is among the first copies of the ready pods, in the key's order.
-//	extra     It is among the first copies of those that have not failed, and has room.
+//	own       The pod is among the N ready pods that rank highest for the key, where N is the pool's copies.
+//	extra     It is among the N highest if failed pods are left out, and it has room.
 //	borrowed  It has yet to show that it works, and has no active key otherwise.
 //	kept      It had the key in one of these ways, and the key is not covered.
 //
@@ -48,7 +49,7 @@
 //
 // # Invariants
 //
-//   - A pod loses no key of its pool that is not covered, and may sign with every key that it is given. Its limit bounds only
+//   - A pod loses no key of its pool that is not covered, and may sign with every key that it is given. Its key limit bounds only
 //     the keys that it keeps across a change of the leader, and those that it keeps for sync messages alone.
 //   - A new leader restarts all timers, and counts only the attestations that were reported to it.
 //   - Once the faults end, every key is in exactly as many pods as the pool has copies, if the pods have room.

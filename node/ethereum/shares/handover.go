@@ -8,16 +8,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// handover decides which keys outside its share a pod must keep.
+// handover decides which keys a pod must keep after they were reassigned, because the new pods have not taken over yet.
 type handover struct {
 	view   *fsm.View
 	table  *table
 	member *fsmpb.PoolPod
 	epoch  uint64
-	// healthy has the table's ready pods, with nil for those that can cover no key.
+	// healthy has an entry for each pod in table.ready. The entry is nil if that pod cannot take over keys.
 	healthy []*pod
-	// syncRoom is how many more keys the pod may keep only for their sync messages. Any pod can ask for those with any of its
-	// keys, so a compromised one could otherwise collect keys without end.
+	// syncRoom is how many more keys the pod may keep solely because it signs sync messages with them. Without a limit, a
+	// compromised pod could keep every key that it ever had, by requesting sync messages for all of them.
 	syncRoom int
 }
 
@@ -29,7 +29,7 @@ func (t *tracker) handover(view *fsm.View, table *table, m *fsmpb.PoolPod, now t
 		view: view, table: table, member: m, epoch: t.epochAt(now), healthy: make([]*pod, len(table.ready)),
 		syncRoom: min(limitOf(m), syncCommitteeSize),
 	}
-	// A new leader first needs to learn which pods sign sync messages.
+	// A new leader lets no pod take over keys yet, because it must first learn which pods sign sync messages.
 	if now.Sub(t.began) < leastSilence+t.slot {
 		return h
 	}
@@ -39,7 +39,8 @@ func (t *tracker) handover(view *fsm.View, table *table, m *fsmpb.PoolPod, now t
 	return h
 }
 
-// mustKeep reports whether the pod can sign with the key, and the key is not covered.
+// mustKeep reports whether the pod must keep a reassigned key: the pod may still sign with it, and the new pods do not yet
+// perform all its duties.
 func (h *handover) mustKeep(key validator.PublicKey, own *podKey) bool {
 	if h.view.RefuseSigner(h.member.GetPod(), key[:]) != nil {
 		return false
@@ -54,7 +55,8 @@ func (h *handover) mustKeep(key validator.PublicKey, own *podKey) bool {
 	return h.syncRoom >= 0
 }
 
-// covered reports whether the pods that should have the key do its duties, with or without sync messages.
+// covered reports whether the pods to which the key is assigned perform its duties. One such pod is enough if the old pod is
+// leaving. Sync messages count as a duty only if withSync is set.
 func (h *handover) covered(key validator.PublicKey, withSync bool) bool {
 	responsible := h.table.responsible(key)
 	covering := 0
@@ -66,8 +68,9 @@ func (h *handover) covered(key validator.PublicKey, withSync bool) bool {
 	return covering > 0 && (covering == len(responsible) || !isReady(h.member))
 }
 
-// covers reports whether another pod does all duties of a key. A client with a wrong beacon node loads keys too, so that is enough
-// only for a key without duties. A pod that is leaving does not wait for the end of a pause.
+// covers reports whether another pod has taken over a key's duties. Normally that pod must have attested with the key, because
+// even a client with a wrong beacon node can load keys. Loading is enough in two cases: the key is inactive, or the key is
+// paused and the old pod is leaving.
 func (h *handover) covers(other *podKey, key validator.PublicKey, withSync bool) bool {
 	if other.attestsIn(h.epoch) {
 		return other.syncsIn(h.epoch) || !withSync

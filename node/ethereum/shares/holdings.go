@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Holding is a pod with its keys. It has them either by an allocation, or as its share of a shared pool.
+// Holding is a pod with the keys assigned to it, either by a fixed allocation or from a shared pool.
 type Holding struct {
 	Pod         *fsmpb.Pod
 	Pool        uint32
@@ -25,7 +25,7 @@ type Holding struct {
 	PoolPod    *fsmpb.PoolPod
 }
 
-// Serves reports whether the pod may use its keys, which it may not while they are in quarantine.
+// Serves reports whether the pod may use its keys. It returns false while the keys are in quarantine.
 func (h Holding) Serves() bool {
 	return h.PoolPod != nil || h.Allocation.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 }
@@ -38,7 +38,7 @@ func Allocated(a *fsmpb.Allocation) Holding {
 	}
 }
 
-// Holdings iterates over the allocations, and then over the shares.
+// Holdings iterates over all pods and their keys: first the pods with allocations, then the pods of shared pools.
 func (s *Shares) Holdings(view *fsm.View) iter.Seq[Holding] {
 	return func(yield func(Holding) bool) {
 		for a := range view.Allocations() {
@@ -57,7 +57,7 @@ func (s *Shares) Holdings(view *fsm.View) iter.Seq[Holding] {
 	}
 }
 
-// PodsOf returns the pods that serve a key: its holder, and the pods whose share has it.
+// PodsOf returns the pods that serve a key: the pod that holds it by allocation, and the pods to which a shared pool assigns it.
 func (s *Shares) PodsOf(k *fsmpb.Key) (pods []*fsmpb.Pod) {
 	if k.GetState() == fsmpb.KeyState_KEY_STATE_HELD {
 		pods = append(pods, k.GetHolder())
@@ -73,7 +73,8 @@ func (s *Shares) PodsOf(k *fsmpb.Key) (pods []*fsmpb.Pod) {
 	return pods
 }
 
-// SharedByNamespace counts, for each namespace, the distinct keys that its pods serve only as shares.
+// SharedByNamespace counts, for each namespace, the distinct keys that shared pools assign to its pods. It leaves out keys that
+// a pod of that namespace also holds by allocation.
 func (s *Shares) SharedByNamespace(view *fsm.View) map[string]int {
 	counts := map[string]int{}
 	if s == nil {
@@ -85,7 +86,8 @@ func (s *Shares) SharedByNamespace(view *fsm.View) map[string]int {
 			counts[namespace] += n
 		}
 	}
-	// While a pool becomes shared, its earlier pods still hold keys that are in shares too.
+	// Subtract the keys that are also allocated. That happens while a pool is converted to a shared one and its old pods still
+	// run.
 	for a := range view.Allocations() {
 		t := tables[a.GetPool()]
 		if t == nil || !Allocated(a).Serves() {
@@ -105,7 +107,7 @@ func inNamespace(namespace string) func(*fsmpb.PoolPod) bool {
 	return func(m *fsmpb.PoolPod) bool { return m.GetPod().GetNamespace() == namespace }
 }
 
-// countByNamespace counts the distinct keys in the shares of each namespace.
+// countByNamespace counts, for each namespace, the distinct keys that are assigned to its pods.
 func (t *table) countByNamespace() map[string]int {
 	counts := map[string]int{}
 	for key := range t.owners {

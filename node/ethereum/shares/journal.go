@@ -30,8 +30,8 @@ type SignedBlock struct {
 	UID       string `json:"uid"`
 }
 
-// journal is what pods of shared pools have asked this node in the last two epochs. The state does not have that, because a node
-// answers a repeat or a lost race without a log entry.
+// journal records the signing requests that pods of shared pools sent to this node in the last two epochs. The replicated state
+// lacks some of them: a repeated request, or one that lost the race against another pod, causes no log entry.
 type journal struct {
 	mu     sync.Mutex
 	duties map[dutyGroup]map[duty]entry
@@ -45,7 +45,7 @@ type dutyGroup struct {
 	epoch uint64
 }
 
-// duty has no slot for an attestation, because a key has one in each epoch.
+// duty identifies one duty of a key within an epoch. The slot is 0 for an attestation, because a key attests once per epoch.
 type duty struct {
 	key  validator.PublicKey
 	slot uint64
@@ -57,7 +57,8 @@ type entry struct {
 	answered bool
 }
 
-// locate returns where a request is recorded. It returns false for a message that shows nothing about a pod's work.
+// locate returns the map keys under which the journal records a request. It returns false if the request is too old, or of a
+// kind that is not tracked.
 func (s *Shares) locate(r *Request) (dutyGroup, duty, bool) {
 	present := s.slotAt(s.cfg.Now())
 	slot := r.Slot
@@ -71,8 +72,9 @@ func (s *Shares) locate(r *Request) (dutyGroup, duty, bool) {
 	return p, duty{r.Key, slot}, r.Kind != OtherMessage && p.epoch+1 >= s.epochOf(present)
 }
 
-// Asked records a request of a pool's pod that [Shares.Check] has allowed. It reports whether the pod has asked this node for a
-// different message of the same duty before. Such a conflict is no race between pods.
+// Asked records a request that [Shares.Check] has allowed for a pod of a shared pool. It returns true if the same pod has
+// already asked this node for a different message for the same duty. The pod then contradicts itself, rather than racing another
+// pod.
 func (s *Shares) Asked(r *Request) (contradicts bool) {
 	p, d, counts := s.locate(r)
 	if !counts {
@@ -92,7 +94,7 @@ func (s *Shares) Asked(r *Request) (contradicts bool) {
 	return false
 }
 
-// Answered records that a request which was passed to [Shares.Asked] was signed, or has lost a race.
+// Answered records that a request was signed, or lost the race against another pod. [Shares.Asked] must have been called first.
 func (s *Shares) Answered(r *Request, signed bool) {
 	p, d, _ := s.locate(r)
 	j := &s.journal
@@ -127,8 +129,8 @@ func (s *Shares) TakeAnswers() (list []Answers) {
 	return list
 }
 
-// SignedBlocks returns the latest blocks that this node has signed for pods of shared pools. It forgets those of a paused pod, so
-// that blocks which the pod lost before its repair raise no alarm after it is resumed.
+// SignedBlocks returns the latest blocks that this node has signed for pods of shared pools. It drops the blocks of paused pods.
+// Otherwise, blocks that a pod failed to publish would still raise an alarm after the pod was fixed and resumed.
 func (s *Shares) SignedBlocks() []SignedBlock {
 	view := s.cfg.View()
 	j := &s.journal

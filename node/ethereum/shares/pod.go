@@ -11,21 +11,23 @@ import (
 const (
 	// startEpochs is how long a client may take to use a new key. A running Teku needs three epochs.
 	startEpochs = 4
-	// graceEpochs is how long a pod may still sign with a key that it is to remove. A client may poll only once an epoch.
+	// graceEpochs is how long a pod may still sign with a key after being told to remove it. A client may poll only once an
+	// epoch.
 	graceEpochs = 3
 )
 
 // pod is what the leader knows of a pod. The package comment has its states.
 type pod struct {
-	// live is true while the pod reports a client that answers, and lastLive is the time of the last such report.
+	// live is true while the pod reports that its validator client responds. lastLive is the time of the last such report.
 	live     bool
 	lastLive time.Time
 	// inherited is true if the pod joined under another leader, and has not listed its keys since.
 	inherited bool
 
-	// work reaches the log with the pod's next report.
+	// work says whether the pod is new, working or failed. A change is replicated when the pod's next report arrives.
 	work fsmpb.PoolPod_Work
-	// signing is false until the pod attests, and after an epoch without an attestation, even if no other pod had one either.
+	// signing is set when the pod attests. It is cleared after an epoch without an attestation, even if no other pod attested
+	// either.
 	signing bool
 	// attestedBefore is one more than the epoch of the pod's latest attestation.
 	attestedBefore uint64
@@ -35,12 +37,14 @@ type pod struct {
 	answer        answer
 }
 
-// podKey is a key that a pod is given, lately was given, or has loaded. Its numbers are epochs.
+// podKey is the leader's record of one key of a pod. It exists if the key is or recently was assigned to the pod, or if the pod
+// has loaded it. All numbers are epochs.
 type podKey struct {
 	given, loaded bool
-	// The pod must attest with the key from dueFrom on. If it is no longer given the key, it may sign before allowedUntil.
+	// dueFrom is the first epoch in which the pod must attest with the key. After the key is taken away, allowedUntil is the
+	// first epoch in which the pod may no longer sign with it.
 	dueFrom, allowedUntil uint64
-	// The pod counts as attesting, and as signing sync messages, before these epochs.
+	// The pod counts as attesting with the key before attestsUntil, and as signing sync messages before syncsUntil.
 	attestsUntil, syncsUntil uint64
 }
 
@@ -48,7 +52,8 @@ func (k *podKey) isLoaded() bool              { return k != nil && k.loaded }
 func (k *podKey) attestsIn(epoch uint64) bool { return k.isLoaded() && epoch < k.attestsUntil }
 func (k *podKey) syncsIn(epoch uint64) bool   { return k.isLoaded() && epoch < k.syncsUntil }
 
-// forgetSignatures is for a key that the client has lost, or is about to remove.
+// forgetSignatures clears the evidence that the pod signs with the key. It is called when the client has lost or must remove the
+// key.
 func (k *podKey) forgetSignatures() {
 	k.attestsUntil = 0
 	k.syncsUntil = 0
@@ -61,7 +66,7 @@ func (p *pod) key(key validator.PublicKey) *podKey {
 	return p.keys[key]
 }
 
-// recordState records the state in a report, and returns the presence that the pod is to have.
+// recordState records the state that the pod has reported, and returns the matching value for the replicated state.
 func (p *pod) recordState(state string, now time.Time) fsmpb.PoolPod_State {
 	p.live = state == Up || state == Leaving
 	if p.live {
@@ -93,8 +98,9 @@ func (p *pod) load(listed map[validator.PublicKey]bool, version string) {
 	p.loadedVersion = version
 }
 
-// adopt assumes that the previous leader gave the pod the keys that it lists. The pod's limit bounds those outside its share,
-// so that a compromised pod cannot claim the whole pool.
+// adopt rebuilds a pod's key assignment after a leader change. It assumes that the previous leader assigned the keys that the
+// pod has loaded. Keys that the table does not assign to the pod are accepted only up to the pod's key limit, so that a
+// compromised pod cannot claim the whole pool.
 func (p *pod) adopt(view *fsm.View, table *table, m *fsmpb.PoolPod, epoch uint64) {
 	p.inherited = false
 	worked := p.work == fsmpb.PoolPod_WORK_WORKING || !recordsWork(view)
@@ -117,11 +123,11 @@ func (p *pod) adopt(view *fsm.View, table *table, m *fsmpb.PoolPod, epoch uint64
 			attested = attestedLately(view, key[:], epoch)
 		}
 	}
-	// The histories show an outage that began under the previous leader.
+	// Assume that a working pod still signs, unless the signing histories show an outage that began under the previous leader.
 	p.signing = p.signing || worked && (attested || !due)
 }
 
-// give records the keys that the pod's client is to have.
+// give records which keys are now assigned to the pod. Keys that it loses stay usable for graceEpochs.
 func (p *pod) give(keys map[validator.PublicKey]bool, epoch uint64) {
 	for key := range keys {
 		if k := p.key(key); !k.given {
@@ -141,7 +147,7 @@ func (p *pod) give(keys map[validator.PublicKey]bool, epoch uint64) {
 	}
 }
 
-// hasLoadedAnswer reports whether the client has all keys of the last answer.
+// hasLoadedAnswer reports whether the pod's client has loaded all keys that the leader last assigned to it.
 func (p *pod) hasLoadedAnswer() bool {
 	if p.loadedVersion != "" && p.answer.loadedAt == p.loadedVersion {
 		return true
@@ -177,7 +183,8 @@ func (p *pod) sync(keys []validator.PublicKey, epoch uint64) {
 	}
 }
 
-// endEpoch judges an epoch that has ended.
+// endEpoch checks that the pod attested in an epoch that has ended. A pod that should have attested but did not no longer counts
+// as signing. It is also marked as failed if other pods of its pool did attest.
 func (p *pod) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) {
 	if !p.live || p.attestedBefore > epoch || !p.hasDueKey(view, epoch) {
 		return

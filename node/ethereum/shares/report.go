@@ -38,7 +38,7 @@ type Report struct {
 	SendsAnswers bool `json:"sendsAnswers,omitempty"`
 }
 
-// Joins reports whether the pod joins a pool with this report, unless it has joined before.
+// Joins reports whether the report asks to join a pool. It does not check whether the pod has already joined.
 func (r *Report) Joins() bool { return r.Pool != "" && r.State == Up }
 
 // loadedOfPool returns the listed keys that belong to the pool.
@@ -52,8 +52,9 @@ func (r *Report) loadedOfPool(view *fsm.View, pool uint32) map[validator.PublicK
 	return listed
 }
 
-// claimsAttestation reports whether the proxy says that its client has just asked for an attestation, and has had one signed. The
-// leader has no better evidence for a pod that uses an older member. It keeps the pod from counting as idle, but covers no key.
+// claimsAttestation reports whether, according to the pod's proxy, the client has just requested an attestation and has had one
+// signed. The leader has no better evidence for a pod that signs through a member of an older version. The claim keeps the pod
+// from counting as idle, but does not prove that it has taken over any key.
 func (r *Report) claimsAttestation(p *pod) bool {
 	if !r.Attested {
 		return false

@@ -23,7 +23,7 @@ type Config struct {
 	Now func() time.Time
 }
 
-// Shares are those of all shared pools, as one node sees them. A nil Shares has none.
+// Shares is one node's view of which keys are assigned to which pods, for all shared pools. A nil *Shares assigns no keys.
 type Shares struct {
 	cfg         Config
 	slot, epoch time.Duration
@@ -36,18 +36,19 @@ type Shares struct {
 
 type tables struct {
 	byPool map[uint32]*table
-	// changes are all that affect the shares, and podChanges are those of pods.
+	// changes signals any state change that affects the assignment of keys. podChanges signals only changes of pods.
 	changes, podChanges fsm.Changes
-	// reusedUntil is the time until which [Shares.recent] ignores other changes than those of pods.
+	// reusedUntil is the time until which [Shares.recent] reuses these tables, unless a pod changes.
 	reusedUntil time.Time
 }
 
-// scannedPerSecond bounds the background work on a large pool. Its keys are scanned only every few seconds.
+// scannedPerSecond is the average number of keys that background work scans per second. So a large pool is scanned only every
+// few seconds.
 const scannedPerSecond = 20_000
 
 func scanPause(keys int) time.Duration { return time.Duration(keys/scannedPerSecond) * time.Second }
 
-// New computes nothing yet.
+// New returns a Shares that divides the keys on first use.
 func New(cfg Config) *Shares {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -60,15 +61,15 @@ func New(cfg Config) *Shares {
 	}
 }
 
-// Update brings the shares up to this node's state. Calls after changes let the node learn which shares pods had. It returns
-// how long a caller that follows all changes should pause.
+// Update recomputes the assignment of keys from this node's state. Call it after state changes, so that the node also knows
+// which keys each pod had recently. It returns how long the caller should wait before the next call.
 func (s *Shares) Update() time.Duration {
 	s.current()
 	return s.tables.Load().reusedUntil.Sub(s.cfg.Now())
 }
 
-// recent is like current, but can be a few seconds behind changes of keys and settings. Otherwise the reports of pods would
-// make the leader divide a large pool again after each of many commands.
+// recent returns each pool's table of key assignments. The tables reflect changes of pods at once, but can lag a few seconds
+// behind changes of keys and settings. That saves the leader from dividing a large pool again after every command.
 func (s *Shares) recent() map[uint32]*table {
 	if t := s.tables.Load(); t != nil && s.cfg.Now().Before(t.reusedUntil) && !t.podChanges.Happened() {
 		return t.byPool
@@ -133,28 +134,29 @@ func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod
 	return t
 }
 
-// sameSeat reports whether two records of a pod lead to the same shares. A pod's first attestation changes none.
+// sameSeat reports whether two records of a pod are equal in all that affects the assignment of keys. The change from new to
+// working does not affect it.
 func sameSeat(a, b *fsmpb.PoolPod) bool {
 	return idOf(a.GetPod()) == idOf(b.GetPod()) && a.GetNode() == b.GetNode() && a.GetGroup() == b.GetGroup() &&
 		a.GetMaxKeys() == b.GetMaxKeys() && hasFailed(a) == hasFailed(b)
 }
 
-// isRecent reports whether a key that left a share at this time may still be on its way to its next pod.
+// isRecent reports whether a key was reassigned so recently that its new pod may not be using it yet.
 func (s *Shares) isRecent(at, now time.Time) bool { return now.Sub(at) < startEpochs*s.epoch }
 
-// isOrWasInShare reports whether a key is or recently was in a pod's share. It spares a node the question to the leader during a
-// usual handover.
+// isOrWasInShare reports whether a key is or recently was assigned to the pod. Accepting recent keys saves a request to the
+// leader while a key moves to another pod.
 func (s *Shares) isOrWasInShare(m *fsmpb.PoolPod, key validator.PublicKey) bool {
 	id := idOf(m.GetPod())
 	allows := func(t *table) bool {
 		return t != nil && (t.gives(id, key) || s.isRecent(t.former[id][key], s.cfg.Now()))
 	}
-	// The last table comes first, because a large one takes too long to compute for a signature to wait.
+	// Try the cached table first, because recomputing a large table would delay the signature too long.
 	last := s.tables.Load()
 	return last != nil && allows(last.byPool[m.GetPool()]) || allows(s.current()[m.GetPool()])
 }
 
-// Of returns the keys in a pod's share. Callers must not change them.
+// Of returns the keys that a shared pool assigns to the pod. Callers must not change them.
 func (s *Shares) Of(m *fsmpb.PoolPod) [][]byte {
 	if s == nil || m == nil {
 		return nil

@@ -13,24 +13,25 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// table has the shares of one pool. It never changes.
+// table says which keys of one shared pool are assigned to which pods. It is immutable.
 type table struct {
 	copies int
 	groups []string
 	keys   [][]byte
 	ready  []*fsmpb.PoolPod
 	owners map[validator.PublicKey]owners
-	// shares has each pod's own keys, followed by its extra copies. ownCount is the number of the former.
+	// shares lists each pod's keys: first its regular keys, then extra copies of failed pods' keys. ownCount is the number of
+	// regular keys.
 	shares   map[podID][][]byte
 	ownCount map[podID]int
 	// byNamespace returns the result of countByNamespace, which is computed once.
 	byNamespace func() map[string]int
-	// former has when a key left a pod's share, as far as this node has seen it.
+	// former records when this node saw each key being taken away from a pod.
 	former map[podID]map[validator.PublicKey]time.Time
 }
 
-// owners are the pods that have a key in their share: first as their own, then as an extra copy. Each is a place in the table's
-// ready pods, plus one. Zeros follow the last.
+// owners lists the pods to which a key is assigned: first its regular pods, then those that stand in for failed pods. Each entry
+// is an index into table.ready, plus one. Unused entries at the end are 0.
 type owners [2 * fsm.MaxCopies]uint16
 
 func (o *owners) list() []uint16 {
@@ -54,8 +55,8 @@ func hasFailed(m *fsmpb.PoolPod) bool { return m.GetWork() == fsmpb.PoolPod_WORK
 
 func limitOf(m *fsmpb.PoolPod) int { return cmp.Or(int(m.GetMaxKeys()), math.MaxInt) }
 
-// divide gives each key to the ready pods with the highest scores (rendezvous hashing) that have room. It then gives extra copies
-// to pods that have not failed, in place of those that have. Members of different versions must agree on the result, so a change
+// divide assigns each key to the ready pods with the highest scores (rendezvous hashing), skipping pods that are full. It then
+// assigns the keys of failed pods to other pods as well. Members of different versions must agree on the result, so a change
 // needs a new feature level.
 func divide(keys [][]byte, ready []*fsmpb.PoolPod, copies int, groups []string) *table {
 	t := &table{
@@ -82,7 +83,8 @@ func divide(keys [][]byte, ready []*fsmpb.PoolPod, copies int, groups []string) 
 	return t
 }
 
-// fill adds owners until each key has its copies on seats that are not ignored. All keys get a first copy before any gets a second.
+// fill assigns keys to pods until each key has t.copies pods, not counting ignored seats. Every key gets its first pod before
+// any key gets a second.
 func (t *table) fill(seats []seat, all []owners) {
 	taken := make([]*seat, 0, fsm.MaxCopies)
 	for round := range min(t.copies, len(seats)) {
@@ -106,10 +108,11 @@ func (t *table) fill(seats []seat, all []owners) {
 	}
 }
 
-// seat is a ready pod while keys are divided.
+// seat is the working data that divide keeps for one ready pod.
 type seat struct {
 	hash uint64
-	// group and node are the places of the first pod in that group, and on that Kubernetes node.
+	// group and node identify the pod's group and Kubernetes node. Each is the index of the first ready pod in that group or
+	// node.
 	group, node int
 	room        int
 	ignored     bool
@@ -140,13 +143,15 @@ func (t *table) groupOf(m *fsmpb.PoolPod) string {
 	return ""
 }
 
-// The distance of a pod from those that already have a key is the sum of these. Another group matters most.
+// These weights add up to a pod's distance from the pods that already have a key. Being in another group counts more than being
+// on another Kubernetes node.
 const (
 	otherNode  = 1
 	otherGroup = 2
 )
 
-// choose returns the place of a key's next pod, or -1 if none can take it. That is the most distant pod with the highest score.
+// choose returns the index of the seat that gets the next copy of a key, or -1 if none can take it. It prefers a group and a
+// Kubernetes node that do not have the key yet. The highest hash score breaks ties.
 func choose(seats []seat, key uint64, taken []*seat) int {
 	best := -1
 	bestDistance := -1
@@ -192,7 +197,7 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// ownersOf returns the pods whose share has the key.
+// ownersOf returns the pods to which the key is assigned.
 func (t *table) ownersOf(key validator.PublicKey) (pods []*fsmpb.PoolPod) {
 	o := t.owners[key]
 	for _, owner := range o.list() {
@@ -201,7 +206,7 @@ func (t *table) ownersOf(key validator.PublicKey) (pods []*fsmpb.PoolPod) {
 	return pods
 }
 
-// responsible returns the places of the pods that should have the key and have not failed.
+// responsible returns the pods that should have the key and have not failed, as indexes into t.ready.
 func (t *table) responsible(key validator.PublicKey) (seats []int) {
 	o := t.owners[key]
 	for _, owner := range o.list() {
@@ -212,7 +217,7 @@ func (t *table) responsible(key validator.PublicKey) (seats []int) {
 	return seats
 }
 
-// gives reports whether the key is in the pod's share. The table can be nil.
+// gives reports whether the table assigns the key to the pod. The table can be nil.
 func (t *table) gives(pod podID, key validator.PublicKey) bool {
 	if t == nil {
 		return false

@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	// leastSilence is for short slots: pods report once a second.
+	// leastSilence is the minimum time without a report before a pod counts as silent. It matters on chains with short slots,
+	// because pods report only once a second.
 	leastSilence = 3 * time.Second
 	// dropAfter is the silence after which a pod is removed from its pool. It joins again with its next report.
 	dropAfter  = 10 * time.Minute
 	checkEvery = 250 * time.Millisecond
 )
 
-// ErrNotLeading means that the report is for another node.
+// ErrNotLeading means that this node is not the leader, so it does not accept reports about pods.
 var ErrNotLeading = errors.New("this node does not keep track of pods")
 
 // Session is the leadership session in which pods are tracked.
@@ -42,7 +43,8 @@ type tracker struct {
 
 	mu      sync.Mutex
 	checked time.Time
-	// judged is the last epoch that was judged, or that this node has not watched from its start.
+	// judged is the last epoch in which the pods' attestations need no further check. It was either checked, or skipped because
+	// this node did not watch all of it.
 	judged uint64
 	pods   map[podID]*pod
 	// worked has the epochs in which some pod of a pool has attested.
@@ -102,10 +104,10 @@ func isPodPaused(view *fsm.View, m *fsmpb.PoolPod) bool {
 	return view.Pause(fsm.PodTarget(m.GetPod())) != nil || view.Pause(fsm.PodInPoolTarget(m.GetPod(), view.PoolName(m.GetPool()))) != nil
 }
 
-// recordsWork reports whether the log can have the work and the group of a pod.
+// recordsWork reports whether the cluster's feature level allows replicating a pod's Work and Group fields.
 func recordsWork(view *fsm.View) bool { return view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel }
 
-// check does what depends on time. A command that fails is repeated by the next check.
+// check applies the timeouts of pods and commits the resulting changes. A command that fails is repeated by the next check.
 func (t *tracker) check(ctx context.Context) {
 	view := t.session.View()
 	for _, m := range t.advance(view) {
@@ -113,7 +115,8 @@ func (t *tracker) check(ctx context.Context) {
 	}
 }
 
-// advance judges an epoch that has ended, and returns the new records of pods that have become silent or must be removed.
+// advance returns updated records for the pods that have become silent or must be removed. After the end of an epoch, it also
+// checks which pods failed to attest.
 func (t *tracker) advance(view *fsm.View) (records []*fsmpb.PoolPod) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -148,7 +151,8 @@ func (t *tracker) advance(view *fsm.View) (records []*fsmpb.PoolPod) {
 	return records
 }
 
-// presence returns the state that a pod is to have between its reports.
+// presence returns the state that a pod should have, given the time since its last report. STATE_UNSPECIFIED means that the pod
+// must be removed from its pool.
 func (t *tracker) presence(view *fsm.View, m *fsmpb.PoolPod, p *pod, now time.Time) fsmpb.PoolPod_State {
 	switch silent := now.Sub(p.lastLive); {
 	case silent > dropAfter, !fsm.AllowsNamespace(view.PoolByID(m.GetPool()), m.GetPod().GetNamespace()):
@@ -201,8 +205,8 @@ func (s *Shares) RecordAnswers(list []Answers) error {
 	return nil
 }
 
-// Report records what has changed about a pod, and answers with its share. If the pod must have none, the error wraps an
-// [*fsm.Refusal]. The caller passes one report at a time for each pod name.
+// Report records a pod's status report, and returns the keys that the pod should use. If the pod is not entitled to keys, the
+// error wraps an [*fsm.Refusal]. The caller passes one report at a time for each pod name.
 func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	t := s.tracker.Load()
 	if t == nil {
@@ -230,7 +234,7 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	by := r.Caller
 	claimed := next.GetState() != m.GetState() || next.GetGroup() != m.GetGroup()
 	if !claimed {
-		by = nil // A change of the work is the leader's finding.
+		by = nil // The leader itself decides a change of Work, so the command has no caller.
 	}
 	if claimed || next.GetWork() != m.GetWork() {
 		if err := t.set(ctx, view, next, by); err != nil {
@@ -240,7 +244,7 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	return t.answer(t.session.View(), pool, r), nil
 }
 
-// join makes way for a pod that is not in its pool. It removes silent pods with the same name, and fails if another remains.
+// join prepares for a pod to join its pool. It removes silent pods with the same name, and fails if the name is still taken.
 func (t *tracker) join(ctx context.Context, view *fsm.View, r *Report) error {
 	for m := range view.PoolPodsNamed(r.Pod.GetNamespace(), r.Pod.GetName()) {
 		if m.GetState() != fsmpb.PoolPod_STATE_SILENT {
@@ -259,7 +263,7 @@ func (t *tracker) join(ctx context.Context, view *fsm.View, r *Report) error {
 	return nil
 }
 
-// note records a report, and returns the record that the pod is to have.
+// note applies a pod's report to the leader's memory, and returns the pod's new record for the replicated state.
 func (t *tracker) note(view *fsm.View, m *fsmpb.PoolPod, r *Report) *fsmpb.PoolPod {
 	table := t.recent()[m.GetPool()]
 	listed := r.loadedOfPool(view, m.GetPool())

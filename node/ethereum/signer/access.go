@@ -24,8 +24,8 @@ func accessRequest(p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message)
 	return r
 }
 
-// checkAccess returns nil if [shares.Shares.Check] allows the request. This node catches up before it refuses, because its state
-// may be behind. It asks the leader about what only the leader knows.
+// checkAccess returns nil if [shares.Shares.Check] allows the request. Before refusing, this node catches up with the Raft log
+// and checks again. If Check cannot decide locally, checkAccess asks the leader.
 func (s *Signer) checkAccess(ctx context.Context, r *shares.Request) error {
 	err := s.shares.Check(s.node.View(), r)
 	if finalRefusal(err) != nil {
@@ -41,7 +41,7 @@ func (s *Signer) checkAccess(ctx context.Context, r *shares.Request) error {
 		return err
 	}
 	checks := s.shareChecks
-	// A leader of version 9b7ab5f5 does not know the question about blocks, but no pod has failed under it.
+	// Use blockChecks only for a failed pod. A leader of version 9b7ab5f5 lacks that endpoint, but never marks a pod as failed.
 	if r.Kind == shares.Block && s.node.View().PoolPod(r.Pod).GetWork() == fsmpb.PoolPod_WORK_FAILED {
 		checks = s.blockChecks
 	}
@@ -63,7 +63,8 @@ func (s *Signer) refuseIfCurrent(ctx context.Context, check func(*fsm.View) *fsm
 	return nil
 }
 
-// accessRounds returns the rounds that ask the leader at this path whether a pod may sign messages of this kind.
+// accessRounds returns a batcher that asks the leader whether a pod may sign messages of this kind. The argument path is the
+// leader's HTTP endpoint for that question.
 func (l *leader) accessRounds(path string, kind shares.Kind) *rounds {
 	return newRounds(func(ctx context.Context, k *fsmpb.KeysOfPod) (got answer, err error) {
 		ctx, cancel := l.attempt(ctx)
@@ -76,5 +77,5 @@ func (l *leader) accessRounds(path string, kind shares.Kind) *rounds {
 	})
 }
 
-// nameOf identifies a pod for limits. It leaves out the UID, because a caller can choose any, even that of another pod.
+// nameOf identifies a pod for rate limits. It leaves out the UID, because a caller can claim any UID, even that of another pod.
 func nameOf(p *fsmpb.Pod) string { return p.GetNamespace() + "/" + p.GetName() }

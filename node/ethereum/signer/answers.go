@@ -13,12 +13,14 @@ import (
 const (
 	// answersEvery is how often a node tells the leader which requests of shared pools it has answered.
 	answersEvery = 250 * time.Millisecond
-	// answersAttempts outlast a change of the leader. A leader of version 9b7ab5f5 refuses them all.
+	// answersAttempts is how often a node tries to deliver one such report, which is enough to outlast a leader change. A leader
+	// of version 9b7ab5f5 refuses every attempt.
 	answersAttempts = 8
 )
 
-// decideAndRecord runs the decision about a request. For a pod of a shared pool it records the outcome, and turns a lost race into a
-// slashable request if the pod has asked for both messages itself.
+// decideAndRecord calls decide, and records the outcome if the pod is in a shared pool. A conflict with an earlier message
+// normally counts as a lost race against another pod. If the same pod asked for both messages, it is refused as slashable
+// instead.
 func (s *Signer) decideAndRecord(r *shares.Request, decide func() error) error {
 	if r.Kind == shares.OtherMessage || s.node.View().PoolPod(r.Pod) == nil {
 		return decide()
@@ -37,7 +39,8 @@ func (s *Signer) decideAndRecord(r *shares.Request, decide func() error) error {
 	return err
 }
 
-// sendAnswers runs until the context ends. If answers are lost, a handover takes longer, or a key gets an extra copy.
+// sendAnswers periodically tells the leader which requests of shared pools this node has answered, until the context ends. A
+// lost report only delays a key's move to another pod, or causes an extra pod to get the key.
 func (s *Signer) sendAnswers(ctx context.Context) {
 	for sleep.For(ctx, answersEvery) == nil {
 		list := s.shares.TakeAnswers()

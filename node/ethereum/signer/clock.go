@@ -26,7 +26,7 @@ const (
 //
 // The time is the median of the voters' wall clocks, and advances with this node's monotonic clock. These rules apply:
 //
-//  1. Of an even number of clocks, the earlier of the middle two counts, because a time that is too early only delays duties.
+//  1. With an even number of clocks, the median is the earlier of the middle two, because an early time only delays duties.
 //  2. A voter that stops answering keeps its last reading, so a jump while another node is down is still outvoted.
 //  3. This node's own vote ignores a jump for acceptJumpAfter. That protects a cluster with a single node.
 //  4. Nothing is signed before a majority has been read once, because a node can start with a wrong clock.
@@ -38,19 +38,20 @@ type clock struct {
 	read    func(context.Context) []reading
 	log     *slog.Logger
 	started time.Time
-	// origin is that of the agreed time, in Unix nanoseconds.
+	// origin is the agreed time at which this process started, in Unix nanoseconds.
 	origin atomic.Int64
 	// known is closed once a majority has been read.
 	known chan struct{}
 
-	// Only run uses the following fields. steady is this node's vote, and steadyAt is when the wall clock last agreed with it.
+	// Only run uses the following fields. steady is the origin that this node contributes to the median. steadyAt is when the
+	// wall clock last agreed with steady.
 	steady, steadyAt time.Time
 	others           map[string]time.Time
 	wrong            bool
 }
 
-// reading is what the wall clock of a voter showed at a time of this node's monotonic clock. Both times are zero if the voter did
-// not answer.
+// reading is one sample of a voter's wall clock: showed is the voter's time, and at is this node's monotonic time at that
+// moment. Both are zero if the voter did not answer.
 type reading struct {
 	voter      string
 	showed, at time.Time
@@ -64,7 +65,8 @@ func newClock(wall func() time.Time, read func(context.Context) []reading, log *
 	return c
 }
 
-// originOf drops the monotonic part of showed, which would hide a jump from comparisons.
+// originOf converts a clock reading to the time that the same clock would have shown when this process started. It strips Go's
+// monotonic reading, which would hide a jump of the wall clock from comparisons.
 func (c *clock) originOf(showed, at time.Time) time.Time {
 	return showed.Round(0).Add(-at.Sub(c.started))
 }
@@ -80,7 +82,7 @@ func (c *clock) offset() time.Duration {
 	return max(wall.Sub(after), min(0, wall.Sub(before)))
 }
 
-// await returns nil once now can be trusted.
+// await blocks until the clocks of a majority have been read, so that [clock.now] can be trusted.
 func (c *clock) await(ctx context.Context) error {
 	if c.isKnown() {
 		return nil
@@ -140,7 +142,9 @@ func (c *clock) compare(readings []reading) {
 	c.others = others
 	slices.SortFunc(votes, time.Time.Compare)
 	median := votes[(len(votes)-1)/2]
-	if agree(own, median) { // The own clock is more exact than a reading, and a jump that the majority confirms is a correction.
+	// Prefer this node's clock if it agrees with the median, because it is more exact than a remote reading. This also accepts
+	// a jump at once if the majority confirms it.
+	if agree(own, median) {
 		median = own
 		c.steady = own
 		c.steadyAt = now

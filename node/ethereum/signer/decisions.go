@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// These are the numbers of requests that one credential may have in the queues for the leader. Its further requests wait outside,
-// so the requests of other credentials pass them. A pod with 20,000 keys has 625 attestations in a slot.
+// These constants limit how many attestations and blocks one credential may have in the queues for the leader. Further requests
+// wait before entering a queue, so other credentials can overtake them. A pod with 20,000 keys has 625 attestations in a slot.
 const (
 	votesPerCredential  = 1024
 	blocksPerCredential = 64
@@ -25,8 +25,9 @@ type decisions struct {
 	places *ratelimit.Slots
 }
 
-// permit returns nil once a block or an attestation has a committed decision that allows it. Other messages need none. A request
-// is written to the log only if it changes the key's history, or if it is the pod's first refusal with that code, which is audited.
+// permit returns nil once a committed decision allows the block or attestation. Other messages need no decision. A request goes
+// into the Raft log in only two cases: it changes the key's signing history, or it must be audited as the pod's first refusal
+// with a given code.
 func (s *Signer) permit(ctx context.Context, by Requester, pubkey validator.PublicKey, m *message.Message) error {
 	request := requestOf(m)
 	if request == nil {

@@ -30,7 +30,7 @@ const (
 )
 
 const (
-	// askTimeout limits the wait for a leader that keeps its office. It is long enough for two writes to a slow disk.
+	// askTimeout limits one request to the leader. It is long enough for two writes to a slow disk.
 	askTimeout = 2 * time.Second
 	// maxMessage is the maximum length of a request to the leader, or of its response, in bytes. It is large because a
 	// response can list all keys of a pool.

@@ -37,7 +37,8 @@ func (s *Signer) readClocks(ctx context.Context) []reading {
 	return readings
 }
 
-// readClock returns zero times unless the member answers so quickly that the reading is exact to a second.
+// readClock returns a member's wall clock time, and the local time of that reading. It returns zero times if the request fails
+// or takes more than a second, which would make the reading too inexact.
 func readClock(ctx context.Context, client *http.Client, address string) (showed, at time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -12,8 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// These constants limit how often a pod joins, leaves or changes its state. A client that crashes again and again stays below
-// the limit. A shared credential has the allowance of changingPods pods, so a pool of the largest size can start at once.
+// These constants limit how often a pod may join, leave or change its state. Even a client in a crash loop stays below the
+// limit. A credential that many pods share gets changingPods times the limit, so that all pods of the largest pool can start at
+// once.
 const (
 	changesPerSecond = 0.2
 	changesBurst     = 20
@@ -52,13 +53,15 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 	if err := s.leader.node.MissedRestore(); err != nil {
 		return got, err
 	}
-	// Without this order, concurrent reports with different UIDs could each find that no pod has the name, and all join.
+	// Handle one report at a time per pod name. Otherwise concurrent reports with different UIDs could all find the name free
+	// and join.
 	leave, err := s.reporting.Enter(ctx, nameOf(r.Pod))
 	if err != nil {
 		return got, fmt.Errorf("waiting for an earlier report of pod %s: %w", nameOf(r.Pod), err)
 	}
 	defer leave()
-	// A leader that was replaced without knowing it could lack the pod, and confirm that it has left.
+	// Verify the leadership before confirming that a pod has left. A deposed leader may not know the pod, and would wrongly
+	// confirm.
 	if r.State == shares.Left {
 		if err := s.node.ReadBarrier(ctx); err != nil {
 			return got, err
@@ -67,7 +70,7 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 	if r.MustNotJoin && r.Joins() && s.node.View().PoolPod(r.Pod) == nil {
 		return shareAnswer{Refused: &refused{fsm.WrongState, "the pod has just left its pool: repeat the report to join again"}}, nil
 	}
-	// The next report must see the outcome of this one, even if the caller disconnects.
+	// Finish this report even if the caller disconnects, because the next report must see its outcome.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
 	defer cancel()
 	got.Share, err = s.shares.Report(ctx, r)

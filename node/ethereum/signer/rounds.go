@@ -60,7 +60,7 @@ func (r *rounds) join(ctx context.Context, p *fsmpb.Pod, pubkey validator.Public
 	if own == nil {
 		own = &round{question: &fsmpb.KeysOfPod{Pod: p}, done: make(chan struct{})}
 		r.gathering[pod] = own
-		// The round serves other requests too, so it must not end with this one.
+		// Detach the round from this request's context, because the round serves other requests too.
 		time.AfterFunc(gatherFor, func() { r.run(context.WithoutCancel(ctx), pod, own) })
 	}
 	own.question.Pubkeys = append(own.question.Pubkeys, pubkey[:])

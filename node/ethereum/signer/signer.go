@@ -58,7 +58,7 @@ type Signer struct {
 	confirmer *beacon.Confirmer
 	// These combine the questions that this node asks the leader before it refuses a request.
 	updates, shareChecks, blockChecks *rounds
-	// reporting lets the leader handle one report at a time for each pod name, and changes limits what reports can change.
+	// reporting lets the leader handle one report at a time for each pod name. changes rate-limits the state changes of pods.
 	reporting *ratelimit.Slots
 	changes   *ratelimit.Pods
 	// Blocks have their own queue, so that a block does not wait for a command that is full of attestations.

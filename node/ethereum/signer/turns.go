@@ -15,9 +15,9 @@ import (
 // [urgency.bulk]), and also need a permit, called a bulk slot. There are half as many bulk slots as processors, but at least
 // one. That leaves processors for Raft and for requests that have not been read yet.
 //
-// A duty is any request that is not bulk work. Most of its time goes into the leader's decision, and on busy processors each step
-// of that waits for the scheduler. So requests of the lowest urgency are held back while a duty is in progress (from beginDuty to
-// endDuty), for at most holdPerSlot in each slot. For a request that is held back, the resources count as not free.
+// A duty is any request that is not bulk work. It spends most of its time getting the leader's decision, which is slower when
+// all processors are busy. So requests of the lowest urgency are held back while a duty is in progress (from beginDuty to
+// endDuty). These holds last at most holdPerSlot in each slot. A request that is held back waits as if no resources were free.
 //
 // A request is in one of these states:
 //
@@ -53,12 +53,13 @@ type turns struct {
 	queues [urgencies]queue
 	// duties is the number of duties in progress.
 	duties int
-	// holdUntil is the latest end of the current hold. It is in the past if there is none. holdTimer grants turns at that time.
+	// holdUntil is the time until which requests of the lowest urgency are held back. It is in the past if they are not.
+	// holdTimer grants turns at that time.
 	holdUntil time.Time
 	holdTimer *time.Timer
 	// slot is the beacon chain slot to which the fields below belong.
 	slot uint64
-	// holdLeft is the part of holdPerSlot that no hold has taken.
+	// holdLeft is how much of holdPerSlot is still available in this slot.
 	holdLeft time.Duration
 	// used counts the requests of each pod that had to wait, by the pod's name and by urgency.
 	used map[string]*[urgencies]int
@@ -144,8 +145,8 @@ func (t *turns) renew(slot uint64) {
 	}
 }
 
-// beginDuty announces a duty in the current beacon chain slot. The first of overlapping duties starts a hold with all the time
-// that the slot has left. The caller must call endDuty exactly once.
+// beginDuty holds back requests of the lowest urgency while an urgent request is in progress. Overlapping calls share one hold,
+// which lasts at most for the slot's unused part of holdPerSlot. The caller must call endDuty exactly once.
 func (t *turns) beginDuty(slot uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,7 +164,8 @@ func (t *turns) beginDuty(slot uint64) {
 	t.holdLeft = 0
 }
 
-// endDuty ends the hold after the last duty, and gives back the time that the hold did not use.
+// endDuty marks an urgent request as finished. If no other is in progress, it lets the held-back requests run, and returns the
+// unused hold time to the slot's budget.
 func (t *turns) endDuty() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
