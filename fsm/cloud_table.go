@@ -18,7 +18,7 @@ const (
 )
 
 const (
-	// indexUses has the cluster references, by Kubernetes cluster.
+	// indexUses maps each Kubernetes cluster to the references that logical clouds hold to it.
 	indexUses = "uses"
 	// indexOn has all certificates, by Kubernetes cluster.
 	indexOn = "on"

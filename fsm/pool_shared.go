@@ -208,7 +208,7 @@ func (w *entryTxn) updateSharedKeys(pool uint32) {
 		k = copyKey(k)
 		k.State = state
 		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			// Quarantine the key for the rest of its waiting period, which follows a restore or a use outside the cluster.
+			// A key must wait after a restore, or after it was used outside the cluster. It is quarantined until that wait ends.
 			w.quarantineAfterOtherSigner(k, k.GetFreeAtMs(), false)
 		} else {
 			k.FreeAtMs = 0

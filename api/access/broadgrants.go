@@ -42,8 +42,8 @@ func (g *Gate) BroadGrants(view *fsm.View, now time.Time) (grants []BroadGrant) 
 	return grants
 }
 
-// tokensWithoutPool returns the names of the unexpired tokens that may request keys and are not limited to pools. Each token
-// is listed under every namespace that it is limited to.
+// tokensWithoutPool maps each namespace to the names of the unexpired tokens that are scoped to it, may request keys, and have no
+// pool restriction.
 func (g *Gate) tokensWithoutPool(view *fsm.View, now time.Time) map[string][]string {
 	tokens := make(map[string][]string)
 	add := func(c Caller) {

@@ -81,7 +81,7 @@ func showError(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error
 	}
 	query := url.Values{"next": {r.URL.RequestURI()}}
 	if access.HasSession(r) {
-		c.SignOut() // Remove the invalid cookie. It would block /assignments even if that page is public.
+		c.SignOut() // Remove the invalid cookie. A request that carries it is rejected even for a public page.
 		query.Set("error", "ended")
 	}
 	return seeOther("/sign-in?" + query.Encode()), nil

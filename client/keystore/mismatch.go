@@ -10,9 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Unlike compares the keystores that Write has put in dir with the given KDF and password, and reports for each of the two
-// whether any keystore differs. An empty kdf or a zero password skips that comparison. The function decrypts nothing, and
-// returns the same errors as Read.
+// Unlike reports whether any keystore in dir uses another KDF, and whether any uses another password. The folder must come from
+// Write. An empty kdf or a zero password skips that check. The function decrypts nothing, and returns the same errors as Read.
 func Unlike(dir string, kdf KDF, password Password) (otherKDF, otherPassword bool, err error) {
 	m, err := readManifest(dir)
 	if err != nil {

@@ -45,8 +45,8 @@ func (g greeting) isFresh() bool {
 	return time.Since(g.at) < greetEvery && g.conn.SetReadDeadline(time.Time{}) == nil
 }
 
-// greet sends an authenticated upcheck request to node n. It ignores errors, because the same problem is logged when it
-// makes a signing request fail.
+// greet sends an authenticated upcheck request to node n. It ignores errors. If a signing request fails for the same
+// reason, that failure is logged.
 func (p *Proxy) greet(ctx context.Context, n int64) (g greeting) {
 	ctx, cancel := context.WithTimeout(ctx, p.tryTime)
 	defer cancel()

@@ -16,8 +16,8 @@ type Request struct {
 
 	// Included is the time of the transaction's block.
 	Included time.Time
-	// Passed is the time of a block by which the system contract had passed the request on to the beacon chain. It is zero while
-	// the request may still be in the contract's queue.
+	// Passed is a block's time. The request left the system contract's queue for the beacon chain at or before it. Passed is zero
+	// while the request may still be queued.
 	Passed time.Time
 }
 

@@ -25,8 +25,8 @@ type Coverage struct {
 	Working map[string]bool `json:"working,omitempty"`
 }
 
-// restingPauses is how long a large pool's [Coverage] is cached while its table and pods are unchanged, in multiples of
-// scanPause. In that time, only a signing pause or a change of a validator's status can make the counts outdated.
+// restingPauses times scanPause is how long a large pool's [Coverage] stays cached while its pods and their keys are unchanged.
+// The counts then become outdated only if signing is suspended or a validator's status changes.
 const restingPauses = 16
 
 // countedCoverage is a cached [Coverage]. It is valid for at least one slot, unless the table or a pod changes.
