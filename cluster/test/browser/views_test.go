@@ -26,6 +26,16 @@ func withData(t *testing.T, role string) (*fixture, *tab) {
 	return f, b
 }
 
+// zoneAfterMidnight returns a time zone in which the day began less than an hour ago. The fixture's times are from the day before
+// there, so the page shows them at their widest, with a date.
+func zoneAfterMidnight() string {
+	hoursWest := time.Now().UTC().Hour()
+	if hoursWest > 12 {
+		hoursWest -= 24
+	}
+	return fmt.Sprintf("Etc/GMT%+d", hoursWest)
+}
+
 func TestViews(t *testing.T) {
 	t.Parallel()
 	f, b := withData(t, "operator")
@@ -47,6 +57,7 @@ func TestViews(t *testing.T) {
 
 	b.signIn(f.token("viewer"))
 	b.screen(375, "dark")
+	b.must(chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: zoneAfterMidnight()}))
 	b.checkViews("viewer-phone-dark", nil)
 	b.open("/assignments?open=staging/teku-0")
 	b.sees("Quarantined until", markup)
