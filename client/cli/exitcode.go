@@ -33,7 +33,8 @@ const (
 	// command continues where it stopped.
 	ExitPending = 3
 	// ExitUnknown means that no server could answer in time, or that the outcome of a change is
-	// unknown. Repeating the command is safe, except for a restore. A key rotation or a leadership transfer can then happen twice.
+	// unknown. Repeating the command is safe, except for a restore. A repeated key rotation or leadership transfer can take
+	// effect twice.
 	ExitUnknown = 4
 	// ExitPoolShort means that there are not enough free keys and deposits are disabled. Nothing was
 	// allocated. Repeat the command after keys were released.
