@@ -68,6 +68,7 @@ linters:
             - github.com/keysteward/keysteward/node/format
             - github.com/keysteward/keysteward/node/kubernetes/kubeconfig
             - github.com/keysteward/keysteward/node/logqueue
+            - github.com/keysteward/keysteward/node/porttest
             - github.com/keysteward/keysteward/node/redial
             - github.com/keysteward/keysteward/node/reload
             - github.com/keysteward/keysteward/node/sleep
@@ -92,6 +93,7 @@ linters:
             - {pkg: github.com/keysteward/keysteward/fsm/fsmtest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/clouds/emcotest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/logtest, desc: "only tests may import it"}
+            - {pkg: github.com/keysteward/keysteward/node/porttest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/rafttest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/textfile/texttest, desc: "only tests may import it"}
         # When keys may move, and what is signed, depend on the arguments alone.

@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/porttest"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
 
@@ -116,7 +117,7 @@ type member struct {
 
 func newMember(t *testing.T, w *wires, name string) *member {
 	t.Helper()
-	m := &member{t: t, wires: w, sealer: &fakeSealer{}, journal: &logtest.Log{}, address: "127.0.0.1:0"}
+	m := &member{t: t, wires: w, sealer: &fakeSealer{}, journal: &logtest.Log{}, address: porttest.Reserve(t).String()}
 	m.cfg = Config{
 		Name: name, DataDir: t.TempDir(), APIAdvertise: "http://" + name + ".test",
 		HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,

@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
+	"github.com/keysteward/keysteward/node/porttest"
 	"github.com/keysteward/keysteward/node/raftlog"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
@@ -187,7 +188,7 @@ func TestMemberWithANewAddressIsFound(t *testing.T) {
 	var servers []raft.Server
 	open := func(m *member) {
 		name := m.cfg.Name + ".test:8300"
-		k, err := link.Listen(t.Context(), "127.0.0.1:0", name)
+		k, err := link.Listen(t.Context(), porttest.Reserve(t).String(), name)
 		require.NoError(t, err)
 		k.Dialer = n.dial
 		n.set(name, k.Addr().String())

@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"flag"
-	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -14,7 +13,6 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,6 +21,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 var update = flag.Bool("update", false, "update golden files")
@@ -136,20 +135,10 @@ func at(cluster *clienttest.Cluster) shell {
 	}}
 }
 
-// closedPort returns the URL of a port that refuses connections, and that no other server gets
-// during the test: it is bound, but nothing listens.
+// closedPort returns the URL of a port that refuses connections.
 func closedPort(t *testing.T) string {
 	t.Helper()
-	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	require.NoError(t, err)
-	syscall.CloseOnExec(socket)
-	t.Cleanup(func() { _ = syscall.Close(socket) })
-	require.NoError(t, syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
-	address, err := syscall.Getsockname(socket)
-	require.NoError(t, err)
-	bound, ok := address.(*syscall.SockaddrInet4)
-	require.True(t, ok)
-	return fmt.Sprintf("http://127.0.0.1:%d", bound.Port)
+	return "http://" + porttest.Reserve(t).String()
 }
 
 // golden compares a text with a file under testdata.

@@ -25,6 +25,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // Token is the bearer token that the cluster accepts.
@@ -95,16 +96,16 @@ type Cluster struct {
 // Start starts a cluster of n nodes on loopback and stops it after the test. The first node leads.
 func Start(tb testing.TB, n int) *Cluster {
 	tb.Helper()
-	return start(tb, n, httptest.NewServer)
+	return start(tb, n, (*httptest.Server).Start)
 }
 
 // StartTLS is like Start, but the nodes use https. CAFile returns their CA.
 func StartTLS(tb testing.TB, n int) *Cluster {
 	tb.Helper()
-	return start(tb, n, httptest.NewTLSServer)
+	return start(tb, n, (*httptest.Server).StartTLS)
 }
 
-func start(tb testing.TB, n int, serve func(http.Handler) *httptest.Server) *Cluster {
+func start(tb testing.TB, n int, serve func(*httptest.Server)) *Cluster {
 	tb.Helper()
 	seed, err := validator.SeedFromBytes(bytes.Repeat([]byte{7}, 64))
 	if err != nil {
@@ -122,7 +123,9 @@ func start(tb testing.TB, n int, serve func(http.Handler) *httptest.Server) *Clu
 		tb.Fatalf("make the authority of the fake Kubernetes: %v", err)
 	}
 	for i := range n {
-		c.servers = append(c.servers, serve(c.node(i)))
+		server := porttest.NewUnstartedServer(tb, c.node(i))
+		serve(server)
+		c.servers = append(c.servers, server)
 	}
 	tb.Cleanup(func() {
 		for _, server := range c.servers {

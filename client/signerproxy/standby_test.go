@@ -14,6 +14,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // greetedNode speaks HTTP/2 with TLS, and reports the connections of greetings and of other requests.
@@ -26,7 +27,7 @@ type greetedNode struct {
 func startGreeted(t *testing.T) *greetedNode {
 	t.Helper()
 	n := &greetedNode{greeted: make(chan string, 100), asked: make(chan string, 100)}
-	n.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	n.Server = porttest.NewUnstartedServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		assert.Equal(t, "Bearer token", r.Header.Get("Authorization"))
 		if r.URL.RawQuery == wire.SignerGreeting {
 			n.greeted <- r.RemoteAddr

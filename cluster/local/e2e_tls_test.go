@@ -22,6 +22,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/pki"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // TestClusterOverTLS runs a cluster with TLS on both ports, replaces its certificates while it
@@ -175,10 +176,7 @@ func requireForeignNodeRejected(t *testing.T, l *launcherProcess) {
 	both := filepath.Join(dir, "both.crt")
 	require.NoError(t, os.WriteFile(both, bytes.Join([][]byte{authority("api", "crt"), authority("raft", "crt")}, nil), 0o600))
 
-	free, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	address := free.Addr().String()
-	require.NoError(t, free.Close())
+	address := porttest.Reserve(t).String()
 	peers := []string{"n0=" + address}
 	for i, n := range file.Nodes {
 		peers = append(peers, nodeName(i)+"="+n.Raft)

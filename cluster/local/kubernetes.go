@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,17 +23,15 @@ type Kubernetes struct {
 // StartKubernetes starts a control plane in the new folder dir; script is the path of scripts/kubernetes. The first start
 // on a machine compiles Kubernetes, which takes minutes. The caller must close the result.
 func StartKubernetes(ctx context.Context, script, dir string) (*Kubernetes, error) {
-	// Find a free port by listening on it briefly. It stays free for a while, because the kernel does not reuse it immediately.
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address(0))
+	var reserved claims
+	defer reserved.release()
+	c := chooser{claims: &reserved}
+	port, err := c.pick(ctx, "Kubernetes port", 1)
 	if err != nil {
-		return nil, fmt.Errorf("port for Kubernetes: %w", err)
-	}
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	if err := l.Close(); err != nil {
-		return nil, fmt.Errorf("port for Kubernetes: %w", err)
+		return nil, err
 	}
 	k := &Kubernetes{script: script, dir: dir}
-	if err := k.run(ctx, "up", dir, port); err != nil {
+	if err := k.run(ctx, "up", dir, strconv.Itoa(port[0])); err != nil {
 		return nil, err
 	}
 	k.Kubeconfig, err = os.ReadFile(k.KubeconfigFile())

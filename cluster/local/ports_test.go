@@ -14,6 +14,9 @@ func folderWithPorts(p ports) *folder {
 }
 
 // freePorts returns free ports without reserving them, for tests that do not listen on them.
+//
+// A test that releases a port and chooses it again must run alone. A child process that another test starts at that moment
+// keeps a copy of the closed listener until it calls exec, and the port seems to be in use.
 func freePorts(t *testing.T, nodes int) ports {
 	t.Helper()
 	p, err := chooseAndRelease(t, freePortOptions, &folder{fresh: true}, nodes)
@@ -36,8 +39,7 @@ func (f *folder) freePorts(t *testing.T, nodes int) ports {
 	return p
 }
 
-func TestPortsAreClaimedUntilTheFolderIsClosed(t *testing.T) {
-	t.Parallel()
+func TestPortsAreClaimedUntilTheFolderIsClosed(t *testing.T) { //nolint:paralleltest // see freePorts
 	a, err := openFolder(t.TempDir())
 	require.NoError(t, err)
 	p := a.freePorts(t, 1)
@@ -71,8 +73,7 @@ func TestFreePortsAreDistinct(t *testing.T) {
 	}
 }
 
-func TestPortsOfAnEarlierStartAreKept(t *testing.T) {
-	t.Parallel()
+func TestPortsOfAnEarlierStartAreKept(t *testing.T) { //nolint:paralleltest // see freePorts
 	before := freePorts(t, 3)
 	defaults := Options{
 		APIPort: Port{Number: DefaultAPIPort}, RaftPort: Port{Number: DefaultRaftPort}, ChainPort: Port{Number: DefaultChainPort},
@@ -84,8 +85,7 @@ func TestPortsOfAnEarlierStartAreKept(t *testing.T) {
 	}
 }
 
-func TestOnlyRaftPortsCannotChange(t *testing.T) {
-	t.Parallel()
+func TestOnlyRaftPortsCannotChange(t *testing.T) { //nolint:paralleltest // see freePorts
 	before := freePorts(t, 1)
 	other := freePorts(t, 1)
 	moved := freePortOptions
@@ -124,8 +124,7 @@ func TestErrorAboutAPortInUseNamesItsFlag(t *testing.T) {
 	}
 }
 
-func TestPortOfAnEarlierStartIsInUse(t *testing.T) {
-	t.Parallel()
+func TestPortOfAnEarlierStartIsInUse(t *testing.T) { //nolint:paralleltest // see freePorts
 	l, err := listen(t)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
@@ -147,8 +146,7 @@ func TestPortOfAnEarlierStartIsInUse(t *testing.T) {
 	require.ErrorContains(t, err, "use another --dir", "there is no other port to choose")
 }
 
-func TestOverlappingPortsAreRefused(t *testing.T) {
-	t.Parallel()
+func TestOverlappingPortsAreRefused(t *testing.T) { //nolint:paralleltest // see freePorts
 	base := freePorts(t, 1).API[0]
 	o := freePortOptions
 	o.APIPort.Number = base

@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"log/slog"
-	"net"
 	"slices"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
+	"github.com/keysteward/keysteward/node/porttest"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
 
@@ -70,13 +70,11 @@ func testNodesAt(t *testing.T, hosts []string, names ...string) []*testNode {
 	var list []*testNode
 	var peers []string
 	for i, name := range names {
-		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", hosts[i]+":0")
-		require.NoError(t, err)
+		address := porttest.ReserveOn(t, hosts[i])[0]
 		p := &testNode{
-			t: t, name: name, address: l.Addr().String(), folder: t.TempDir(), api: "http://" + name + ".test:80", journal: &logtest.Log{},
+			t: t, name: name, address: address.String(), folder: t.TempDir(), api: "http://" + name + ".test:80", journal: &logtest.Log{},
 			report: new(Report),
 		}
-		defer func() { require.NoError(t, l.Close()) }() // closed at the end, so that all ports differ
 		peers = append(peers, name+"="+p.address)
 		list = append(list, p)
 		t.Cleanup(func() {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
+	"github.com/keysteward/keysteward/node/porttest"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -178,11 +178,6 @@ var loopbacks atomic.Int64
 func replicas(t *testing.T, founders, all int) ([]*testNode, *fakeScale) {
 	t.Helper()
 	net1 := fmt.Sprintf("127.0.%d.", 40+loopbacks.Add(1))
-	probe, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net1+"1:0")
-	require.NoError(t, err)
-	_, port, err := net.SplitHostPort(probe.Addr().String())
-	require.NoError(t, err)
-	require.NoError(t, probe.Close())
 	var hosts, names []string
 	for i := range all {
 		hosts = append(hosts, fmt.Sprintf("%s%d", net1, i+1))
@@ -192,9 +187,10 @@ func replicas(t *testing.T, founders, all int) ([]*testNode, *fakeScale) {
 	list := testNodesAt(t, hosts, names...)
 	scale := &fakeScale{}
 	scale.replicas.Store(int64(founders))
+	addresses := porttest.ReserveOn(t, hosts...)
 	var peers []string
 	for i, p := range list {
-		p.address = hosts[i] + ":" + port
+		p.address = addresses[i].String()
 		if i < founders {
 			peers = append(peers, p.name+"="+p.address)
 		}

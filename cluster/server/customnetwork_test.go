@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 func minimalBeaconNode(t *testing.T) *httptest.Server {
@@ -19,7 +21,7 @@ func minimalBeaconNode(t *testing.T) *httptest.Server {
 		"/eth/v1/beacon/genesis": `{"genesis_time":"1798000000","genesis_fork_version":"0x10000038",` +
 			`"genesis_validators_root":"0x` + strings.Repeat("5a", 32) + `"}`,
 	}
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	node := porttest.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, `{"data":`+answers[r.URL.Path]+`}`)
 	}))
 	t.Cleanup(node.Close)

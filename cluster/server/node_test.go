@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client/cli"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 const patience = 30 * time.Second
@@ -19,17 +19,12 @@ const patience = 30 * time.Second
 // running starts a cluster of one node. stop does not wait for its end.
 func running(t *testing.T, more ...string) (url string, stop func(), done <-chan int) {
 	t.Helper()
-	var ports []string
-	for range 2 {
-		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		ports = append(ports, l.Addr().String())
-		require.NoError(t, l.Close())
-	}
-	flags, _ := flagsOf(t, append([]string{"--api-addr", ports[0], "--raft-addr", ports[1], "--log-level", "error"}, more...)...)
+	api := porttest.Reserve(t).String()
+	raft := porttest.Reserve(t).String()
+	flags, _ := flagsOf(t, append([]string{"--api-addr", api, "--raft-addr", raft, "--log-level", "error"}, more...)...)
 	for i, f := range flags {
 		if f == "--peers" {
-			flags[i+1] = "n1=" + ports[1]
+			flags[i+1] = "n1=" + raft
 		}
 	}
 	root := cli.New("test")
@@ -46,7 +41,7 @@ func running(t *testing.T, more ...string) (url string, stop func(), done <-chan
 		cancel()
 		<-finished
 	})
-	return "http://" + ports[0], cancel, ended
+	return "http://" + api, cancel, ended
 }
 
 // ready returns status 0 if the node is unreachable.

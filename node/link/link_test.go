@@ -15,11 +15,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 func listen(t *testing.T) *Link {
 	t.Helper()
-	k, err := Listen(t.Context(), "127.0.0.1:0", "")
+	k, err := Listen(t.Context(), porttest.Reserve(t).String(), "")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = k.Close() })
 	return k

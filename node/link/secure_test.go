@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // certified creates certificates of a member.
@@ -323,7 +324,7 @@ func TestPossibleMembersAreAccepted(t *testing.T) {
 func TestProbeFindsAClosedPortAndIsNoRejectedConnection(t *testing.T) {
 	t.Parallel()
 	open := func() *Link {
-		k, err := ListenTLS(t.Context(), "127.0.0.1:0", "",
+		k, err := ListenTLS(t.Context(), porttest.Reserve(t).String(), "",
 			Security{Certificates: certified(t, pkitest.NewAuthority(t, "Raft CA"), []string{"127.0.0.1"})})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = k.Close() })

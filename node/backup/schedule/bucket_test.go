@@ -4,7 +4,6 @@ package schedule
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/porttest"
 	"github.com/keysteward/keysteward/scripts/programs"
 )
 
@@ -33,10 +33,7 @@ func newGateway(t *testing.T, flags ...string) *gateway {
 	for _, sub := range []string{"data", "meta"} {
 		require.NoError(t, os.Mkdir(filepath.Join(dir, sub), 0o700))
 	}
-	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	address := ln.Addr().String()
-	require.NoError(t, ln.Close())
+	address := porttest.Reserve(t).String()
 	out, err := os.Create(filepath.Join(dir, "log"))
 	require.NoError(t, err)
 	server := exec.Command(versitygw, slices.Concat([]string{"--access", accessKey, "--secret", secretKey, "--port", address}, flags,
@@ -115,10 +112,7 @@ func TestBucketTroubles(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	t.Cleanup(broken.Close)
-	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	nobody := "http://" + ln.Addr().String()
-	require.NoError(t, ln.Close())
+	nobody := "http://" + porttest.Reserve(t).String()
 	for name, c := range map[string]struct {
 		change func(*BucketConfig)
 		want   error

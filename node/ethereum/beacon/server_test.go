@@ -23,6 +23,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -87,7 +88,7 @@ func newServer(t *testing.T) *server {
 	s := &server{
 		t: t, validators: make(map[validator.PublicKey]*staked), asked: make(map[string]int), switches: switches{network: testNetwork},
 	}
-	s.Server = httptest.NewServer(s)
+	s.Server = porttest.NewServer(t, s)
 	t.Cleanup(s.Close)
 	return s
 }

@@ -2,8 +2,6 @@ package depositindex
 
 import (
 	"context"
-	"net/http"
-	"net/http/httptest"
 	"sync"
 	"testing"
 
@@ -13,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // The clients of the two updates have different heads.
@@ -50,9 +49,8 @@ func TestConcurrentUpdates(t *testing.T) {
 func TestIndexFailover(t *testing.T) {
 	t.Parallel()
 	s := newIndexScene(t, 30, 2)
-	dead := httptest.NewServer(http.NotFoundHandler())
-	dead.Close()
-	s.cfg.RPC = []string{dead.URL, s.url}
+	dead := "http://" + porttest.Reserve(t).String()
+	s.cfg.RPC = []string{dead, s.url}
 	x := s.open()
 	k := &updater{indexer: x, view: fsm.New().View, log: s.cfg.Logger}
 	defer k.disconnect()

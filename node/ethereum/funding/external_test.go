@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -23,6 +22,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // newFunding returns the signer at an endpoint.
@@ -122,15 +122,12 @@ func TestErrorsDoNotContainThePassword(t *testing.T) {
 	_, err := sign(t.Context(), newFunding(t, "http://u:geheim@"+host+"/geheim"), 0)
 	require.NoError(t, err)
 
-	var lc net.ListenConfig
-	closed, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, closed.Close())
+	closed := porttest.Reserve(t)
 	for url, says := range map[string]string{
 		"http://u:geheimer@" + host:                                 "HTTP status 401",
 		"http://u:geheim@" + host + "/geheim/down":                  "EOF",
 		"http://u:geheim@" + host + "/geheim/page":                  "invalid character",
-		"http://u:geheim@" + closed.Addr().String() + "/geheim":     "connection refused",
+		"http://u:geheim@" + closed.String() + "/geheim":            "connection refused",
 		"https://u:geheim@" + host + "/geheim":                      "HTTP response to HTTPS",
 		"http://u:geheim@" + host + "/geheim/down?key=geheim#other": "EOF",
 	} {

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	core "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
+
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // Issuer is the issuer of the service-account tokens.
@@ -75,7 +77,7 @@ func StartMany(t testing.TB, n int, options ...Option) []*Cluster {
 // launch starts the processes without waiting until they are ready.
 func launch(t testing.TB, options ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, dir: t.TempDir(), port: reservePort(t)}
+	c := &Cluster{t: t, dir: t.TempDir(), port: int(porttest.Reserve(t).Port())}
 	for _, option := range options {
 		option(c)
 	}

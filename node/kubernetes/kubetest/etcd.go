@@ -2,17 +2,18 @@ package kubetest
 
 import (
 	"net"
-	"strconv"
 	"testing"
+
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // StartEtcd starts a standalone etcd that stops when the test ends, and returns its host and port. scheme is "http" or
 // "https". With "https", flags must configure TLS.
 func StartEtcd(t testing.TB, scheme string, flags ...string) string {
 	t.Helper()
-	address := "127.0.0.1:" + strconv.Itoa(reservePort(t))
+	address := porttest.Reserve(t).String()
 	start(t, t.TempDir(), "etcd", append([]string{
-		"--unsafe-no-fsync", "--log-level", "error", "--socket-reuse-port", "--bcrypt-cost", "4", "--enable-grpc-gateway=false",
+		"--unsafe-no-fsync", "--log-level", "error", "--bcrypt-cost", "4", "--enable-grpc-gateway=false",
 		"--listen-client-urls", scheme + "://" + address, "--advertise-client-urls", etcdNowhere,
 		"--listen-peer-urls", etcdPeers, "--initial-advertise-peer-urls", etcdNowhere, "--initial-cluster", "default=" + etcdNowhere,
 	}, flags...)...).await(t, func() bool {

@@ -34,7 +34,7 @@ func (c *Cluster) startServer() {
 	c.t.Helper()
 	p := c.pki
 	c.server = start(c.t, c.dir, "kube-apiserver", "--etcd-servers", etcdClients,
-		"--bind-address", "127.0.0.1", "--secure-port", strconv.Itoa(c.port), "--permit-port-sharing",
+		"--bind-address", "127.0.0.1", "--secure-port", strconv.Itoa(c.port),
 		"--advertise-address", "127.0.0.1", "--endpoint-reconciler-type", "none", "--cert-dir", c.dir,
 		"--tls-cert-file", p.file("server.crt"), "--tls-private-key-file", p.file("server.key"),
 		"--client-ca-file", p.file("ca.crt"), "--service-cluster-ip-range", "10.0.0.0/24",

@@ -1,15 +1,15 @@
 package faults
 
 import (
-	"errors"
 	"io"
 	"net"
 	"os"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 const patience = 10 * time.Second
@@ -24,7 +24,7 @@ func newEchoingMembers(t *testing.T, count int, forPods bool) *Links {
 	t.Helper()
 	addresses := make([]string, count)
 	for i := range addresses {
-		addresses[i] = "127.0.0.1:0"
+		addresses[i] = porttest.ReserveOn(t, "127.0.0.1", memberHost(i))[0].String()
 	}
 	links, err := newLinks(t.Context(), addresses, forPods)
 	require.NoError(t, err)
@@ -33,9 +33,6 @@ func newEchoingMembers(t *testing.T, count int, forPods bool) *Links {
 		_, port, err := net.SplitHostPort(links.addresses[i])
 		require.NoError(t, err)
 		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(memberHost(i), port))
-		if errors.Is(err, syscall.EADDRINUSE) { // by an outgoing connection of another test's member
-			return newEchoingMembers(t, count, forPods)
-		}
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = l.Close() })
 		go func() {
