@@ -21,7 +21,8 @@ type Client struct {
 	config Config
 	// servers are the base URLs from the configuration.
 	servers []*url.URL
-	// transport is used instead of an http.Client, because it follows no redirects and keeps no cookies.
+	// transport sends the requests. It is called without an http.Client, so that no redirect is followed automatically and no
+	// cookie is kept.
 	transport Transport
 	// silentAfter is how long the client waits for a server before it tries the next one. Only tests change it.
 	silentAfter time.Duration
@@ -111,7 +112,7 @@ func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 // Close closes idle connections. Running calls continue.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
 
-// newTransport returns a transport that uses no proxy, because a proxy would learn where the keys come from.
+// newTransport returns a transport that ignores HTTP proxy settings, because a proxy would learn which servers hold the keys.
 func newTransport(config Config) (*http.Transport, error) {
 	roots, err := readRoots(config.CAFile, config.CA)
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// ClusterOfAll returns the cluster's members (see ClusterOfLeader) with the progress of each member's deposit index, its
-// local copy of the deposit contract's logs. Each member must be asked for its own progress, so the progress is empty for
-// unreachable members. If the first answer shows no deposit index, no other member is asked.
+// ClusterOfAll is like [Client.ClusterOfLeader], but adds how far each member has indexed the deposit contract's logs. Only
+// the member itself knows its progress, so the progress of an unreachable member stays empty. If the result of ClusterOfLeader
+// shows no deposit index at all, no other member is asked.
 func (c *Client) ClusterOfAll(ctx context.Context) (wire.Cluster, error) {
 	cluster, err := c.ClusterOfLeader(ctx)
 	if err != nil || !slices.ContainsFunc(cluster.Nodes, hasDepositIndex) {

@@ -20,8 +20,8 @@ const maxEventLine = 1 << 20
 // server fails, Follow resumes on another one after the last event that it received. An event without an ID means that
 // changes may have been missed. The first event never has an ID.
 func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
-	// This request makes the client learn the other members, which it needs if the configured servers fail later. Its error can
-	// be ignored, because the request below reports a rejection too.
+	// Discover the other members first, so that the client can fail over to them later. The error is ignored: if the server
+	// rejects this caller, the request for events below reports that too.
 	_, _, _ = c.clusterAndServer(ctx, call{trouble: func(error) {}})
 	// Each retry encodes this query again, so it sends the latest value of "after" and resumes after the last event.
 	query := url.Values{}

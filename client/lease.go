@@ -45,9 +45,9 @@ func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, 
 	return lease, nil
 }
 
-// confirmCluster returns the refusal of a lease only if it comes from the same cluster as earlier answers. Otherwise it
-// returns an error that does not wrap the refusal. Another cluster does not know the pod, so its refusal does not mean that
-// the pod has lost its keys.
+// confirmCluster checks that a refused lease renewal came from the same cluster as this client's earlier answers. If so, it
+// returns refusal unchanged. A different cluster would refuse merely because it does not know the pod. In that case the
+// returned error does not wrap refusal, so that the caller does not conclude that the pod has lost its keys.
 func (c *Client) confirmCluster(ctx context.Context, refusal error) error {
 	c.mu.Lock()
 	known := c.cluster

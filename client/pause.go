@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Pause stops the remote signer from signing for the request's targets. It cannot stop pods that have keystores. The answer
-// counts the keys of such pods.
+// Pause stops the remote signer from signing for the request's targets. It cannot stop pods that sign locally with their own
+// keystores. The answer says how many keys such pods have.
 func (c *Client) Pause(ctx context.Context, request wire.PauseRequest) (wire.Pauses, error) {
 	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/pause", json: request})
 	if err != nil {
@@ -19,7 +19,8 @@ func (c *Client) Pause(ctx context.Context, request wire.PauseRequest) (wire.Pau
 	return answer, nil
 }
 
-// Resume ends the signing pauses of exactly the request's targets, and returns the pauses that remain.
+// Resume ends the signing pauses that were set for the request's targets, and returns the pauses that remain. Pauses with a
+// wider or narrower scope stay in force. For example, resuming a pool does not end the pause of one of its keys.
 func (c *Client) Resume(ctx context.Context, request wire.ResumeRequest) (wire.Pauses, error) {
 	answer, err := get[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/resume", json: request})
 	if err != nil {

@@ -24,8 +24,9 @@ func (c *Client) attempt(ctx context.Context, base *url.URL, q call) (reply, err
 	visited := map[string]bool{}
 	for range maxRedirects + 1 {
 		visited[target.String()] = true
-		// Give the target the full RequestTimeout if it was already too slow once during this call. This includes a leader
-		// that other servers redirect to: they still hear from it, so it is probably just slow.
+		// With skipSilent, the client gives up early on a server that does not answer. Do that only once per server and call,
+		// and allow the full RequestTimeout on later attempts. This also applies to the target of a redirect: the other
+		// servers still hear from that leader, so it is probably just slow.
 		one := q
 		one.skipSilent = q.skipSilent && !q.silent[origin(target)]
 		r, err := c.sendReported(ctx, target, one)

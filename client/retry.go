@@ -143,8 +143,8 @@ func endedByTimeout(ctx context.Context, err error) bool {
 	return errors.Is(ctx.Err(), context.DeadlineExceeded) && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
 }
 
-// keepReason makes the server's previous failure the error of the call. It is used when the caller's deadline ends an
-// attempt that has only just started, because that attempt says nothing about the server. It returns false if there is no
+// keepReason preserves a useful error when the caller's deadline ends an attempt that has only just started. That timeout says
+// nothing about the server, so the call reports the server's previous failure instead. keepReason returns false if there is no
 // previous failure, or if that failure no longer applies.
 func (t *callState) keepReason(server string, connected bool) bool {
 	reason := t.reasons[server]
@@ -152,8 +152,8 @@ func (t *callState) keepReason(server string, connected bool) bool {
 		return false
 	}
 	if connected {
-		// The server accepted this connection, so an earlier network error is outdated. Only an earlier error answer still
-		// applies. A request that must not be repeated always reports the outcome of its latest attempt.
+		// The server is reachable now, so keep the previous failure only if it was an error response and not a network error.
+		// Never keep it for a request that must not be repeated (q.once), because the latest attempt may have taken effect.
 		if _, answered := errors.AsType[*Problem](reason); !answered || t.q.once {
 			return false
 		}

@@ -16,7 +16,7 @@ type KeySet struct {
 	Allocation wire.Allocation
 	// Keys are in the order of the allocation, which never changes.
 	Keys []ValidatorKey
-	// Retired are those keys of AllocateOptions.Has that were retired.
+	// Retired lists keys that the caller already had (AllocateOptions.Has) and that the cluster has since retired.
 	Retired Retired
 	// Pauses is set by ExportKeys. It lists the signing pauses that apply to the exported keys. A pause cannot stop an
 	// exported copy from signing.
@@ -71,7 +71,7 @@ func openSecrets(private hpke.PrivateKey, clusterID string, asked wire.Allocatio
 	return set, nil
 }
 
-// openKeys decrypts the secrets of exactly these public keys.
+// openKeys decrypts the secret keys in a server's answer. It fails unless they match pubkeys one to one, in the same order.
 func openKeys(private hpke.PrivateKey, info []byte, sealed wire.Sealed, pubkeys []string, fence int64) (*KeySet, error) {
 	plaintext, err := sealed.Open(private, info)
 	if err != nil {

@@ -38,10 +38,11 @@ func markRefused(err error, asked bool) error {
 	return err
 }
 
-// checkStillHeld returns ErrKeysLost if the caller has keys that do not belong to its pod. Three cases are not errors:
+// checkStillHeld checks that the keys that the caller already has are still allocated to its pod. It returns ErrKeysLost if
+// they are not. Three cases are not errors:
 //
-//   - The keys belong to an earlier UID of the pod. They are reserved for the pod's next UID.
-//   - The pod has no allocation, but a waiting request with this UID. That request may already have the keys.
+//   - The pod was recreated, and the keys are still allocated to its previous UID. They are reserved for the new pod.
+//   - The pod has no allocation, but it has a pending request with this UID. The keys may be reserved for that request.
 //   - The keys are retired, so no other pod gets them. They are returned in the result.
 func (c *Client) checkStillHeld(
 	ctx context.Context, asked wire.AllocationRequest, has []validator.PublicKey, retryOptions call,

@@ -11,7 +11,8 @@ import (
 
 // stream transfers content that is too large for memory. Each attempt starts over.
 type stream struct {
-	// readAnswer reads an answer with status 2xx. If it fails, the request is repeated, unless the error wraps fatal.
+	// readAnswer consumes a response with status 2xx. If it returns an error, the request is retried. To prevent the retry,
+	// wrap the error in a [fatal].
 	readAnswer func(header http.Header, body io.Reader) error
 	// openBody opens the request body.
 	openBody func() (content io.ReadCloser, size int64, err error)

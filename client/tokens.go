@@ -57,7 +57,8 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 	hash := sha256.Sum256([]byte(token))
 	path := pathTokens
 	if to.Role == wire.TokenRoleUser && to.Cloud != "" && len(to.Projects) == 1 {
-		// This request goes to the logical cloud's own token endpoint, because that endpoint is open to operators too.
+		// Use the logical cloud's own token endpoint, which also accepts the role "operator". The general one requires
+		// "admin".
 		if err := checkNames(cloudNames(to.Projects[0], to.Cloud)...); err != nil {
 			return wire.Token{}, err
 		}
@@ -119,7 +120,8 @@ func (c *Client) RevokeToken(ctx context.Context, id string) error {
 	return c.revokeToken(ctx, pathTokens, id)
 }
 
-// RevokeCloudToken revokes an access token of a logical cloud's user. Unlike [Client.RevokeToken], it is open to operators.
+// RevokeCloudToken revokes an access token of a logical cloud's user. The role "operator" is enough for it, whereas
+// [Client.RevokeToken] requires "admin".
 func (c *Client) RevokeCloudToken(ctx context.Context, project, cloud, id string) error {
 	if err := checkNames(cloudNames(project, cloud)...); err != nil {
 		return err

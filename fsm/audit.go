@@ -276,7 +276,8 @@ func auditLogOf(txn *memdb.Txn) auditLog {
 	return auditLog{}
 }
 
-// changeAuditLog returns a version of the audit log that the current log entry may modify until it is committed.
+// changeAuditLog returns the audit log for writing. The first call in a transaction stores a shallow copy, which may be
+// modified in place until the transaction commits.
 func (w *entryTxn) changeAuditLog() *auditLog {
 	if w.auditLog == nil {
 		w.auditLog = new(auditLogOf(w.txn))
@@ -326,9 +327,10 @@ func (l *auditLog) restore(a *fsmpb.Audit) error {
 	return nil
 }
 
-// recordAct audits an operation that does not change the state, such as a change of the Raft configuration or a read. The
-// record is written before the operation, so no operation goes unrecorded. If the operation fails, a second record follows.
-// The command supplies the operation's name, so that versions of the program cannot disagree about which operations exist.
+// recordAct audits an operation that happens outside the state machine, such as a change of the Raft configuration or a read.
+// The record is written before the operation, so no operation goes unrecorded. If the operation fails, a second record
+// follows. Any operation name is accepted, because a list of known names could differ between members that run different
+// versions.
 func (w *entryTxn) recordAct(c *fsmpb.RecordAct) Result {
 	if c.GetAction() == "" {
 		return Result{Refusal: refuseOperationUnnamed()}

@@ -89,8 +89,8 @@ func (w *entryTxn) nextGeneration() uint64 {
 // rotated.
 func NextGeneration(m *fsmpb.Meta) uint64 { return m.GetGeneration() + perGeneration }
 
-// perGeneration is how many numbers a logical cloud takes from the counter Meta.Generation when it is instantiated or has its
-// key rotated. The first becomes the revision of the cloud's plan, and the second becomes the cloud's generation.
+// perGeneration is how far the counter Meta.Generation advances when a logical cloud is instantiated or has its key rotated.
+// Each of these actions needs two new numbers: first a revision for the cloud's plan, and then a generation for the cloud.
 const perGeneration = 2
 
 // actOnCloud starts an operator's action on a cloud. The result is the resulting [*fsmpb.LogicalCloud].
@@ -130,7 +130,8 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	w.record("cloud."+actionTexts[a.GetAction()], objectPath(o),
 		fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))
 	if k := a.GetKey(); k != nil && k.GetProject() == a.GetProject() && k.GetCloud() == a.GetCloud() {
-		// A refusal of the cloud's new private key is ignored, because the controller then generates another one.
+		// The command carries a new private key for the cloud. If that key is refused, the action still succeeds, because the
+		// leader's controller then generates another key.
 		_ = w.installCloudKey(k)
 	}
 	return Result{Value: w.cloud(a.GetProject(), a.GetCloud()).GetCloud()}
@@ -177,7 +178,8 @@ func (w *entryTxn) setCloudState(c *fsmpb.LogicalCloud, s fsmpb.CloudState) {
 	c.SinceMs = w.meta.GetClusterTimeMs()
 }
 
-// updateCloudState recomputes a cloud's state from its certificates, and stores the state if it has changed.
+// updateCloudState recomputes a logical cloud's state from its progress in each Kubernetes cluster, and stores the state if it
+// has changed.
 func (w *entryTxn) updateCloudState(project, name string) {
 	o := w.cloud(project, name)
 	state := w.cloudState(o.GetCloud())
@@ -190,7 +192,8 @@ func (w *entryTxn) updateCloudState(project, name string) {
 	w.record("cloud.state", objectPath(o), stateText(c))
 }
 
-// cloudState derives a cloud's state from its certificates.
+// cloudState derives a logical cloud's overall state from its [fsmpb.Certificate] rows, which track the cloud's progress in
+// each Kubernetes cluster.
 func (w *entryTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 	done := true
 	refused := false

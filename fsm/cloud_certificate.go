@@ -27,8 +27,9 @@ func isRefusedCertificate(c *fsmpb.Certificate) bool {
 	return c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED || c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
-// installCloudKey stores the key pair of a cloud's user, and records the first certificate requests for that key. The command
-// identifies the user by generation number. It is refused if that generation already has a key.
+// installCloudKey stores the key pair of a logical cloud's user, and records the first certificate requests for that key.
+// Each key of each user has a unique number, its generation, so the command names the generation instead of the user. The
+// command is refused if a key is already stored for that generation.
 func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	switch cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
@@ -199,7 +200,8 @@ func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal 
 	if refusal != nil {
 		return refusal
 	}
-	// Update the wait reason. The exception is a certificate that stays denied or failed, which keeps its original reason.
+	// Store the reported reason why the certificate is waiting. If the request was denied or has failed and still is in such
+	// a state, keep the reason for that failure instead. Lower feature levels always overwrite the reason.
 	if !isRefusedCertificate(old) || !isRefusedCertificate(row) || !LiveChanges(w.meta) {
 		w.setWaitReason(row, o.GetCode(), o.GetDetail())
 	}
@@ -207,8 +209,8 @@ func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal 
 		return nil
 	}
 	mustInsert(w.txn, tableCertificates, row)
-	// Delete the row once the cloud has left this Kubernetes cluster. If the row has remarks about leftover objects, keep it
-	// until the cloud's next action.
+	// Delete the record once the cloud has left this Kubernetes cluster. If the record has notes for the operator about
+	// leftover objects (remarks), keep it until the next action on the cloud, such as an update.
 	if row.GetRemoved() && w.isLeaving(row) && len(row.GetRemarks()) == 0 {
 		mustDelete(w.txn, tableCertificates, row)
 	}

@@ -139,7 +139,8 @@ func (w *entryTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) 
 	}
 }
 
-// userName returns the name of the user who has this generation in the cloud's plan, or the empty string if there is none.
+// userName looks up a user in the cloud's plan by generation number, which serves as the user's ID. It returns the user's
+// name, or "" if there is no such user.
 func userName(c *fsmpb.LogicalCloud, generation uint64) string {
 	for _, u := range PlannedSettings(c).GetUsers() {
 		if u.GetGeneration() == generation {
@@ -162,9 +163,12 @@ func (w *entryTxn) userKeys(c *fsmpb.LogicalCloud) []*fsmpb.Object {
 	return gather(objectsUnder(w.txn, kindUserKey, c.GetProject(), c.GetMetadata().GetName()))
 }
 
-// CloudFor returns the cloud as one of its users sees it. The user is identified by generation number. The result has that
-// user's name, generation and key, and takes its labels and expiration from the plan. If no user has that number, the result
-// has no user and keeps the cloud's own generation. CloudFor returns nil if the cloud does not exist.
+// CloudFor returns a logical cloud with the name, generation number and key of one of its users filled in. The argument
+// generation selects the user, because each user has a unique number. Labels and expiration come from the cloud's plan, which
+// is its configuration as of the last instantiate or update.
+//
+// If no user has that number, the result has no user and keeps the cloud's own generation. CloudFor returns nil if the cloud
+// does not exist.
 func (v *View) CloudFor(project, name string, generation uint64) *fsmpb.LogicalCloud {
 	return (&entryTxn{txn: v.txn}).cloudFor(project, name, generation)
 }
@@ -186,8 +190,9 @@ func (w *entryTxn) cloudFor(project, name string, generation uint64) *fsmpb.Logi
 	return c
 }
 
-// CertificateFor returns one user's certificate row for a cluster reference of a cloud. The argument generation identifies
-// the user. If the user has no separate row, the result is the cloud's main row (see [View.Certificate]).
+// CertificateFor returns the row that tracks one user's certificate in one of a cloud's Kubernetes clusters. The argument
+// reference selects the cluster, and generation is the user's unique number. If the user has no separate row, the result is
+// the cloud's main row for that cluster (see [View.Certificate]).
 func (v *View) CertificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
 	return (&entryTxn{txn: v.txn}).certificateFor(project, cloud, reference, generation)
 }

@@ -16,8 +16,8 @@ const (
 	// MaxCloudParts is the maximum number of objects of one kind that a logical cloud can have. The kinds are references,
 	// permissions, quotas and key-values.
 	MaxCloudParts = 256
-	// maxObject is the maximum length of an object, in bytes. Permissions and quotas are limited to maxPart instead, so that a
-	// plan with all of them fits into one snapshot record.
+	// maxObject is the maximum length of an object, in bytes. Permissions and quotas have the lower limit maxPart. A logical
+	// cloud copies all of them into its plan (its desired state), which must fit into one snapshot record.
 	maxObject     = 1 << 20
 	maxPart       = 8 << 10
 	maxObjectName = 128
@@ -163,8 +163,9 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// checkNotLive returns a refusal if the cloud's cluster references cannot be changed now. They are fixed while the cloud is
-// being terminated. Below [ExportLevel], they are also fixed while the cloud is applied or being applied.
+// checkNotLive returns a refusal if a logical cloud's references to Kubernetes clusters cannot be changed now. They cannot
+// change while the cloud is being terminated. Until the feature level reaches [ExportLevel], they also cannot change while the
+// cloud is applied or being applied.
 func (w *entryTxn) checkNotLive(project, cloud, done string) *Refusal {
 	if c := w.cloud(project, cloud).GetCloud(); isLive(c) && (!IsUp(c) || !LiveChanges(w.meta)) {
 		return refuseReferencesInUse(project, cloud, stateText(c), done)
@@ -249,7 +250,8 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	}
 	limit := maxObject
 	if kind == kindPermission || kind == kindQuota {
-		// Use the lower limit, because a cloud's plan stores all of its permissions and quotas in one row.
+		// Use the lower limit, because all permissions and quotas of a logical cloud must fit into one snapshot record
+		// together.
 		limit = maxPart
 	}
 	if n := proto.Size(o); n > limit {

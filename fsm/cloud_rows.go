@@ -8,9 +8,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// For each Kubernetes cluster that its plan references, a cloud has one main row in the certificate table. The main row
-// tracks the cloud's objects in that Kubernetes cluster, and the certificate for the cloud's key. Each user with a separate
-// generation has an additional row for each reference.
+// The certificate table tracks the rollout of a logical cloud's plan, which is the cloud's configuration as of the last
+// instantiate or update. The plan names its Kubernetes clusters through cluster references.
+//
+// For each reference, the cloud has one main row. It tracks the cloud's objects in that Kubernetes cluster, and the
+// certificate for the cloud's own key. Additional users have their own key and generation number, and each of them has one
+// more row per reference.
 
 const (
 	certificateWanted    = fsmpb.CertificateState_CERTIFICATE_STATE_WANTED
@@ -25,8 +28,8 @@ func (w *entryTxn) referenceOf(c *fsmpb.LogicalCloud, name string) *fsmpb.Cluste
 	return w.object(kindReference, c.GetProject(), c.GetMetadata().GetName(), name).GetReference()
 }
 
-// dropRowsKeptForRemarks deletes the certificate rows for Kubernetes clusters that the cloud has left. These rows were kept
-// only to show remarks about objects that the removal left behind.
+// dropRowsKeptForRemarks deletes the certificate rows for Kubernetes clusters from which the cloud has been removed. Such a
+// row outlives the removal only so that its Remarks field can tell users which Kubernetes objects were left behind.
 func (w *entryTxn) dropRowsKeptForRemarks(c *fsmpb.LogicalCloud) {
 	for _, row := range w.rowsOf(c) {
 		if row.GetRemoved() && len(row.GetRemarks()) > 0 && w.isLeaving(row) {
@@ -50,8 +53,8 @@ func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 	c.Generation = w.nextGeneration()
 	c.Key = nil
 	w.numberUsers(c, []*fsmpb.CloudUser{{Name: PlannedSettings(c).GetUsers()[0].GetName(), Generation: c.GetGeneration()}})
-	// Take the Kubernetes clusters from the old certificate rows, because the references may have been edited since the plan
-	// was made.
+	// Keep the cloud in the Kubernetes clusters that its old certificate rows name. A cluster reference may have been edited
+	// to point elsewhere, but such an edit must not take effect before the cloud is updated.
 	planned := make(map[string]location)
 	for _, row := range w.rowsOf(c) {
 		mustDelete(w.txn, tableCertificates, row)
@@ -97,7 +100,8 @@ func (w *entryTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings)
 	w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
 }
 
-// planRows creates or updates the certificate rows of one cluster reference, so that they match the plan.
+// planRows creates or updates a cloud's certificate rows for one Kubernetes cluster, so that they match the cloud's plan.
+// These are the cloud's main row and one row for each additional user.
 func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location, renew bool) {
 	generations := []uint64{c.GetGeneration()}
 	for _, u := range PlannedSettings(c).GetUsers() {
@@ -127,11 +131,12 @@ func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location
 	}
 }
 
-// continueRow returns the certificate row that planRows should update. That is a copy of the existing row, or a new row if
-// the cloud is new in the Kubernetes cluster.
+// continueRow returns the certificate row that planRows should update. That is a copy of the existing row, or a new row if the
+// cloud is new in the Kubernetes cluster.
 //
-// If the reference now points to a different cluster, the cloud must be removed from the old one. The old row is therefore
-// marked for removal, under a name that no reference can have. Below [PoolLevel], this removal is left to the drift check.
+// If the cluster reference now points to a different cluster, the cloud must be removed from the old one. The old row is
+// therefore marked for removal, and renamed to REFERENCE@PROVIDER+CLUSTER, which cannot collide with a real reference. Below
+// the feature level [PoolLevel], the leader's check for drift has to remove the old objects instead.
 func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at location, generation uint64) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
 		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
@@ -146,8 +151,8 @@ func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at locat
 		former.Reference += "@" + old.GetProvider() + "+" + old.GetCluster()
 		w.removeRow(former)
 	}
-	// Round counts the certificate requests. Keep the old count, so that late reports about the old row's requests are
-	// ignored.
+	// Round numbers the row's certificate requests. Continue the old row's numbering, so that a late result of an old request
+	// is ignored and cannot be mistaken for the result of a new one.
 	row.Round = old.GetRound()
 	return row
 }

@@ -153,7 +153,8 @@ func sealedIn(o *fsmpb.Object) []byte {
 	return o.GetCluster().GetSealed()
 }
 
-// isOpenCertificate reports whether the leader has work to do for the row.
+// isOpenCertificate reports whether the leader still has work to do in the Kubernetes cluster that c tracks: obtaining a
+// certificate, applying the logical cloud's objects, or removing them.
 func isOpenCertificate(c *fsmpb.Certificate) bool {
 	if c.GetRemoving() {
 		return !c.GetRemoved()

@@ -79,12 +79,13 @@ func (v *View) AllClusterKeyValues(provider, cluster string) iter.Seq[*fsmpb.Clu
 	return listed(v, (*fsmpb.Object).GetClusterKeyValues, kindClusterKeyValues, provider, cluster)
 }
 
-// Controller returns a stored controller of EMCO, or nil.
+// Controller returns the registration of an EMCO controller service, or nil if there is none. The configuration files of the
+// orchestrator EMCO register such services. Keysteward stores the registrations but does not use them.
 func (v *View) Controller(collection, name string) *fsmpb.Controller {
 	return v.object(kindController, collection, name).GetController()
 }
 
-// Controllers iterates over the controllers of a collection by name.
+// Controllers iterates over the registered EMCO services (see [View.Controller]) in one API collection, ordered by name.
 func (v *View) Controllers(collection string) iter.Seq[*fsmpb.Controller] {
 	return listed(v, (*fsmpb.Object).GetController, kindController, collection)
 }

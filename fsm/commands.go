@@ -117,7 +117,8 @@ var commands = commandTable(
 	row((*entryTxn).signStakeChange, ExportLevel, duringRestore, nil),
 	row((*entryTxn).finishStakeChange, ExportLevel, duringRestore, nil),
 
-	// Logical clouds. Fields that were added later need higher levels (see cloudFieldsLevel).
+	// Logical clouds. Some fields of these commands need a higher feature level than the command itself (see
+	// cloudFieldsLevel).
 	row(revokingFormerUsers((*entryTxn).createOrReplace), baseLevel, duringRestore, func(c *fsmpb.PutObject) subject {
 		if c.GetReplace() {
 			return objectSubject(c.GetObject(), "change")
@@ -151,7 +152,8 @@ type commandRow struct {
 	subject func(proto.Message) subject
 }
 
-// subject is the action and the object of an audit record. Both are hashed, so existing values must never change.
+// subject is the action and the object of an audit record. Existing values must never change, because they enter a hash that
+// must be the same on all members, whichever version they run.
 type subject struct{ action, object string }
 
 func row[T proto.Message](handle func(*entryTxn, T) Result, level uint32, duringRestore bool, subjectOf func(T) subject) commandRow {

@@ -70,8 +70,8 @@ func isPlanned(d *fsmpb.Deposit) bool {
 	return d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_PLANNED
 }
 
-// isUnpaid reports whether no transaction was ever signed for the deposit. Only such a deposit may be dropped freely,
-// because every other deposit documents how a nonce was used.
+// isUnpaid reports whether no transaction was ever signed for the deposit. Only such a deposit may be dropped freely. Once a
+// transaction is signed, the deposit is needed as the record of how a nonce of the funding account was used.
 func isUnpaid(d *fsmpb.Deposit) bool { return isPlanned(d) && len(d.GetLosses()) == 0 }
 
 // isWanted reports whether a deposit may be signed. The deposit must be planned, and its key must not be blocked by a
@@ -165,8 +165,8 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		w.record("deposit.sign", hexName(d.GetPubkey()), hexName(s.GetAttempt().GetTxHash()))
 	}
 	w.moveNonce(account, account.GetNextNonce()+uint64(len(c.GetDeposits())))
-	// Assign keys again, because a spare key may now have a signed deposit. A request can take that key and drop its own
-	// unsigned deposit.
+	// Assign keys again, because a spare key may just have had its deposit signed. A pod that waits for a key with an unsigned
+	// deposit can get the spare key instead. The unsigned deposit is then dropped.
 	w.assignKeys()
 	return Result{}
 }

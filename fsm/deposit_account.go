@@ -8,9 +8,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// stopAccount stops deposits from a funding account because another party is using it. The command is refused if the cluster
-// has already passed the reported nonces, or if an operator has already confirmed them. A delayed duplicate therefore does
-// not stop the account again.
+// stopAccount stops deposits from a funding account because another party is sending transactions from it. The command reports
+// the nonce that the account has reached on the chain. It is refused if that nonce is already accounted for, either by the
+// cluster's own next nonce or by an operator who resumed deposits. So a delayed duplicate of the command does not stop the
+// account again.
 func (w *entryTxn) stopAccount(c *fsmpb.StopAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
@@ -43,8 +44,9 @@ func (w *entryTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 	w.record("account.stop", hexName(a.GetAddress()), a.GetStop().GetReason())
 }
 
-// resumeDeposits lets a stopped account make deposits again, and allows the cluster to skip the nonces that caused the stop.
-// It is refused if the other party has used more nonces than the operator confirmed. Repeating it is safe.
+// resumeDeposits re-enables a funding account that was stopped because another party sent transactions from it. The cluster
+// may then skip the nonces of those transactions. The operator confirms them up to c.Nonce, and the command is refused if the
+// other party is known to have used more. The command is idempotent.
 func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {

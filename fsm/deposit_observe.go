@@ -65,7 +65,8 @@ func (w *entryTxn) mayBeFromLostHistory(o *fsmpb.Observation) bool {
 	return isRestoreOpen(w.meta) && (o.GetKind() == fsmpb.Observation_KIND_LOST || o.GetKind() == fsmpb.Observation_KIND_FOREIGN)
 }
 
-// recordSeen writes a single audit record for all deposits that made the same step, because there may be hundreds at a time.
+// recordSeen writes one audit record for a batch of deposits that reached the same state, such as "sent". They share a record
+// because there may be hundreds at a time.
 func (w *entryTxn) recordSeen(action string, pubkeys []string) {
 	if len(pubkeys) > 0 {
 		w.recordIfAudited(action, "", "%s: %s", plural(len(pubkeys), "deposit"), truncateList(pubkeys))

@@ -14,7 +14,7 @@ import (
 // packedDeposit is the compact form in which the table stores a finalized deposit. Almost every key has such a deposit, and
 // they are rarely read. To save memory, the fields stay encoded, and equal values are shared between rows.
 type packedDeposit struct {
-	// key points to the public key in the key's row.
+	// key is the validator's public key. It is a pointer, so that it can share its memory with the row in the table of keys.
 	key *[PubkeyLength]byte
 	// settings has the encoded amount, credentials, chain and account, which many deposits have in common.
 	settings unique.Handle[string]

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// planStakeChange adds a top-up, withdrawal, exit or consolidation. Each ID gets at most one nonce, so repeating the command
-// is safe. The result is the [*fsmpb.StakeChange].
+// planStakeChange adds a top-up, withdrawal, exit or consolidation. The command's ID is an idempotency key: at most one
+// transaction nonce is ever used for it, so repeating the command is safe. The result is the [*fsmpb.StakeChange].
 func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	old := w.stakeChange(c.GetId())
 	op := c.GetOperation()
@@ -116,8 +116,8 @@ func (w *entryTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
 	return nil
 }
 
-// finishStakeChange records the outcome of a stake change. If the outcome is unknown, another party may have used the nonce,
-// so the account stops.
+// finishStakeChange records the outcome of a stake change. An unknown outcome also stops all deposits from the funding
+// account, because another party may have sent a transaction with the change's nonce.
 func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	s := w.stakeChange(c.GetId())
 	if awaitsVerdict(s) && c.GetFrom() == fsmpb.StakeChange_STATE_FINAL {
@@ -146,8 +146,9 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	return Result{}
 }
 
-// recordVerdict records whether the beacon chain accepted or ignored a request whose transaction is finalized. If the
-// request was ignored, the stake change fails. It still keeps its transaction, so nothing is ever signed for its ID again.
+// recordVerdict records whether the beacon chain accepted or ignored a stake change after its transaction was finalized. An
+// ignored change is marked as failed. Its transaction stays on record, which prevents a second transaction for the same ID
+// (see [CanPlanAgain]).
 func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) Result {
 	s = proto.CloneOf(s)
 	s.Reason = truncate(c.GetReason())
@@ -181,10 +182,12 @@ func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
 	}
 }
 
-// rewindStakeChanges keeps a restored cluster from repeating a stake change that may have been executed after the backup. A
-// change that already has a nonce in the backup continues. Every other change, from the backup or from the discarded state
-// (old), is stored without a nonce, and its ID cannot be used again. [entryTxn.settleAccount] later records the dropped
-// nonces as skipped.
+// rewindStakeChanges keeps a restored cluster from repeating a stake change that may have been executed after the backup. It
+// goes through the changes in the backup and in old, the state that the restore replaces.
+//
+// A change that was already signed in the backup continues, because its nonce can be used only once. Every other change is
+// stored as finished and without a nonce, so that its ID cannot be used again. [entryTxn.settleAccount] later records the
+// dropped nonces as skipped.
 func (w *entryTxn) rewindStakeChanges(old *entryTxn) {
 	changes := gather(lowerBound[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
 	for _, s := range append(changes, gather(lowerBound[*fsmpb.StakeChange](old.txn, tableStakeChanges, nil))...) {

@@ -24,7 +24,8 @@ type entryTxn struct {
 	recorded     recorded
 	// dueChanged is set if the command may have changed how many keys are expected to become free (see [dueKeys]).
 	dueChanged bool
-	// changedPools lists the named pools that the command has changed. [entryTxn.assignKeys] visits them.
+	// changedPools has the IDs of the pools that the command has changed, apart from the default pool. [entryTxn.assignKeys]
+	// uses it to skip the unchanged pools.
 	changedPools []uint32
 	// storedGeneratedKey is set when the command stores a key whose state is "generated". Any pool that lacks keys can take
 	// such a key.
@@ -74,8 +75,8 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	k.Paused = w.hasOwnPause(k)
 	w.dueChanged = w.dueChanged || quarantineEnds(k) || k.GetPaused() || old.GetPaused()
 	w.countCiphertext(old.GetSealed(), k.GetSealed())
-	// KeyCounts is hashed, so its length must not depend on the program version. It grows only when the first key enters a
-	// state that has no element yet.
+	// Grow KeyCounts on demand, instead of sizing it for all key states that this version knows. The slice is part of the hash
+	// that members compare, so its length must be the same in every version of the program.
 	for int(k.GetState()) >= len(w.meta.GetKeyCounts()) {
 		w.meta.KeyCounts = append(w.meta.KeyCounts, 0)
 	}
@@ -228,8 +229,8 @@ func copyDeposit(d *fsmpb.Deposit) *fsmpb.Deposit {
 	}
 }
 
-// copyMeta returns a copy of the counters for one log entry. The counts and the seal state are copied deeply, because
-// commands change them in place. Commands replace the other messages as a whole.
+// copyMeta returns a copy of m that one log entry may modify. KeyCounts, DepositCounts and Seal are copied deeply, because
+// commands change them in place. The other nested values are shared with m, because commands only replace them as a whole.
 func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 	c := &fsmpb.Meta{
 		ClusterId: m.GetClusterId(), Session: m.GetSession(), SessionNode: m.GetSessionNode(), ClusterTimeMs: m.GetClusterTimeMs(),

@@ -117,7 +117,8 @@ func (c *checker) checkRequests() {
 	}
 }
 
-// checkReserved checks the keys that a request reserves and counts the free ones.
+// checkReserved checks the keys that are reserved for a pod's pending request. It returns how many of them are ready to be
+// assigned, which means that they are in the state FREE.
 func (c *checker) checkReserved(name string, r *fsmpb.Request) uint32 {
 	ready := uint32(0)
 	for _, pubkey := range r.GetReserved() {
@@ -207,7 +208,8 @@ func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 	}
 }
 
-// checkSearch checks that the cluster cannot reuse a seed index for which the seed search found a deposit.
+// checkSearch checks the result of the search for existing deposits of the seed's keys. New keys must be derived at a higher
+// index than any key that the search found, so that no key is used twice.
 func (c *checker) checkSearch() {
 	s := c.meta.GetSeedSearch()
 	if s.GetFound() > min(s.GetNextIndex(), c.meta.GetNextIndex()) {
@@ -216,7 +218,7 @@ func (c *checker) checkSearch() {
 }
 
 // checkKeyDeposit checks that a key's state fits the state of its deposit. A key can be assigned only after its deposit is
-// final, unless that deposit is not the cluster's own (see [IsImportedOrAdopted]).
+// final. Keys for which the cluster made no deposit itself are exempt (see [IsImportedOrAdopted]).
 func (c *checker) checkKeyDeposit(k *fsmpb.Key) {
 	d := c.view.Deposit(k.GetPubkey())
 	final := d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL || IsImportedOrAdopted(k)
@@ -302,8 +304,8 @@ func (c *checker) checkUsedNonces(a *fsmpb.Account) {
 	}
 }
 
-// checkNonces checks that a nonce belongs to one deposit, and that all attempts of a signed deposit have one nonce. The
-// nonce of a lost attempt must never be used again.
+// checkNonces checks that all transactions of a signed deposit, including replacements, have the same nonce, and that no other
+// deposit uses that nonce. It also checks that the nonces of the deposit's earlier, lost transactions are never used again.
 func (c *checker) checkNonces(d *fsmpb.Deposit) {
 	attempts := make([]uint64, 0, len(d.GetAttempts()))
 	for _, a := range d.GetAttempts() {

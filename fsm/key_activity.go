@@ -103,10 +103,12 @@ func (w *entryTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch
 	w.putKey(k)
 }
 
-// confirmStoppedElsewhere records an operator's confirmation that a key no longer runs outside the cluster. This counts as a
-// new proof of termination, because the other party may have signed until now. The remote signer can use the key at once:
-// the key's signing history is marked unknown, so the signer refuses anything that could conflict. A keystore has no such
-// protection. From [SafeguardLevel] on, pods therefore get the keystore only after the usual quarantine period.
+// confirmStoppedElsewhere records an operator's confirmation that a validator outside the cluster has stopped using the key.
+// That validator may have signed until now, so the time of the key's proof of termination is moved to now.
+//
+// The remote signer can use the key at once: the key's signing history is marked unknown, so the signer refuses anything that
+// could conflict. A pod that signs with its own keystore has no such protection. From [SafeguardLevel] on, pods therefore get
+// the keystore only after the usual quarantine period.
 func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
 	k.ProvenSecond = w.clusterSecond()
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
@@ -126,8 +128,8 @@ func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning)
 		k.FreeAtMs = until
 		w.prolongWait(copyAllocation(w.allocation(k.GetHolder())), until)
 	case k.GetProof() != nil:
-		// Extend the running quarantine. A quarantined key without a proof of termination needs no case of its own, because
-		// its waiting period has not started yet.
+		// The key is in quarantine and its waiting period is running, so extend that period. Without a proof of termination
+		// there would be nothing to extend, because the period starts only with the proof.
 		k.FreeAtMs = until
 	}
 	w.putKey(k)

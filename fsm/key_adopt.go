@@ -68,8 +68,8 @@ func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	}
 	for _, f := range found {
 		if w.atLevel(PoolLevel) && f.GetIndex() >= FirstOfferedIndex {
-			// Do not advance the seed's next index. It must stay below the range that is reserved for keys that other
-			// parties pay for.
+			// Keys that other parties pay for have their own range of high seed indexes. Do not advance NextIndex for such a
+			// key, or the cluster would generate its own keys in that range.
 			w.adoptOffered(f)
 		} else if w.adopt(f) {
 			w.meta.NextIndex = max(w.meta.GetNextIndex(), f.GetIndex()+1)
@@ -144,8 +144,9 @@ func (w *entryTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Ref
 	return nil
 }
 
-// checkIndexes refuses a found key if its seed index already belongs to a different key. That check reads all keys, but it
-// is rarely needed: only a repeated search finds unknown keys at used indexes.
+// checkIndexes refuses a key that was found on the chain if the state has a different key at the same seed index. The check
+// needs a full scan of the keys, so it runs only if an unknown key has an index below NextIndex. That is rare: it happens
+// only when the search for the seed's deposits is repeated.
 func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	unknown := make(map[uint64][]byte)
 	for _, f := range found {
@@ -167,8 +168,8 @@ func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 // adopt takes over a key of the seed for which a deposit was found on the chain, and puts the key into quarantine. It reports
 // whether it did so.
 //
-// The key must be new, or must have no deposit signed by the cluster. Otherwise the deposit on the chain may be the cluster's
-// own. [entryTxn.wasPaidAfterBackup] describes the one exception, which follows a restore.
+// If the cluster has signed a deposit transaction for the key, adopt leaves the key alone, because the deposit on the chain
+// may be the cluster's own. The one exception follows a restore: see [entryTxn.wasPaidAfterBackup].
 func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	k := w.key(f.GetPubkey())
 	signed := false
@@ -204,14 +205,15 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	return true
 }
 
-// wasPaidAfterBackup reports whether the cluster may have paid the deposit after the restored backup was made, with a
-// replacement transaction. That is assumed if the restore is unconfirmed and the transaction found on the chain is not
-// recorded in d.
+// wasPaidAfterBackup reports whether the deposit found on the chain (f) may be a payment of the cluster's own that a restore
+// has erased from the state. This happens if d was unfinished when the backup was made, and the cluster later paid it with a
+// replacement transaction. It is assumed if the restore is still unconfirmed and d does not list f's transaction.
 func (w *entryTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
 	return isRestoreOpen(w.meta) && (isPending(d) || isPlanned(d)) && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
 }
 
-// giveUpNonces adds a deposit's nonces to the account's list of skipped nonces. It is called before the deposit is deleted.
+// giveUpNonces marks the nonces of a deposit's transactions as skipped in their funding account. It is called before the
+// deposit is deleted, so that the state still accounts for every used nonce.
 func (w *entryTxn) giveUpNonces(d *fsmpb.Deposit) {
 	give := func(chainID uint64, address []byte, nonce uint64) {
 		a := proto.CloneOf(w.account(chainID, address))

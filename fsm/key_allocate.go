@@ -119,8 +119,8 @@ func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
 	w.grantIfReady(w.request(p))
 }
 
-// grantFreeKeys grants free keys to a request that was never stored. It is a shortcut with the same result as reserving the
-// keys and then granting them.
+// grantFreeKeys is the fast path for a new request when the pool has enough free keys. It gives the pod the keys at once, with
+// the same result as storing the request, reserving the keys and then granting them.
 func (w *entryTxn) grantFreeKeys(r *fsmpb.Request) {
 	a := w.extendedAllocation(r)
 	for range r.GetWant() {
@@ -236,7 +236,9 @@ func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	return a
 }
 
-// grantIfReady gives a pod the keys that its request reserves, provided that the request is not blocked and all keys are free.
+// grantIfReady completes a pending request by giving the pod the keys that are reserved for it. It does nothing until all
+// requested keys are reserved and in the state "free". It also does nothing while an earlier pod with the same name blocks the
+// request.
 func (w *entryTxn) grantIfReady(r *fsmpb.Request) {
 	if r == nil || r.GetBlocked() || r.GetReady() < r.GetWant() {
 		return
@@ -281,7 +283,8 @@ func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if free >= lacks {
 		return nil
 	}
-	// The keys of the pod's own allocation must not count twice: missingKeys has already subtracted them.
+	// Also count the keys that are expected to become free. Leave out those in the pod's own allocation, because missingKeys
+	// has already counted them.
 	_, own := dueKeysOf(w.txn, held)
 	if free+unclaimedDueKeys(w.txn, w.meta, c.pool)-own >= lacks {
 		return nil

@@ -100,8 +100,8 @@ func (w *entryTxn) assignKeys() {
 			w.fillRequests(pool)
 			w.updateSharedKeys(pool)
 			w.planShared(pool)
-			// If the pool has stopped being shared, updateSharedKeys has just made its keys free. Give them to the requests
-			// too.
+			// Fill the requests a second time. If the pool is no longer shared, updateSharedKeys has just freed its keys, and
+			// waiting requests can now take them.
 			w.fillRequests(pool)
 		}
 		w.changedPools = nil
@@ -115,8 +115,9 @@ func (w *entryTxn) markPoolChanged(pool uint32) {
 	}
 }
 
-// poolsToVisit returns the IDs of the changed pools in ascending order. It returns all named pools if a key without a pool
-// has changed (see [IsUnplaced]), because such keys block deposits in every named pool.
+// poolsToVisit returns the IDs of the pools that assignKeys must process, in ascending order. Normally these are the pools
+// that have changed. However, a key that has no pool yet (see [IsUnplaced]) blocks deposits in every named pool. So if such a
+// key has changed, the result has all named pools.
 func (w *entryTxn) poolsToVisit() (pools []uint32) {
 	if !slices.Contains(w.changedPools, unplaced) {
 		return slices.Compact(slices.Sorted(slices.Values(w.changedPools)))
@@ -168,9 +169,9 @@ func (w *entryTxn) fillRequests(pool uint32) {
 	w.reservePausedKeys(pool)
 }
 
-// reservePausedKeys gives paused keys to requests that use the remote signer and still lack keys. The signer refuses to sign
-// with a paused key, but the pod can sign with its other keys. If the pod waited instead, all of its keys would miss their
-// duties.
+// reservePausedKeys uses paused keys to fill the incomplete requests of pods that use the remote signer. A request is granted
+// only as a whole, so waiting for one paused key would make all of the pod's keys miss their duties. The pause still holds:
+// the signer refuses to sign with the paused key, and the pod signs with its other keys.
 func (w *entryTxn) reservePausedKeys(pool uint32) {
 	nextPaused := func(pool uint32) *fsmpb.Key { return w.firstKey(indexPaused, pool) }
 	if nextPaused(pool) == nil {
@@ -368,12 +369,14 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 	w.assignKeys()
 }
 
-// dueKeys counts the keys of a pool that are expected to become available without a payment. Requests wait for these keys,
-// and no deposit is planned in their place.
+// dueKeys counts the keys of a pool that are already paid for and are expected to become available. Requests wait for these
+// keys, so the cluster does not pay for new ones in their place.
 //
-// From [PoolLevel] on, these are the quarantined keys that have a proof of termination or a lease. Keys that a newer pod
-// with the same name has reserved do not count. From [SafeguardLevel] on, free keys that are paused count too, because a
-// pause can end but a deposit cannot be taken back.
+// From the feature level [PoolLevel] on, a quarantined key counts if its quarantine will end automatically. That requires a
+// proof of termination, or a lease that will expire. The key does not count if its holder's successor, a newer pod with the
+// same name, has reserved it.
+//
+// From [SafeguardLevel] on, free keys that are paused count too, because a pause can end but a deposit cannot be taken back.
 func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	if meta.GetFeatureLevel() < PoolLevel {
 		return 0
@@ -442,9 +445,9 @@ func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	return max(0, due-lackingKeys(txn, pool))
 }
 
-// reassignAfterCommand assigns keys again if the last command may have changed what requests can get. That is the case if the
-// command has changed a named pool or the number of [dueKeys], or has stored a generated key that a named pool may need. It
-// runs after every command.
+// reassignAfterCommand runs after every command, and calls assignKeys if the supply of keys may have changed. There are three
+// triggers: a named pool has changed, the number of keys that are expected to become free ([dueKeys]) has changed, or a key
+// was stored in the "generated" state, where a named pool can take it.
 func (w *entryTxn) reassignAfterCommand() {
 	if w.dueChanged && w.atLevel(PoolLevel) && !isRestoreOpen(w.meta) || len(w.changedPools) > 0 || w.storedGeneratedKey && hasPools(w.txn) {
 		w.assignKeys()

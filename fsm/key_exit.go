@@ -35,10 +35,12 @@ func exitsToday(txn *memdb.Txn, pool uint32) int {
 	return countWith(txn, tableCountedExits, indexOfPool, poolKey(pool), math.MaxInt)
 }
 
-// ExitCommands returns the commands that must be applied before exits are signed. Normally that is one AllowExits command.
+// ExitCommands returns the commands that must be applied before exits are signed. Normally that is one AllowExits command,
+// which enforces the daily limit of exits and writes the audit records.
 //
-// A cluster below [SafeguardLevel] cannot count exits, so it gets commands that only write audit records. If a daily limit is
-// set, even such a cluster gets AllowExits. It refuses that command, so the limit is never ignored.
+// A cluster below the feature level [SafeguardLevel] does not support AllowExits. Without a daily limit, ExitCommands falls
+// back on commands that only write audit records. With a limit, it returns AllowExits anyway, so that the exits are refused
+// instead of bypassing the limit.
 func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	if v.Meta().GetFeatureLevel() >= SafeguardLevel || c.GetMaxPerDay() > 0 {
 		return []*fsmpb.Command{{Body: &fsmpb.Command_AllowExits{AllowExits: c}}}

@@ -23,7 +23,8 @@ func (w *entryTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	return Result{}
 }
 
-// retireExported retires a key and stores the export's ID. Only the export with that ID can be repeated without confirmation.
+// retireExported retires a key that is being exported, and stores the export's ID with the key. The ID makes a retry
+// recognizable: the same export can be repeated freely, whereas a different one needs the operator's confirmation.
 func (w *entryTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
 	if k.GetRetiredReason() != RetiredExported {
 		w.retire(g, k, RetiredExported, id)
@@ -103,8 +104,9 @@ func (w *entryTxn) keepExports(old *entryTxn) {
 	w.dropRetired(g)
 }
 
-// CanReturn reports whether a key is retired and an import would bring it back. That applies to keys whose validator may
-// still be active and needs no deposit from this cluster.
+// CanReturn reports whether a retired key can be put back into use by importing it. That is allowed if the key was exported,
+// if it was retired because of a third-party deposit, or if it came from outside the cluster and an operator retired it. The
+// validator of such a key may still be active, and needs no deposit from this cluster.
 func CanReturn(k *fsmpb.Key) bool {
 	reason := k.GetRetiredReason()
 	return reason == RetiredExported || reason == RetiredForeign || reason == RetiredOperator && IsFromOutside(k)

@@ -81,8 +81,9 @@ func IsQuarantinedSinceImport(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && IsFromOutside(k) && !k.GetRestored()
 }
 
-// quarantineEnds reports whether a quarantined key without an allocation will become free at [freeAt]. The key must have a
-// proof of termination, and must not be waiting for its deposit to be found or for an admin to choose its pool.
+// quarantineEnds reports whether a quarantined key only has to wait until the time [freeAt] to become free. It applies only to
+// keys outside any pod's allocation. There must be proof that the key's last user has stopped. The result is false while the
+// key waits for its deposit to be found, or for an admin to choose its pool.
 func quarantineEnds(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !WaitsForDeposit(k) && !IsUnplaced(k)
 }
@@ -167,8 +168,9 @@ func (v *View) KeysWithDepositCheck(check fsmpb.DepositCheck) iter.Seq[*fsmpb.Ke
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexDepositCheck, byte(check)) //nolint:gosec // there are few states
 }
 
-// WaitsForDeposit reports whether an imported key stays in quarantine until its deposit is found. Without that wait, the
-// key's owner could deposit later and run the validator where the key was created.
+// WaitsForDeposit reports whether an imported key must stay in quarantine because its deposit has not been found. The owner of
+// such a key could still make the deposit and start the validator outside the cluster. If a pod had the key by then, both
+// would sign with it.
 func WaitsForDeposit(k *fsmpb.Key) bool {
 	return lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED
 }

@@ -8,12 +8,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// release takes a pod's keys back and quarantines them. The quarantine ends c.WaitMs of cluster time after a proof that the
-// pod can no longer sign. That proof can come with the command or later. If the command's fencing token is 0, release
-// withdraws the pod's pending request instead.
+// release takes a pod's keys back and quarantines them, so that no other pod gets them yet. Ending the quarantine takes a
+// proof that the pod can no longer sign, followed by a wait of c.WaitMs in cluster time. The proof can come with this command
+// or later. If the command's fencing token is 0, release withdraws the pod's pending request instead.
 //
-// A repeated release is refused with StaleFence or NotFound, and changes nothing. A release that specifies a UID never
-// affects another pod with the same name, whatever the fencing token.
+// A repeated release is refused with StaleFence or NotFound, and changes nothing. A release that specifies a UID never affects
+// another pod with the same name, whatever the fencing token.
 func (w *entryTxn) release(c *fsmpb.Release) Result {
 	if c.GetProof() != nil && !isProof(c.GetProof()) {
 		return Result{Refusal: refuseProofInvalid(c.GetProof().GetKind())}
@@ -70,12 +70,12 @@ type releaseReason struct {
 	waitMS uint64
 }
 
-// quarantine puts an allocation into quarantine, and withdraws the pod's pending request so that the pod gets no further
-// keys.
+// quarantine takes an allocation's keys away from its pod, and keeps them from other pods while that pod may still sign. It
+// also withdraws the pod's pending request, so that the pod gets no further keys.
 //
-// The keys are freed at once if there is a proof of termination and no waiting time remains. A pod that uses the remote
-// signer needs neither a proof from the caller nor a new waiting period. If why.code is empty, an allocation that is already
-// in quarantine keeps its code.
+// The keys are freed at once if there is a proof of termination and no waiting time remains. A pod that uses the remote signer
+// never had the secret keys, so it needs neither a proof from the caller nor a new waiting period. If why.code is empty, an
+// allocation that is already in quarantine keeps its recorded reason.
 func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	if r := w.request(old.GetPod()); r.GetPod().GetUid() == old.GetPod().GetUid() {
 		w.withdraw(r)
@@ -159,7 +159,8 @@ func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	return r.GetRemote() || r.GetSlashingProtection() && !w.anyPaused(a.GetKeys())
 }
 
-// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 below [PoolLevel].
+// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 while the cluster's feature level is
+// below [PoolLevel].
 func (w *entryTxn) clusterSecond() uint32 {
 	if !w.atLevel(PoolLevel) {
 		return 0
@@ -187,8 +188,8 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 		}
 		k.FreeAtMs = 0
 		if w.atLevel(PoolLevel) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			// Store the end of the quarantine in the key. A new pod with the same name takes the key early, but all other
-			// pods must still wait until that time.
+			// The quarantine is being cut short for a new pod with the same name. All other pods must still wait for its
+			// regular end, so store that time in the key.
 			k.FreeAtMs = a.GetFreeAtMs()
 		}
 		keys[i] = k
@@ -197,7 +198,8 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 	w.free(keys)
 }
 
-// unblock resumes a request that waited for the end of the pod's allocation.
+// unblock lets a pod's request for keys proceed. A request is blocked while another pod with the same name but a different UID
+// still has an allocation.
 func (w *entryTxn) unblock(p *fsmpb.Pod) {
 	if r := w.request(p); r.GetBlocked() {
 		r = copyRequest(r)
@@ -290,8 +292,8 @@ func (w *entryTxn) observePods(c *fsmpb.ObservePods) Result {
 	}
 	changed := 0
 	if isRestoreOpen(w.meta) {
-		// Ignore the observations until the restore is confirmed. They prove nothing, because other pods may have received
-		// the keys after the backup was made.
+		// The state was restored from a backup, so ignore the observations until an operator confirms the restore. The end of
+		// a pod does not prove that its keys are unused: other pods may have received them after the backup was made.
 		return Result{Value: ObservedPods(0)}
 	}
 	for _, o := range c.GetPods() {

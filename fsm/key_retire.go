@@ -84,8 +84,8 @@ func (w *entryTxn) refuseInUse(k *fsmpb.Key) *Refusal {
 	return nil
 }
 
-// retirement collects retired keys, and the requests and allocations that still list them. The lists keep the order of the
-// command, so that every node updates them in the same order.
+// retirement collects the keys that one command retires, and the pods whose requests or allocations still list those keys. The
+// pods are kept in slices, in the order of the command's keys, so that every node updates them in the same order.
 type retirement struct {
 	// removed is the set of the retired public keys.
 	removed  map[string]bool
@@ -198,8 +198,9 @@ func (w *entryTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
 // before it.
 const FrontRun = "front-run: "
 
-// RetireFrontRun returns the command that retires a key whose deposit was front-run. Below [PoolLevel] the command cannot
-// carry the reason [RetiredForeign], so it is a forced retirement by an operator.
+// RetireFrontRun returns the command that retires a key whose deposit was front-run. The state machine accepts the reason
+// [RetiredForeign] only from feature level [PoolLevel] on. At a lower level, the command uses [RetiredOperator] with Force
+// instead.
 func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	c := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: RetiredForeign, Detail: FrontRun + detail}
 	if v.Meta().GetFeatureLevel() < PoolLevel {

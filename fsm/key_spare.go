@@ -14,7 +14,8 @@ import (
 // MaxSpareKeys is the maximum number of spare keys.
 const MaxSpareKeys = 10_000
 
-// Spares counts the keys of the default pool that no request reserves, by the progress of their deposits.
+// Spares counts the spare keys, grouped by the progress of their deposits. A spare key is prepared in advance in the default
+// pool, and is not reserved for any pod's request.
 type Spares struct {
 	// Wanted is the configured number of spare keys.
 	Wanted int

@@ -6,7 +6,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A keystore cannot be taken back, so every reason to withhold one is checked before it leaves the cluster.
+// This file decides when the cluster refuses to give out keystores. All checks run before a keystore is sent, because the
+// cluster cannot take it back afterward.
 
 const (
 	// NoKeystores means that the key's pool does not allow secrets to leave the cluster.

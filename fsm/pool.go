@@ -51,8 +51,8 @@ const (
 	indexName = "name"
 	// indexShortOfKeys has the shared pools that have fewer keys than their settings ask for.
 	indexShortOfKeys = "hungry"
-	// indexOfPool exists in three tables, and orders their rows by pool. It covers allocations in named pools, pods of
-	// shared pools, and exits that count toward the daily limit.
+	// indexOfPool orders rows by pool. Three tables have an index with this name: allocations (only those in named pools),
+	// pods of shared pools, and validator exits that count toward a pool's daily exit limit.
 	indexOfPool = "pool"
 	// indexSharedOrUnplaced has the keys that are shared or have no pool yet (see [IsUnplaced]), ordered by pool.
 	indexSharedOrUnplaced = "place"
@@ -78,11 +78,11 @@ func PoolID(k *fsmpb.Key) uint32 { return k.GetOrigin() >> termsBits }
 
 func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrigin()&maxTerms }
 
-// IsUnplaced reports whether a key is waiting for an admin to choose its pool. That happens to keys of the seed whose deposit
-// was discovered on the chain. They stay in quarantine until they have a pool.
+// IsUnplaced reports whether a key is waiting for an admin to choose its pool. That happens when the cluster derives a key
+// from its seed and finds that the key already has a deposit on the chain. The key stays in quarantine until it has a pool.
 //
-// Even a retired key needs a pool. Otherwise the pool would not count the key, and the cluster would pay to replace a
-// validator that has exited.
+// Even a retired key needs a pool, because a pool's key limit counts all keys that the pool has ever had. If the key were left
+// out, the pool would have room for one more, and the cluster would pay to replace a validator that has exited.
 func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplaced }
 
 func hasPools(txn *memdb.Txn) bool { return lowest[*fsmpb.Pool](txn, tablePools, indexID) != nil }
@@ -285,8 +285,9 @@ func AllowsNamespace(p *fsmpb.Pool, namespace string) bool {
 	return slices.Contains(p.GetSettings().GetNamespaces(), namespace) || slices.Contains(p.GetSettings().GetNamespaces(), "*")
 }
 
-// checkPoolOfRequest refuses a request if the pod may not use the pool or has keys of another pool. It also refuses further
-// keys from a shared pool, and keystores from a pool that bans them.
+// checkPoolOfRequest checks a pod's request for keys against the rules of the pool. The pod's namespace must be allowed in the
+// pool, and the pod must have no keys of another pool. If the pool is shared, the pod cannot request more keys than it already
+// holds. If the pool bans keystores, the pod must use the remote signer.
 func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 	p := c.GetPod()
 	switch refusal := w.checkOnePool(p, c.pool); {
@@ -357,8 +358,9 @@ func (c *checker) checkPools() {
 	}
 }
 
-// isWithOtherPool reports whether a pod of another pool holds the key. It ignores the one allowed case: a restore has moved
-// a key whose keystore the pod already had.
+// isWithOtherPool reports whether a key and its holder's allocation are in different pools, which violates an invariant. Pods
+// with keystores are exempt once the cluster has been restored, because a restore can move a key to another pool while a pod
+// still has its keystore.
 func (c *checker) isWithOtherPool(k *fsmpb.Key) bool {
 	h := k.GetHolder()
 	if h == nil {

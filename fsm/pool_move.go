@@ -79,8 +79,8 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 // move puts keys into another pool. A pod that uses these keys through the remote signer loses them, unless the pod moves to
 // the new pool too (see followsKeys).
 //
-// A pod that has the keys as keystores keeps them in its allocation until there is a proof of termination. Only a restore
-// moves such keys.
+// Keys cannot be taken away from a pod that has them as keystores. They stay in its allocation until the pod is proven to
+// have stopped. This case arises only during a restore.
 func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
 	var freed []*fsmpb.Key
 	for _, old := range keys {
@@ -190,8 +190,8 @@ func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 	return w.refuseUnfinishedWait(k)
 }
 
-// refuseUnfinishedWait refuses to reassign a key before the end of its last quarantine period (FreeAtMs). The pods that use
-// the key now were allowed to take it early, but other pods must wait.
+// refuseUnfinishedWait refuses to reassign a key before the end of its last quarantine period (FreeAtMs). Even a key that is
+// in use can have time left, if its current pods were allowed to skip the wait. That exemption does not extend to other pods.
 func (w *entryTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 	if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 		return refuseKeyInQuarantine(hexName(k.GetPubkey()))

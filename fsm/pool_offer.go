@@ -198,8 +198,9 @@ func checkOfferedKeys(list []*fsmpb.FoundKey) *Refusal {
 	return nil
 }
 
-// registerOffers adds keys that are missing from the state although their deposit data was given to another party earlier.
-// If the seed search has already found such a key and it has no pool yet, the key is put into the command's pool.
+// registerOffers adds back keys that the cluster has lost track of, for example through the restore of an older backup.
+// Another party has their deposit data and may still pay for them. The search for existing deposits of the seed's keys may
+// already have added such a key, without a pool. That key is now put into the command's pool.
 func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal == nil && pool == nil {
@@ -283,12 +284,12 @@ func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
 	w.changeOffers().Unknown = true
 }
 
-// acceptDeposit records the deposit that another party has made for a key. The caller must pass the result to
-// [entryTxn.free].
+// acceptDeposit records the deposit that another party has made for a key. The caller must pass the result to [entryTxn.free].
 //
-// The key becomes free only if the deposit was made after the seed search finished. Otherwise the key is quarantined, because
-// a cluster whose state is now lost may have seen the deposit and given the key to a pod. During an unconfirmed restore, that
-// quarantine is left to [entryTxn.free].
+// The key becomes free only if the deposit is newer than this cluster's completed search for existing deposits of the seed's
+// keys. An older deposit may have been seen by an earlier cluster whose state is now lost. That cluster may have given the key
+// to a pod that still signs, so the key is quarantined. During an unconfirmed restore, [entryTxn.free] begins the quarantine
+// instead.
 func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
 	k.Adopted = stake
 	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
@@ -311,8 +312,8 @@ func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key 
 	return nil
 }
 
-// retireOffered retires a key whose first deposit has the wrong withdrawal credentials, so that its validator does not belong
-// to the pool's owner.
+// retireOffered retires a key because its first deposit has the wrong withdrawal credentials. The first deposit determines who
+// can withdraw the stake, so the validator does not belong to the pool's owner.
 func (w *entryTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
 	k = copyKey(k)
 	// Reset the state first. An operator may already have retired the key, and w.retire would then skip it.

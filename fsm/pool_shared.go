@@ -208,7 +208,8 @@ func (w *entryTxn) updateSharedKeys(pool uint32) {
 		k = copyKey(k)
 		k.State = state
 		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			// A key must wait after a restore, or after it was used outside the cluster. It is quarantined until that wait ends.
+			// Another signer may have used the key, before a restore or outside the cluster, and the safety delay for that
+			// case has not passed yet. Quarantine the key for the rest of the delay.
 			w.quarantineAfterOtherSigner(k, k.GetFreeAtMs(), false)
 		} else {
 			k.FreeAtMs = 0

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Code says why a command was refused. Codes never change, because they are hashed and the API derives its problem types from them.
+// Code says why a command was refused. The values must never change. They go into a hash that must be equal on all members,
+// and the API derives its problem types from them.
 type Code string
 
 // These are the general codes of refusals. Others are declared beside the commands that use them.
@@ -69,12 +70,12 @@ const (
 	DamagedBackup Code = "damaged-backup"
 	// NotHolder means that the pod does not hold the key through the remote signer.
 	NotHolder Code = "not-holder"
-	// CustodyFixed means that a pod with keystores asked for the remote signer, or that a pod of the remote signer asked for
-	// keystores.
+	// CustodyFixed means that a pod tried to switch between holding its keys as keystores and using the remote signer.
 	CustodyFixed Code = "custody-fixed"
 	// Slashable means that the signature could get the validator slashed.
 	Slashable Code = "slashable"
-	// HistoryUnknown means that another party may have signed with the key until the end of the current epoch.
+	// HistoryUnknown means that the cluster does not know what the key has signed elsewhere. To rule out a conflict, the key
+	// may not sign until the current epoch has ended.
 	HistoryUnknown Code = "history-unknown"
 	// LowWatermark means that another party may have signed a conflicting message before the key came to the remote signer.
 	LowWatermark Code = "low-watermark"

@@ -28,7 +28,8 @@ type Missing struct {
 	Account *fsmpb.Account
 }
 
-// recordText returns the text that audit records store below [RefusalCodeLevel]. It is hashed, so it must not change.
+// recordText describes m for an audit record, while the cluster's feature level is below [RefusalCodeLevel]. The text must
+// never change, because it enters a hash that must be the same on all members.
 func (m Missing) recordText() string {
 	switch {
 	case m.Code == MissingAccount:
@@ -106,11 +107,11 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	return Result{}
 }
 
-// endRestored lets the keys that the restore quarantined become free after c.WaitMs of cluster time. Keys with a pending
-// deposit keep their Restored flag until the outcome of that deposit is known.
+// endRestored schedules the end of the quarantine that a restore imposed: the keys become free after c.WaitMs of cluster time.
+// Keys with a pending deposit keep their Restored flag until the outcome of that deposit is known.
 //
-// If a key's deposit can no longer be included, the key is retired. The cluster may have signed another deposit for that key,
-// with a later nonce, after the backup was made.
+// If the deposit transaction from the backup can no longer be included, its key is retired. A new deposit could pay twice,
+// because the cluster may already have signed one, with a later nonce, after the backup was made.
 func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
 	proof := &fsmpb.Proof{
 		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
@@ -136,9 +137,10 @@ func (w *entryTxn) signedInSharedPool(k *fsmpb.Key) bool {
 	return poolByID(w.txn, PoolID(k)).GetSettings().GetCopies() > 0 && w.view().SigningHistory(k.GetPubkey()) != nil && !WaitsForDeposit(k)
 }
 
-// resumeShared gives a key back to the pods of its shared pool as soon as a restore is confirmed. That is safe because the
-// restore marked the key's signing history as unknown, so the signer refuses anything that could conflict. The key's waiting
-// period (FreeAtMs) still applies if the key leaves the pool. The caller stores the key.
+// resumeShared gives a key back to the pods of its shared pool as soon as a restore is confirmed. These pods sign only through
+// the remote signer, so they need not wait for the quarantine to end. The restore marked the key's signing history as unknown,
+// so the signer refuses anything that could conflict with a signature made after the backup. The waiting period (FreeAtMs)
+// still applies if the key leaves the pool. The caller stores the key.
 func (w *entryTxn) resumeShared(k *fsmpb.Key) {
 	k.State = fsmpb.KeyState_KEY_STATE_SHARED
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
@@ -149,8 +151,8 @@ func (w *entryTxn) resumeShared(k *fsmpb.Key) {
 }
 
 // settleAccount records the next nonce of a funding account after a restore. It skips the nonces of transactions that were
-// sent after the backup was made. If the restore is still unconfirmed, it also restarts the seed search, because those
-// transactions may have been included after the search began.
+// sent after the backup was made. If the restore is still unconfirmed, it also restarts the search for existing deposits of
+// the seed's keys. The earlier search may have missed those transactions, if they were included after it began.
 func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	switch next := c.GetNextNonce(); {

@@ -27,7 +27,10 @@ import (
 //	uploading    unconfirmed  FinishRestore   The backup is decoded, made safe by rewind, and replaces the state.
 //	unconfirmed  (the same)   SettleAccount   The next nonce of an account is known again. The seed search starts over.
 //	unconfirmed  (the same)   AdoptKeys       The seed search adopts the keys that the lost history paid for.
-//	unconfirmed  confirmed    ConfirmRestore  An operator vouches for the pods. The quarantines of the restore start to end.
+//	unconfirmed  confirmed    ConfirmRestore  An operator vouches for the pods. The restored keys can now leave quarantine.
+//
+// The seed search looks on the chain for deposits of keys that derive from the cluster's seed. A funding account is settled
+// once its next nonce is known again.
 //
 // ConfirmRestore is refused until the accounts are settled and the seed search has finished. [View.RestoreMissing] lists
 // what is still needed, and a cluster that never made a deposit needs no search. Tokens stay suspended until each is
@@ -38,13 +41,14 @@ import (
 //   - While a restore is unconfirmed, no key is generated, free, held or shared, no request is pending, no new deposit is
 //     planned, and no logical cloud has a key. The table of commands says which commands may run.
 //   - Fences, generations and seed indexes jump ahead of both states, so that the numbers of the lost history are not reused.
-//   - A deposit that was signed before the backup may be sent again or replaced, but never gets a new nonce. In every
-//     history, its nonce either still belongs to it or is used up. If the deposit is lost, its key is retired.
+//   - A deposit that was signed before the backup may be sent again or replaced, but never gets a new nonce. Whatever
+//     happened after the backup, its nonce is either still reserved for it or already used. If the deposit can no longer be
+//     included, its key is retired.
 //   - Signing histories do not decrease, no pause ends, and a key that the discarded state exported is not assigned again
 //     without an operator's confirmation.
 //
 // One case is not covered. A transaction of the lost history can reappear later and take a nonce. That cannot pay for a key
-// twice, and the account then stops.
+// twice. The cluster then stops making deposits from that funding account.
 
 // Restored is the result of a FinishRestore command. It is the number of the restore.
 type Restored uint64
@@ -163,9 +167,10 @@ func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) err
 	return nil
 }
 
-// After a restore, the counters skip the numbers that may have been used since the backup was made. Fencing tokens and
-// generations also get a lower bound from the wall clock, so that two clusters restored from the same backup do not use the
-// same numbers.
+// These constants say how far a restore advances the counters for fencing tokens, generations of logical clouds and key
+// derivation indexes. The jump skips the numbers that may have been used since the backup was made. Fencing tokens and
+// generations are also raised to a minimum that is computed from the wall clock. That keeps two clusters that are restored
+// from the same backup from using the same numbers.
 const (
 	latestWallMS = 1 << 44
 	// fenceShift reserves 2^8 fencing tokens for each millisecond of the wall clock. The clock is capped at latestWallMS, so
@@ -174,7 +179,8 @@ const (
 	fenceLeap      = 1 << 32
 	generationLeap = 1 << 20
 
-	// IndexLeap is the number of indexes of the seed that a restore skips.
+	// IndexLeap is the number of key derivation indexes that a restore skips, because they may have been used after the
+	// backup.
 	IndexLeap = 100_000
 )
 
@@ -204,7 +210,8 @@ func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	return nil
 }
 
-// keepMembership copies the members, feature level and running hash from the running cluster (old) into the restored state.
+// keepMembership copies the data that a restore must not roll back from the state that is being replaced (old): the members,
+// the feature level, and the running hash with which members check that their states agree.
 func (w *entryTxn) keepMembership(old *entryTxn) {
 	for _, m := range gather(lowerBound[*fsmpb.Member](w.txn, tableMembers, nil)) {
 		mustDelete(w.txn, tableMembers, m)
@@ -399,8 +406,9 @@ func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 	}
 }
 
-// checkQuarantinedMark checks a key that is in quarantine without an allocation. The key must come from outside the cluster,
-// or have the Restored flag. A key with that flag has a proof of termination if and only if the restore is confirmed.
+// checkQuarantinedMark checks a quarantined key that belongs to no pod. Such a quarantine has only two valid causes: a
+// validator client outside the cluster may have the key, or a restore has set the key's Restored flag. In the second case,
+// the key must have no proof of termination while the restore is unconfirmed (open), and must have one afterwards.
 func (c *checker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
 	if !k.GetRestored() && !IsFromOutside(k) || k.GetRestored() && open == (k.GetProof() != nil) {
 		c.failf("key %x rests in no allocation, restored: %t, by the proof %v, while a restore is open: %t",

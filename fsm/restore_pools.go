@@ -9,15 +9,15 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// keepPools carries pools over from the state that a restore replaces (old). If old has the same seed or cluster ID as the
-// backup, the pools that the backup lacks are copied. If the seed is the same, the keys that other parties pay for are copied
-// too.
-//
-// keepPools also removes all pods from shared pools. It blocks new deposit data for other parties until an operator has
-// registered all earlier deposit data.
+// keepPools runs during a restore, so that pools created after the backup are not lost. It copies them from the state that is
+// being replaced (old), provided that old has the same seed or cluster ID as the backup. If the seed is the same, it also
+// copies the keys whose deposits other parties pay.
 //
 // A copied pool lacks the keys that were imported or moved into it. Its SharedKeys setting is therefore reset to 0, so that
 // the cluster does not pay to replace those keys.
+//
+// keepPools also removes all pods from shared pools. Finally, other parties may have received deposit data that the restored
+// state does not know. So keepPools blocks new deposit data for them until an operator has registered all earlier data.
 func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 	for _, m := range gather(lowerBound[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
@@ -61,9 +61,11 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 	}
 }
 
-// keepOffered copies a key from the discarded state (old) into the restored state. It handles keys whose deposits another
-// party pays. The copy waits for its deposit again, so that the deposit is verified again. A retired key stays retired,
-// because the cluster must not create deposit data for a validator that has a different owner.
+// keepOffered preserves a key across a restore if another party pays the key's deposit. It copies the key from the state that
+// is being replaced (old). The copy starts out as unpaid, so that its deposit is looked up on the chain and verified again.
+//
+// A retired key stays retired. Its validator may have a different owner, and the cluster must not create deposit data for
+// such a validator.
 func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	pool := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName())
 	t := termsOf(old.txn, was.GetOrigin())
@@ -78,7 +80,7 @@ func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	}
 }
 
-// samePool translates a pool's ID in the discarded state to its ID in the restored state.
+// samePool translates a pool's ID from the state before a restore (old) to the restored state. Pools are matched by name.
 func (w *entryTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 	if id == 0 || id == unplaced {
 		return id, true
@@ -87,8 +89,9 @@ func (w *entryTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 	return pool.GetId(), pool != nil
 }
 
-// keepKeystoreBans copies bans on keystores from the discarded state, so that an older backup cannot lift one. It also keeps
-// the record of who last lifted a ban.
+// keepKeystoreBans makes sure that restoring an older backup does not turn off a pool's NoKeystores setting, which bans
+// giving out the pool's keys as keystores. It copies the ban from the state that is being replaced (old). It also keeps the
+// record of who last lifted a ban.
 func (w *entryTxn) keepKeystoreBans(old *entryTxn) {
 	for was := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
 		kept := poolByName(w.txn, was.GetName())
@@ -119,8 +122,8 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 			continue
 		}
 		if IsUnplaced(k) && IsOfferedIndex(k) {
-			// Leave the key without a pool. Only its original deposit data can show whether the deposit on the chain has the
-			// right withdrawal credentials.
+			// Another party paid for this key, and the restored state has it in no pool. Leave it that way: without the key's
+			// original deposit data, we cannot verify that the deposit on the chain has the right withdrawal credentials.
 			continue
 		}
 		lastMove := old.lastMove(was)
@@ -128,8 +131,9 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		if movedLater {
 			mustInsert(w.txn, tableLastMoves, lastMove)
 		}
-		// Moves made below SafeguardLevel recorded no fencing token. Such a move is repeated only if no other restore
-		// happened between the backup and the discarded state.
+		// Below the feature level SafeguardLevel, moves recorded no fencing token, so they cannot be ordered that way. Take
+		// the pool from old only if old is certainly newer than the backup, which is so if no other restore lies between
+		// them.
 		movedUnnoted := noRestoreSince && lastMove == nil && w.lastMove(k) == nil
 		if pool != PoolID(k) && (movedLater || movedUnnoted) {
 			moved[pool] = append(moved[pool], k)

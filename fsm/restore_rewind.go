@@ -12,17 +12,26 @@ const CodeRestored = "restored"
 // rewind makes the restored state (w) safe to use in place of the discarded state (old). What happened after the backup is
 // unknown, so everything that may have been reassigned since then is blocked until the restore is confirmed.
 //
-//   - The counters skip ahead ([entryTxn.skipUsedNumbers]). The members are those of the running cluster.
-//   - Requests are dropped. So are generated keys and keys whose deposit was never signed, because the lost history may
-//     have paid for them.
-//   - Every allocation is quarantined and loses its proof.
-//   - Free and shared keys are quarantined and marked as restored. Keys with a signed deposit are marked too.
-//   - Tokens are suspended, the next nonces of the accounts become unknown, and the seed search starts again.
-//   - Signing histories are merged with those of the discarded state, and become unknown.
-//   - The pools and offered keys of the discarded state are kept ([entryTxn.keepPools]).
-//   - If the discarded state is of the same cluster, its bans on keystores, moves of keys and counted exits are kept.
-//   - Its pauses and the IDs of its stake changes are always kept. Keys of the backup that it exported are retired.
-//   - Logical clouds that are up get a new generation.
+// It changes the data from the backup as follows:
+//
+//   - The counters skip the numbers that may have been used since ([entryTxn.skipUsedNumbers]).
+//   - Pending requests for keys are dropped.
+//   - Generated keys and keys whose deposit was never signed are dropped, because they may have been paid for after the
+//     backup.
+//   - Every allocation is quarantined and loses its proof of termination.
+//   - Free and shared keys are quarantined and get the Restored flag. Keys with a deposit in flight get the flag too.
+//   - Access tokens are suspended, and the next nonce of each funding account becomes unknown.
+//   - The search for existing deposits of the seed's keys starts again.
+//   - Logical clouds that are applied or being applied get a new generation of credentials.
+//
+// It carries over the following from the discarded state:
+//
+//   - The cluster's members, the signing pauses, and the IDs of stake changes.
+//   - The signing histories. They are merged with the backup's, and marked as unknown because they may still be incomplete.
+//   - The pools, and the keys that were offered for another party to pay for ([entryTxn.keepPools]).
+//   - The exports of keys. An exported key is retired in the restored state.
+//   - Only if both states are of the same cluster: bans on keystores, moves of keys between pools, and the exits that count
+//     toward the daily limit.
 func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	sameCluster := w.meta.GetClusterId() == old.meta.GetClusterId()
 	noRestoreSince := w.meta.GetRestore().GetId() == old.meta.GetRestore().GetId()
@@ -67,9 +76,9 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 	return nil
 }
 
-// rewindKey blocks a key from the backup until the restore is confirmed, by quarantining the key or setting its Restored
-// flag. If the cluster was to pay for the key and has signed no deposit yet, the key is deleted instead. The key's allocation
-// is handled by rewindAllocation.
+// rewindKey makes sure that a key from the backup is not used until the restore is confirmed. It quarantines the key or sets
+// its Restored flag. A key that still waits for the cluster to sign its first deposit transaction is deleted instead. The
+// key's allocation is handled by rewindAllocation.
 func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	k := copyKey(old)
 	k.ReservedBy = ""
@@ -95,7 +104,8 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 		k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	case fsmpb.KeyState_KEY_STATE_RESTING:
 		if WaitsForChain(k) && k.GetProof().GetRanElsewhere() {
-			// Pause the key, so that an operator must confirm again that it has stopped, and the chain is checked again.
+			// This key was seen signing outside the cluster. An operator confirmed that the other validator had stopped, but
+			// the check on the beacon chain was unfinished. Pause the key, so that both steps must be repeated.
 			w.quarantineWithoutPod(k)
 			mustInsert(w.txn, tablePauses, &fsmpb.Pause{
 				Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
@@ -104,8 +114,8 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 			return
 		}
 		if WaitsForChain(k) {
-			// Require a new confirmation for this key. Otherwise confirming the restore would free the key without checking
-			// the beacon chain for activity.
+			// An operator confirmed that this key's validator had stopped, but the check on the beacon chain was unfinished.
+			// Require a new confirmation. Otherwise confirming the restore would free the key without that check.
 			k.Fence = w.nextFence()
 			k.Proof = nil
 			k.FreeAtMs = 0
@@ -154,9 +164,9 @@ func (w *entryTxn) rewindAllocation(old *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-// rewindClouds discards the keys and certificates of every logical cloud that is applied or being applied, by starting a new
-// generation. Generations that began after the backup may have left objects in Kubernetes. The drift check removes those
-// objects later.
+// rewindClouds starts a new generation of credentials for every logical cloud that is applied or being applied. This discards
+// the keys and certificates that the backup has for those clouds. Kubernetes may still have objects from generations that
+// began after the backup. The periodic drift check removes them later.
 func (w *entryTxn) rewindClouds() {
 	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
 		if !IsUp(o.GetCloud()) {

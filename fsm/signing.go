@@ -205,15 +205,16 @@ func (w *entryTxn) decideAfterOthers(
 	if c.GetSlotMs() > 0 {
 		last -= min(last, w.sinceOthersStopped(w.key(h.GetPubkey()))/c.GetSlotMs())
 	}
-	// An imported history can show that the key signed after the proof, so the watermark covers the stored epochs too.
+	// Never set the watermark below an epoch that is already in the history. An imported history can show that the key still
+	// signed after the other party was supposedly stopped.
 	raised := endUnknownHistory(h, max(last/length, h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/length), length)
 	next, refusal := decideMessage(raised, r)
 	return cmp.Or(next, raised), explainWatermark(raised, r, refusal)
 }
 
-// sinceOthersStopped returns the milliseconds that have passed since the proof that no other party uses the key, or 0 if
-// that is unknown. It measures both wall time and cluster time and returns the shorter, because wall clocks can be wrong and
-// cluster time advances in steps.
+// sinceOthersStopped returns how many milliseconds ago the key's previous signer was proven to have stopped, or 0 if that is
+// unknown. Wall clocks can be wrong and cluster time advances in steps, so it measures with both and returns the shorter time.
+// That is the safe choice, because it leads to a later watermark.
 func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 	restore := w.meta.GetRestore()
 	second := max(k.GetProvenSecond(), restore.GetConfirmedSecond())
@@ -224,8 +225,9 @@ func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 	return min(uint64(w.clusterSecond()-second)*1000, uint64(byWall))
 }
 
-// explainWatermark changes the refusal to [LowWatermark] if no conflicting message is known to exist. That is the case if the
-// block or attestation in the history has no signing root, because it was imported or set as a precaution.
+// explainWatermark changes the refusal to [LowWatermark] if the request conflicts only with a watermark, and not with a
+// message that the key is known to have signed. A watermark is a block or an attestation without a signing root in the
+// history. It comes from an import, or was set as a precaution.
 func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
 	asked := r.GetAttestation()
 	last := h.GetAttestation()

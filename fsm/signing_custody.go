@@ -37,9 +37,9 @@ func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 	return nil
 }
 
-// RefuseSharedUID keeps two pods from using the remote signer under the same UID, because callers that identify a pod only by
-// its UID could not tell them apart. It compares p with the pods that the function selected accepts. A pod that already uses
-// the signer is never refused.
+// RefuseSharedUID refuses the pod p if a pod with another name uses the remote signer under the same UID. Some callers
+// identify a pod only by its UID, and could not tell the two apart. The other pod counts as a conflict only if the filter
+// selected returns true for it. If p already uses the signer, it is never refused.
 func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (refusal *Refusal) {
 	pods := v.RemotePods(p.GetUid())
 	for r := range rows[*fsmpb.Request](v.txn, tableRequests, indexUID, []byte(p.GetUid()+"\x00")...) {
@@ -85,10 +85,12 @@ func uidKey(p *fsmpb.Pod) []byte {
 	return []byte(p.GetUid() + "\x00" + p.GetNamespace() + "\x00" + p.GetName())
 }
 
-// beginCustody updates the signing history of a key that is about to be assigned or shared. For the remote signer it creates
-// the history if there is none, and marks it unknown if another party may have signed before. If the pod gets a keystore, an
-// existing history is marked unknown, because the cluster will not see what the pod signs. The argument k is the key before
-// the assignment.
+// beginCustody prepares the signing history (slashing protection) of a key that is about to be assigned or shared. The
+// argument k is the key before the assignment. A history's Unknown flag means that signatures may be missing from it.
+//
+// For the remote signer, beginCustody creates the history if there is none, and sets Unknown if the key may have signed
+// before. If the pod gets a keystore, it sets Unknown on any existing history, because the cluster will not see what the pod
+// signs.
 func (w *entryTxn) beginCustody(k *fsmpb.Key, remote bool) {
 	h := first[*fsmpb.SigningHistory](w.txn, tableSigningHistory, k.GetPubkey())
 	switch {
@@ -115,9 +117,9 @@ func remoteProof() *fsmpb.Proof {
 	return &fsmpb.Proof{Kind: fsmpb.Proof_KIND_REMOTE_SIGNER, By: "remote signer"}
 }
 
-// resumeRemote runs when a restore is confirmed. It gives pods that use the remote signer their keys back. That is safe
-// because the restore marked the signing histories as unknown, so the signer refuses anything that could conflict. Other
-// pods can get these keys only after waitMS has passed.
+// resumeRemote gives the pods that use the remote signer their keys back when an operator confirms a restore. The backup may
+// lack recent signatures, but the restore has flagged every signing history as incomplete (Unknown). So the signer refuses
+// anything that could conflict with those signatures. Other pods can get these keys only after waitMS has passed.
 func (w *entryTxn) resumeRemote(waitMS uint64) {
 	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if !a.GetRemote() || a.GetProof() != nil {
@@ -133,7 +135,8 @@ func (w *entryTxn) resumeRemote(waitMS uint64) {
 	}
 }
 
-// rewindHistories merges the histories of the discarded state into those of the backup, and marks all of them as unknown.
+// rewindHistories preserves slashing protection across a restore. It merges the signing histories of old, the state that is
+// being replaced, into those from the backup. Signatures may still be missing, so it sets Unknown on every history.
 func (w *entryTxn) rewindHistories(old *entryTxn) {
 	for _, h := range gather(lowerBound[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
 		h = copyHistory(h)

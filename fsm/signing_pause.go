@@ -163,8 +163,9 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 	}
 }
 
-// pause stores a pause. An operator's pause never replaces an existing one. An automatic pause replaces an existing pause
-// that has a different cause, because ending the automatic pause may need an operator's confirmation.
+// pause pauses signing for a target. If the target is already paused, the existing pause stays, with one exception: an
+// automatic pause replaces a pause with a different cause. The automatic cause must be stored, because it can require an
+// operator's confirmation before signing resumes.
 func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
 	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
 		return
@@ -183,8 +184,10 @@ func (w *entryTxn) hasOwnPause(k *fsmpb.Key) bool {
 }
 
 // markPausedKey updates a key's Paused field after the key's pause has begun or ended. It does nothing unless t targets a
-// single key. A free key that is now paused is also taken away from any request for keystores, which then reserves another
-// key.
+// single key.
+//
+// A newly paused key may be reserved for a pod that is still waiting for its keystores. That reservation is canceled, so that
+// the pod gets a different key.
 func (w *entryTxn) markPausedKey(t *fsmpb.PauseTarget) {
 	old := w.view().PausedKey(t)
 	if old == nil || old.GetPaused() == w.hasOwnPause(old) {
@@ -257,7 +260,8 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 	return Result{}
 }
 
-// keepPauses adds the pauses of the discarded state to those of the backup, so that a restore ends no pause.
+// keepPauses ensures that restoring a backup does not resume signing that was paused. It copies the pauses from the state
+// before the restore (old) into the restored state.
 func (w *entryTxn) keepPauses(old *entryTxn) {
 	for p := range lowerBound[*fsmpb.Pause](old.txn, tablePauses, nil) {
 		if w.view().Pause(p.GetTarget()).GetCause() != fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {

@@ -2,9 +2,9 @@ package fsm
 
 import "github.com/keysteward/keysteward/fsm/fsmpb"
 
-// RepeatedRefusal lets the caller refuse a signing request without a log entry. It returns the refusal that a
-// DecideSignatures command would give, but only if the pod has been refused with the same code before. The command would then
-// change nothing.
+// RepeatedRefusal keeps a pod that repeats a refused signing request from filling the Raft log. If the pod has been refused
+// with the same code before, proposing a DecideSignatures command would change nothing. RepeatedRefusal then returns the
+// refusal that the command would give, so that the caller can answer directly. Otherwise it returns nil.
 //
 // The caller must have checked that the pod may use the key. For a slashable message the result is nil, because
 // [View.ForeseeSignature] handles those. An outdated view can give an outdated refusal.

@@ -73,8 +73,8 @@ func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
 	return nil
 }
 
-// checkMeta checks that the counters exist and have the lengths that other code relies on, and that this program supports
-// their feature level.
+// checkMeta validates the Meta row of a snapshot. The row must exist, and its lists of key and deposit counts must have the
+// lengths that other code relies on. This program must also support the row's feature level.
 func checkMeta(txn *memdb.Txn) error {
 	meta := first[*fsmpb.Meta](txn, tableMeta, []byte{0})
 	if meta == nil {

@@ -10,9 +10,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// sharing saves memory when a snapshot is loaded, by making decoded rows point to one copy of equal values. Rows that
-// commands create do the same. Keys with the same holder share one Pod message, and other rows reuse the public key bytes of
-// the key's row.
+// sharing deduplicates values while a snapshot is loaded, to save memory. All keys of one pod point to the same Pod message,
+// and rows that refer to a key reuse the public key bytes of that key's row. Rows that are created by commands share these
+// values too, but decoding alone would give each row its own copy.
 type sharing struct {
 	txn  *memdb.Txn
 	pods map[podIdentity]*fsmpb.Pod

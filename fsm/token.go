@@ -29,7 +29,7 @@ func isPodToken(t *fsmpb.Token, level uint32) bool {
 		t.GetPod() != "" && len(t.GetPod()) <= maxName && t.GetMaxKeys() > 0
 }
 
-// tokenRoles are the roles of access tokens besides those of users and pods.
+// tokenRoles lists the roles that an access token can have, apart from "user" and "pod".
 var tokenRoles = []string{"admin", "operator", "viewer"}
 
 // tokenTable has the tokens by ID and by hash.
@@ -251,8 +251,8 @@ const (
 	// MaxUserTokens is the maximum number of tokens for one user of a cloud. Scripts create a token with every kubeconfig, so a
 	// further token replaces the oldest one instead of being refused.
 	MaxUserTokens = 32
-	// reservedTokens is the part of MaxTokens that is not available to tokens with the role "user". Operators can create
-	// such tokens, and must not be able to exhaust the limit with them.
+	// reservedTokens is how many of the MaxTokens places are kept for roles other than "user". Operators can create user
+	// tokens, and without this reserve they could leave no room for any other token.
 	reservedTokens = 1000
 
 	roleUser = "user"

@@ -119,7 +119,8 @@ func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 	}
 }
 
-// lastPaidPool returns the pool of the unfinished deposit with the highest nonce.
+// lastPaidPool returns the pool that was served last in the round-robin of [View.ToSign]. It takes the pool from the deposit
+// with the highest nonce among those that are signed but not finalized.
 func (v *View) lastPaidPool() uint32 {
 	var last *fsmpb.Deposit
 	for _, state := range []fsmpb.DepositState{

@@ -13,8 +13,8 @@ func (n *Node) appliedIndex() uint64 {
 	return beforeNextCommand(n.cache, n.View().Meta().GetAppliedIndex(), queued)
 }
 
-// beforeNextCommand returns the index just before the first command that is queued but not yet applied. Entries other than
-// commands do not change the state, so they count as applied.
+// beforeNextCommand returns the index up to which the log counts as applied. It starts at applied, and advances toward queued
+// until the next entry is a command. Other entries, such as barriers, do not change the state, so they count as applied.
 func beforeNextCommand(log raft.LogStore, applied, queued uint64) uint64 {
 	for index := applied + 1; index <= min(queued, applied+maxSkipped); index++ {
 		var entry raft.Log

@@ -85,7 +85,8 @@ func (b *backgroundLog) awaitAll() error { return b.await(^uint64(0)) }
 func (n *Node) newBackgroundLog() *backgroundLog {
 	return &backgroundLog{
 		LogStore: n.timedLog, needsFollowers: n.needsFollowers,
-		// Raft makes a leader step down when it cannot store an entry. A barrier triggers that, because its write fails too.
+		// Force the leader to step down by appending a barrier entry. After a failed background write, every later write
+		// fails too. Raft thus sees that it cannot store the barrier, and gives up the leadership.
 		stepDown: func() { n.raft.Barrier(0) },
 	}
 }

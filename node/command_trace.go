@@ -104,7 +104,8 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 		slog.String("kind", kindOf(cmd)), slog.String("request_id", cmd.GetRequestId()), slog.String("outcome", result),
 		slog.Uint64("session", s.term), slog.Duration("took", took),
 	}
-	// Log the index and term only if the entry was applied. Its term is then the session's term.
+	// The Raft index is known only if the entry was applied. An applied entry always has the term of the leadership session
+	// that proposed it, so s.term is the entry's term.
 	if o.timing.index > 0 {
 		attributes = append(attributes, slog.Uint64("index", o.timing.index), slog.Uint64("term", s.term))
 	}

@@ -41,8 +41,8 @@ type Config struct {
 	LeaseTimeout time.Duration
 	// TickInterval is the time between two log entries that advance cluster time.
 	TickInterval time.Duration
-	// CommitTimeout is how long a leader may be unable to commit, and how long a controller may take to stop. The process ends
-	// if either takes longer.
+	// CommitTimeout is the limit after which a stuck process exits. It applies to a leader that cannot commit, and to a
+	// controller (a control loop of the leader) that was told to stop but keeps running.
 	CommitTimeout time.Duration
 
 	// Sealer decides whether this node may lead.
@@ -56,7 +56,8 @@ type Config struct {
 
 	// Tracer traces commands and reads. If it is nil, nothing is traced.
 	Tracer trace.Tracer
-	// Origins records which request caused a controller's work. It may be nil.
+	// Origins remembers the last API request that caused background work for a pod or a logical cloud, so that the work can
+	// be traced to that request. It may be nil.
 	Origins *tracing.Origins
 	// RequestLevel is the level at which the node logs each proposed command.
 	RequestLevel slog.Level
@@ -77,13 +78,14 @@ type Sealer interface {
 }
 
 const (
-	// DefaultHeartbeatTimeout is long enough that a stall of 300 ms causes no election, even with 100 ms between two
-	// heartbeats. It is also short enough for a validator duty, which may take 2.5 s. Raft notices a silent leader after at
-	// most three timeouts (1.5 s), which leaves one second.
+	// DefaultHeartbeatTimeout balances needless elections against fast failover. A leader that stalls for 300 ms causes no
+	// election, even with 100 ms between two heartbeats. A dead leader is noticed after at most three timeouts (1.5 s). A
+	// validator's signing request may take 2.5 s, so one second remains to elect a new leader and sign.
 	DefaultHeartbeatTimeout = 500 * time.Millisecond
 	defaultTickInterval     = 5 * time.Second
 	defaultCommitTimeout    = 20 * time.Second
-	// sealedTimeoutFactor multiplies the election timeout of a node that is sealed or unfit to lead.
+	// sealedTimeoutFactor multiplies the election timeout of a node that should not lead, so that other nodes tend to win
+	// elections. It applies if the node is sealed (it cannot decrypt the secrets) or is otherwise unfit to lead.
 	sealedTimeoutFactor = 4
 	maxNameBytes        = 200
 	// DefaultSnapshotsKept keeps a second snapshot in case the newest one is damaged.

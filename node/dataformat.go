@@ -89,9 +89,11 @@ func (f *folder) verifyStable(inLog raftlog.Found) error {
 
 // openStable opens the stable store, which holds the term and the vote. The folder must have been verified.
 //
-// If the folder has format 1, or if the two stores differ, the stable store is created from the copies in the log store. The
-// stores can differ after the previous release has run on the folder, or after a crash between writing a copy and writing
-// the value itself. In a folder of format 1, the new store counts only once the format file has been written.
+// The log store has a copy of both values. The stable store is rebuilt from that copy if the two differ. That can happen after
+// the previous release has run on the folder, or after a crash between the writes to the two stores.
+//
+// A folder of format 1 has no stable store yet, so openStable creates one from the copy. It writes the format file last. After
+// a crash before that step, the next start ignores the new store and creates it again.
 func (f *folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(error)) (*stablestore.Store, error) {
 	format, err := f.format()
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 const (
 	// DefaultMinFreeDisk is the free space required on large disks, in bytes.
 	DefaultMinFreeDisk = 256 << 20
-	// minFreePart is a divisor: on smaller disks, one twentieth of the disk must be free.
+	// minFreePart lowers the default for small disks: at most 1/minFreePart of a disk has to be free.
 	minFreePart  = 20
 	diskInterval = 2 * time.Second
 )
@@ -154,12 +154,13 @@ func (n *Node) watchDisk(ctx context.Context) {
 		}
 		reason := n.unfitReason()
 		unfitChecks++
-		// A leader whose disk hangs cannot transfer leadership; see giveway.go.
+		// Try no transfer if the node is healthy or does not lead. A leader whose disk hangs cannot transfer leadership
+		// either; giveway.go handles that case.
 		if reason == "" || n.session.Load() == nil || n.DiskHangs() != nil {
 			unfitChecks = 0
 		}
-		// A transfer is attempted at the 1st, 2nd, 4th, 8th, … check. The intervals grow because transfers do not help if the
-		// certificates of all nodes expire together.
+		// Back off exponentially: try a transfer at the 1st, 2nd, 4th, 8th, … failed check in a row. The other nodes may have
+		// the same problem, for example if all certificates expire together, and then transfers do not help.
 		if unfitChecks > 0 && unfitChecks&(unfitChecks-1) == 0 {
 			n.transferToFit(ctx, reason, !n.disk.isLow())
 		}

@@ -52,9 +52,10 @@ func (w *diskWaits) longest() time.Duration {
 	return time.Since(w.pending[0])
 }
 
-// isStalled reports whether the disk is too slow for a leader. That is so if the oldest unfinished operation has waited for
-// twice w.slow, or is the second slow operation in a row. The second rule is needed because a signature can wait for five
-// writes: it would be late even if each write took just under twice w.slow.
+// isStalled reports whether the disk is too slow for this node to lead. It looks at the oldest unfinished operation. The disk
+// is stalled if that operation has taken 2*w.slow, or if it has taken w.slow and directly follows another slow operation. The
+// second rule catches a disk that is steadily slow. One signature can wait for five writes, so it can be late although no
+// single write reaches 2*w.slow.
 func (w *diskWaits) isStalled() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -62,7 +63,8 @@ func (w *diskWaits) isStalled() bool {
 		return false
 	}
 	began := w.pending[0]
-	// An operation that overlaps with the last slow one may have waited for the same stall.
+	// Count this as a second slow operation only if it began after the previous one ended. Two overlapping operations may
+	// both have been delayed by a single stall.
 	followsSlow := !began.Before(w.lastSlow) && began.Sub(w.lastSlow) < w.slow
 	return time.Since(began) >= 2*w.slow || followsSlow && time.Since(began) >= w.slow
 }

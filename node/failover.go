@@ -64,8 +64,8 @@ const (
 	preVoteInterval = 2 * time.Millisecond
 )
 
-// watchLeader checks whether the leader is down each time that an incoming Raft connection closes, or that a late leader
-// is abandoned.
+// watchLeader calls checkLeader at each sign that the leader may be down. There are two such signs: an incoming Raft
+// connection closes, or the followers agree to abandon a leader whose heartbeats are late (lateleader.go).
 func (n *Node) watchLeader(ctx context.Context) {
 	for {
 		select {
@@ -80,8 +80,8 @@ func (n *Node) watchLeader(ctx context.Context) {
 }
 
 // checkLeader starts an election if the leader is down and a majority of the voters confirms that. The leader counts as down
-// if it refuses connections, or if the followers have abandoned it for being late. abandonedIn is the term in which they did
-// so, or 0.
+// if it refuses connections, or if the followers have agreed to abandon it because its heartbeats are late. In the second
+// case, abandonedIn is the term of the abandoned leader. Otherwise it is 0.
 func (n *Node) checkLeader(ctx context.Context, abandonedIn uint64) {
 	// The early election must begin before the heartbeat timeout makes Raft begin its own.
 	deadline := n.raft.LastContact().Add(n.cfg.HeartbeatTimeout * 3 / 4)
@@ -124,8 +124,9 @@ func (n *Node) votersWithout(leader raft.ServerID) (voters []raft.Server, quorum
 	return slices.DeleteFunc(voters, func(s raft.Server) bool { return s.ID == leader }), quorum
 }
 
-// gatherMajority asks for pre-votes until a quorum, including this node, has found the leader down and would elect this
-// node. It returns false if r becomes invalid before the quorum is reached, or if this node is not a voter.
+// gatherMajority asks for pre-votes until a quorum, including this node, has found the leader down and would elect this node.
+// r is this node's own record that the leader is down. The result is false if that record expires or is dropped first, or if
+// this node is not a voter.
 func (n *Node) gatherMajority(ctx context.Context, r *leaderDown, voters []raft.Server, quorum int) bool {
 	slices.SortFunc(voters, func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
 	rank := slices.IndexFunc(voters, func(s raft.Server) bool { return string(s.ID) == n.ID() })
@@ -161,8 +162,8 @@ func (n *Node) preVotes(ctx context.Context, r *leaderDown, voters []raft.Server
 	return n.countGrants(ctx, q, voters, enough)
 }
 
-// markedRequest builds a message for another member's transport, in the form of a pre-vote request. marker identifies the kind
-// of message, and takes the place of the sender's address.
+// markedRequest builds one of Keysteward's own failover messages, which travel between members as Raft pre-vote requests. It
+// puts marker into the field for the sender's address. The receiving transport recognizes the kind of message by that marker.
 func (n *Node) markedRequest(marker string, term uint64) *raft.RequestPreVoteRequest {
 	return &raft.RequestPreVoteRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: []byte(marker)},

@@ -10,7 +10,7 @@ import (
 const (
 	// minGarbage is how many bytes of garbage accumulate before a collection.
 	minGarbage   = 128 << 20
-	usualPercent = 100 // of the live heap, Go's default
+	usualPercent = 100 // This is Go's default GOGC, in percent of the live heap.
 	mostPercent  = 1600
 )
 
@@ -29,7 +29,7 @@ func PaceGarbageCollection() {
 // pacer adjusts GOGC to the size of the heap after each collection.
 type pacer struct {
 	percent int
-	_       [32]byte // finalizers of the smallest objects may never run
+	_       [32]byte // The pacer runs as a finalizer. It is padded because Go may never finalize very small objects.
 }
 
 func (p *pacer) look() {

@@ -90,8 +90,9 @@ func (n *Node) answerTestWrites(ctx context.Context) {
 	}
 }
 
-// diskIsFast makes a test write, and reports whether no operation on the disk was slow during the last two heartbeat
-// timeouts. Earlier operations count because a large entry can be slow on every disk, while the test write is small.
+// diskIsFast reports whether a test write and all other disk operations of the last two heartbeat timeouts were fast. The
+// small test write alone would prove too little: the leader may be stalled by a large log entry that is just as slow on this
+// disk.
 func (n *Node) diskIsFast() bool {
 	recently := 2 * n.cfg.HeartbeatTimeout
 	if n.waits.wasSlow(recently) {

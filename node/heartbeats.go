@@ -25,14 +25,15 @@ type heartbeats struct {
 	mu sync.Mutex
 	// newest is the last heartbeat of the highest term, or nil.
 	newest *raft.AppendEntriesRequest
-	// silent counts the ticks since that heartbeat.
+	// silent counts the ticks since the newest heartbeat arrived.
 	silent int
-	// lastLate and previousLate count down the ticks until each of the last two late heartbeats is forgotten.
+	// lastLate and previousLate are countdowns, in ticks, for the two most recent late heartbeats. Each reaches 0 when its
+	// heartbeat is older than lateWindow.
 	lastLate, previousLate int
 }
 
-// tick advances the time by one tick. It must be called ticksPerTimeout times per timeout. Calls that were missed must not be
-// made up for.
+// tick advances the time by one tick. It must be called ticksPerTimeout times per heartbeat timeout. After a stall, the caller
+// must not catch up on missed ticks, or the leader would be blamed for this node's delay.
 func (h *heartbeats) tick() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -59,8 +60,8 @@ func (h *heartbeats) received(q *raft.AppendEntriesRequest) {
 	h.silent = 0
 }
 
-// lateLeader returns the leader of the term if it is late, and otherwise "". A long silence does not count, because Raft's
-// own election has begun by then.
+// lateLeader returns the ID of the term's leader if its heartbeats are late (see [heartbeats]), and otherwise "". It also
+// returns "" after lateWindow timeouts without any heartbeat, because the Raft library has begun its own election by then.
 func (h *heartbeats) lateLeader(term uint64) raft.ServerID {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -59,7 +59,8 @@ func (f *folder) recordCluster(cluster string, joining bool) error {
 	if b.cluster == cluster && b.joining == joining {
 		return nil
 	}
-	// If the folder was replaced, it may belong to a new node and must not be written to.
+	// Check that the data folder was not replaced since this process opened it. A replacement may belong to a new node, and
+	// must not be written to.
 	if err := f.held.check(); err != nil {
 		return fmt.Errorf("record the node's cluster: %w", err)
 	}

@@ -61,7 +61,8 @@ var errAbandoned = errors.New("a majority has found this leader late and elects 
 // watchHeartbeats runs until the context ends. Whenever a majority of the voters finds the leader late, it makes the followers
 // reject that leader's requests and begin an early election.
 func (n *Node) watchHeartbeats(ctx context.Context) {
-	// The ticks come from a separate goroutine, because the loop below blocks while it asks the other voters.
+	// The heartbeat tracker measures time in ticks. Send them from a separate goroutine, because the loop below blocks while
+	// it asks the other voters.
 	interval := n.cfg.HeartbeatTimeout / ticksPerTimeout
 	n.running.Go(func() {
 		for sleep.For(ctx, interval) == nil {
@@ -111,7 +112,8 @@ func (n *Node) majorityDoubts(ctx context.Context, leader raft.ServerID, term ui
 	return true
 }
 
-// abandonLeader makes this node and the other followers abandon the leader.
+// abandonLeader makes this node reject the late leader's requests and begin an early election. It tells the other voters to do
+// the same.
 func (n *Node) abandonLeader(ctx context.Context, leader raft.ServerID, term uint64) {
 	select {
 	case n.trans.abandon <- term:
@@ -152,11 +154,12 @@ type abandonment struct {
 
 func (a abandonment) covers(term uint64) bool { return a.term == term && time.Now().Before(a.until) }
 
-// startAbandoning makes the transport reject the leader of the term, and starts the early election. It runs in
-// [transport.forward].
+// startAbandoning makes the transport reject requests from the leader of the given term, and starts an early election to
+// replace that leader. It runs in [transport.forward].
 //
-// It first repeats the leader's last heartbeat to Raft. That keeps Raft's own timeout from interfering with the early
-// election. If Raft has already timed out and waits for its next attempt, the heartbeat makes it a follower again.
+// Before the election, it replays the leader's last heartbeat to the local Raft instance. That resets Raft's heartbeat
+// timeout, so that Raft does not start a competing election. If Raft has already timed out and is a candidate, the heartbeat
+// makes it a follower again.
 func (t *transport) startAbandoning(term uint64) {
 	heartbeat := t.heartbeats.lastOf(term)
 	if heartbeat == nil || t.abandoning.covers(term) {

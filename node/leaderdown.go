@@ -7,9 +7,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderDownAddress is sent instead of the sender's address to mark a pre-vote request for an early election. Such a request
-// asks "is the leader down for you too?". A member that runs an older version passes the request to Raft, and Raft denies it
-// as long as it knows a leader.
+// leaderDownAddress marks a pre-vote request as the question "is the leader down for you too?". It is sent in place of the
+// sender's address. If a majority says yes, the sender starts an election without waiting for the heartbeat timeout.
+//
+// A member that runs an older version treats the request as an ordinary pre-vote, and denies it as long as it knows a leader.
 const leaderDownAddress = "refused-by-the-leader"
 
 // position identifies a log entry.
@@ -26,9 +27,11 @@ func (p position) orNewer(o position) position {
 	return p
 }
 
-// leaderDown records that the leader of a term has refused a connection from this node, or was abandoned for being late.
-// failover.go describes the record's states. The fields in the first group never change. The tracker's mutex guards the
-// others.
+// leaderDown records that this node considers the leader of a term to be down. Either the leader's port refused a connection,
+// or the followers gave up on the leader because its heartbeats were late. The record lets this node take part in an election
+// before the heartbeat timeout (see failover.go).
+//
+// The fields from self to yieldFor never change. downTracker.mu guards the others.
 type leaderDown struct {
 	// self is this node's ID.
 	self string
@@ -37,8 +40,8 @@ type leaderDown struct {
 	last position
 	// deadline is when the record expires.
 	deadline time.Time
-	// yieldFor is how long this node yields after it grants a pre-vote: it neither asks for pre-votes nor grants one to a
-	// different voter.
+	// yieldFor is how long this node backs off after it grants a pre-vote, to avoid a split vote. During that time it neither
+	// asks for pre-votes nor grants one to a different voter.
 	yieldFor time.Duration
 
 	// asking is true once this node has tried to ask for pre-votes.
@@ -48,15 +51,15 @@ type leaderDown struct {
 	grantedAt time.Time
 }
 
-// downTracker keeps the current leaderDown record until a request arrives from a leader or a candidate. The transport passes
-// every request through intercept before Raft gets it. So no other member can change this node's log or term while a record
-// is valid.
+// downTracker tracks whether this node considers its leader to be down. The transport shows it every incoming request before
+// Raft gets it (see intercept), and any request from a leader or a candidate discards the leaderDown record. So as long as
+// the record is valid, no other member has changed this node's log or term.
 type downTracker struct {
 	mu      sync.Mutex
 	current *leaderDown
 	// received is the last log entry that the transport passed to Raft. Raft may still be writing that entry.
 	received position
-	// abandoned is the last term that this node has ended with an early election.
+	// abandoned is the last term in which this node found the leader down and started an early election.
 	abandoned uint64
 }
 
@@ -109,7 +112,8 @@ func (t *downTracker) grant(q *raft.RequestPreVoteRequest) bool {
 		return false
 	case r.yields() && r.grantedTo != asker:
 		return false
-	// If both nodes ask and their logs are equal, the lower ID wins. Otherwise each would yield to the other.
+	// Break the tie if two nodes with equal logs ask each other for a pre-vote: the node with the lower ID denies it. If both
+	// granted it, both would back off, and neither would start the election.
 	case r.asking && asker > r.self && !theirs.newerThan(r.last):
 		return false
 	}
@@ -118,8 +122,8 @@ func (t *downTracker) grant(q *raft.RequestPreVoteRequest) bool {
 	return true
 }
 
-// valid reports whether r is the current record, has not expired, and has not led to an election. The caller holds the
-// mutex.
+// valid reports whether this node may still act on r, its finding that the leader is down. That ends when r is discarded or
+// expires, or when this node starts an election because of it. The caller holds the mutex.
 func (t *downTracker) valid(r *leaderDown) bool {
 	return r != nil && r == t.current && r.term > t.abandoned && time.Now().Before(r.deadline)
 }
@@ -127,7 +131,9 @@ func (t *downTracker) valid(r *leaderDown) bool {
 // yields reports whether this node has granted a pre-vote within the last yieldFor.
 func (r *leaderDown) yields() bool { return time.Since(r.grantedAt) < r.yieldFor }
 
-// mayAsk reports whether r is valid, and whether this node may ask for pre-votes now. It marks this node as asking.
+// mayAsk is called before this node asks the other voters for pre-votes. valid is false if r, its finding that the leader is
+// down, no longer applies. may is false while the node backs off in favor of another voter. mayAsk also sets r.asking, which
+// grant uses to break ties.
 func (t *downTracker) mayAsk(r *leaderDown) (valid, may bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -25,8 +25,8 @@ type Member struct {
 	// Address has the form host:port.
 	Address string
 	Voter   bool
-	// Stored is the member's outdated address in the Raft configuration, if the member has moved to Address. Otherwise it is
-	// empty. See [Node.UseAddress].
+	// Stored is normally empty. If the member has moved (see [Node.UseAddress]), Address is its new address, and Stored is the
+	// old one that the Raft configuration still contains.
 	Stored string
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// restoreFile records that this node has missed the restore of a backup. Restores are numbered. When other members report
-// restores that this node has not applied, the highest number is written to this file. The number is kept on disk because that
-// member may be unreachable after this node restarts.
+// restoreFile is the name of the file that records that this node has missed the restore of a backup. Restores are numbered.
+// When other members report restores that this node has not applied, the highest number is written to this file. It must
+// survive a restart, because the members that reported it may be unreachable by then.
 const restoreFile = "reported-restore"
 
 // ErrMissedRestore means that a restore or a recovery has replaced the state on other members, but not on this node. This

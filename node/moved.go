@@ -25,8 +25,8 @@ func (m *moves) address(id raft.ServerID, stored raft.ServerAddress) raft.Server
 	return stored
 }
 
-// forgetOutdated drops a move once the configuration has another address for the member. Otherwise the move would apply
-// again if the member returned to its old address.
+// forgetOutdated drops a member's address override once the member's address in the Raft configuration has changed. Otherwise
+// the stale override would take effect again if the member later returned to its old address.
 func (m *moves) forgetOutdated(s raft.Server) {
 	v, _ := m.byID.Load(s.ID)
 	if found, ok := v.(move); ok && found.from != s.Address {

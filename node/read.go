@@ -90,7 +90,7 @@ func (s *Session) barrier() error {
 	}
 	if err == nil {
 		if entry, ok := future.(raft.IndexFuture); ok {
-			s.node.replica.advance(entry.Index()) // The state machine does not see barriers.
+			s.node.replica.advance(entry.Index()) // Raft does not pass barriers to the state machine, so record the index here.
 		}
 		return nil
 	}

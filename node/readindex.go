@@ -31,8 +31,9 @@ type readIndex struct {
 	stop func()
 }
 
-// serveReaders answers linearizable reads until the context ends. If the voters do not confirm the term, it commits a
-// barrier instead. That happens when members run an older version, report another term, or answer too late.
+// serveReaders answers linearizable reads until the context ends. For each batch of reads, it verifies that this node still
+// leads by asking the voters for their terms. If no majority confirms the term, it falls back to committing a Raft barrier.
+// That happens when members run an older version, report another term, or answer too late.
 func (s *Session) serveReaders(ctx context.Context) {
 	r := &readIndex{Session: s, stop: func() {}}
 	defer func() { r.stop() }()
@@ -66,7 +67,8 @@ func (r *readIndex) confirm(ctx context.Context) bool {
 	return !n.replica.broken.Load()
 }
 
-// connect replaces the clients with new ones, one for each other voter among servers.
+// connect starts one [termClient] for each voter in servers, except this node, and recomputes the quorum. It first stops the
+// previous clients.
 func (r *readIndex) connect(ctx context.Context, servers []raft.Server) {
 	r.stop()
 	var running sync.WaitGroup

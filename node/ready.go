@@ -41,8 +41,8 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// inSession reports whether the elected node has opened its session, as far as this node knows. An elected node serves no
-// requests before it has opened its session.
+// inSession reports whether the winner of the Raft election is ready to serve requests, as far as this node knows. The winner
+// must first open its leadership session, by committing a BeginSession command.
 func inSession(view *fsm.View, s Status) bool {
 	if s.ElectedID == s.NodeID {
 		return s.IsLeader
@@ -88,7 +88,8 @@ type MemberReport struct {
 	Unfit bool
 	// FeatureLevel is the highest feature level that the member supports. It is 0 for versions without feature levels.
 	FeatureLevel uint32
-	// Mark is the last checkpoint that the member has applied, with its running hash. It may be nil.
+	// Mark is the log index and the state machine's running hash at the member's last checkpoint. Comparing marks shows
+	// whether members have diverged. It may be nil.
 	Mark *fsmpb.Mark
 }
 
@@ -199,9 +200,9 @@ func (n *Node) leaderDetail(s Status) string {
 	return fmt.Sprintf("%s was elected but has no session: %s", s.ElectedID, pick(ok, "starting", reason))
 }
 
-// caughtUpCheck passes once the node has applied everything that was committed when it first heard from a leader. The check
-// compares with the leader's commit index, because this node's commit index never goes beyond the entries that it has
-// received. The check also fails while the node has missed a restore.
+// caughtUpCheck passes once the node has applied everything that was committed when it first heard from a leader. The target
+// is the leader's commit index. This node's own commit index covers only the entries that it has received, and would make a
+// lagging node look up to date. The check also fails while another member reports a restore that this node has not applied.
 func (n *Node) caughtUpCheck(s Status) Check {
 	if err := n.MissedRestore(); err != nil {
 		return Check{Name: "caught-up", Detail: err.Error()}

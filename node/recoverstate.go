@@ -12,10 +12,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// quarantineAll makes the recovered state safe to use although log entries may be lost. It treats the state like a restored
-// backup that was made when the other nodes were lost. Until an operator confirms the restore, keys are in quarantine and
-// tokens are suspended. Accounts and deposits are checked again. To do this, quarantineAll begins a session with the given
-// term and applies the commands that restore a backup. It returns the index of the resulting state.
+// quarantineAll makes the state of a surviving node safe to use after the other nodes were lost. Like a backup, that state may
+// lack the latest log entries, so it gets the same precautions. Until an operator confirms the restore, keys are in quarantine
+// and tokens are suspended. Funding accounts and deposits are checked again.
+//
+// quarantineAll begins a leadership session with the given term, and restores the state as if it were a backup made just now.
+// It returns the log index of the resulting state.
 func (s *stopped) quarantineAll(term uint64, r Recovery) (index uint64, err error) {
 	var state bytes.Buffer
 	view := s.machine.View()

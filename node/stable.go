@@ -23,9 +23,10 @@ func (s stableStore) Set(name, value []byte) error {
 	return s.waits.timed(func() error { return s.Store.Set(name, value) })
 }
 
-// SetUint64 implements raft.StableStore. It skips the write if the value is unchanged. This matters at startup, when Raft
-// stores the unchanged term from the goroutine that called Open. A failed write would end that goroutine with
-// runtime.Goexit.
+// SetUint64 implements raft.StableStore. If the write fails, it ends the calling goroutine (see [stableStore]).
+//
+// An unchanged value is not written. This protects the goroutine that calls Open: Raft stores the unchanged term from that
+// goroutine at startup, and a failed write must not end it.
 func (s stableStore) SetUint64(name []byte, v uint64) error {
 	had, err := s.GetUint64(name)
 	if had == v && (err == nil || errors.Is(err, raftlog.ErrNotFound)) {

@@ -63,7 +63,8 @@ type Peer struct {
 	Heard time.Time
 	// FeatureLevel is the highest feature level that the peer supports. It is 0 if unknown or if this node does not lead.
 	FeatureLevel uint32
-	// Mark is the last checkpoint that the peer has applied. It is nil if unknown or if this node does not lead.
+	// Mark is the log index and the running hash at the last checkpoint that the peer has applied. Members compare these
+	// hashes to detect diverging states. Mark is nil if unknown or if this node does not lead.
 	Mark *fsmpb.Mark
 }
 

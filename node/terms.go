@@ -15,8 +15,8 @@ import (
 // The term protocol asks a member for its Raft term. The client sends one byte of any value, and the member answers with its
 // term in 8 big-endian bytes.
 
-// redialAfter is how long a termClient waits after a failure before it connects again. During that time, questions fail
-// immediately.
+// redialAfter is how long a termClient waits after a failure before it connects again. During that time, queries for the
+// member's Raft term fail immediately.
 const redialAfter = 100 * time.Millisecond
 
 func (n *Node) answerTerms(conn net.Conn) {
@@ -78,8 +78,8 @@ func (c *termClient) run(ctx context.Context) {
 	}
 }
 
-// answerUntilFailure answers q and the following questions over one connection. It returns the first question that it could
-// not answer.
+// answerUntilFailure connects to the member, asks for its Raft term, and sends the result to the reply channel q. It then
+// serves further queries over the same connection. When a query fails, it returns that query's reply channel.
 func (c *termClient) answerUntilFailure(ctx context.Context, q chan<- termAnswer) chan<- termAnswer {
 	conn, err := c.link.DialTerms(ctx, c.server)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 
 var errNoCandidate = errors.New("no other voter can lead")
 
-// mayLead reports whether this node may open a session, and if not, why.
+// mayLead reports whether this node may start working as the leader, and if not, why. A node that is shutting down or cannot
+// decrypt the cluster's secrets must not lead, even if Raft has elected it.
 func (n *Node) mayLead() (reason string, ok bool) {
 	if n.leaving.Load() {
 		return "shutting down", false
@@ -25,8 +26,9 @@ func (n *Node) mayLead() (reason string, ok bool) {
 // maxTransferPause is the longest time between two leadership transfers, in heartbeat timeouts.
 const maxTransferPause = 8
 
-// awaitEligible waits until the node may lead. Until then it tries to transfer leadership at growing intervals, so that
-// leadership does not circulate quickly among sealed nodes.
+// awaitEligible blocks a newly elected leader until [Node.mayLead] allows it to work. Meanwhile it tries to transfer
+// leadership to another voter. The attempts back off, because nodes that are all sealed would otherwise pass leadership around
+// in a tight loop.
 func (n *Node) awaitEligible(ctx context.Context) error {
 	err := n.commit(ctx, "barrier", func() error { return n.raft.Barrier(n.cfg.CommitTimeout).Error() })
 	if err != nil {
@@ -113,9 +115,10 @@ func (n *Node) TransferLeadership(ctx context.Context, accept func(id string) bo
 	return nil
 }
 
-// transferCandidates returns the other voters in the order of the configuration, beginning after this node. Voters come first
-// if they answer heartbeats and have also answered the leader's last status poll. Voters that answer no heartbeats come last,
-// because a transfer to them blocks all commands until it times out.
+// transferCandidates returns the other voters, with the best targets for a leadership transfer first. The best targets answer
+// heartbeats and have also answered the leader's last status poll. Voters that answer no heartbeats come last, because a
+// transfer to them blocks all commands until it times out. Equally good voters keep the order of the Raft configuration,
+// beginning after this node.
 func (n *Node) transferCandidates() []raft.Server {
 	servers := n.servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == n.ID() })

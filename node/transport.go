@@ -46,11 +46,11 @@ type transport struct {
 	absences    absences
 	// campaigns passes requests for an early election from [transport.campaign] to the goroutine that runs [transport.forward].
 	campaigns chan func() bool
-	// testWrites passes on the leader's requests for a test write.
+	// testWrites carries the requests in which the leader asks this node to test whether its disk is fast; see giveway.go.
 	testWrites chan raft.RPC
-	// These fields are used to reject a late leader (lateleader.go). A term sent on the channel abandon asks
-	// [transport.forward] to reject that term's leader. It confirms on the channel abandoned. The field abandoning holds the
-	// current rejection, and only the goroutine of forward uses it.
+	// These fields let a follower reject a leader whose heartbeats arrive late (lateleader.go). To start the rejection, send
+	// the leader's term on abandon. [transport.forward] stores the rejection in abandoning, and acknowledges on abandoned.
+	// Only the goroutine of forward uses abandoning.
 	abandon, abandoned chan uint64
 	abandoning         abandonment
 	// silenced is the last term in which this node gave up leadership because its disk hung, or 0.
@@ -119,9 +119,9 @@ func (t *transport) forward() {
 			}
 			if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
 				r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
-				// If the leader's heartbeat is overdue, mark the request as a leadership transfer. Otherwise Raft would deny
-				// the vote until its own timer has found the leader silent. That would only waste the election of a candidate
-				// that already has a majority of pre-votes.
+				// Raft denies votes until its own timer finds the leader silent, except during a leadership transfer. So if
+				// the leader's heartbeat is overdue, mark the request as a transfer. The candidate already has a majority of
+				// pre-votes, and denying the vote would only waste an election.
 				r.LeadershipTransfer = r.LeadershipTransfer || t.heartbeats.overdue()
 			}
 		}
@@ -165,9 +165,9 @@ func isHeartbeat(request any) bool {
 	return ok && len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
 }
 
-// interceptPreVote handles the pre-vote requests that must not reach Raft, and reports whether rpc was one of them. These are
-// the messages that giveway.go and lateleader.go send in the form of pre-votes. While the disk hangs, it also denies all real
-// pre-votes.
+// interceptPreVote handles the pre-vote requests that must not reach Raft, and reports whether rpc was one of them. Members
+// send their own messages about slow disks (giveway.go) and late leaders (lateleader.go) as pre-votes with a special sender
+// address. Those are always intercepted. Real pre-votes are intercepted, and denied, only while this node's disk hangs.
 func (t *transport) interceptPreVote(rpc raft.RPC) (taken bool) {
 	q, ok := rpc.Command.(*raft.RequestPreVoteRequest)
 	if !ok {
@@ -196,8 +196,8 @@ func (t *transport) interceptPreVote(rpc raft.RPC) (taken bool) {
 	return true
 }
 
-// interceptLeader rejects the entries and heartbeats of a leader that the followers have abandoned for being late, and reports
-// whether it did. It records the heartbeats of any other leader.
+// interceptLeader rejects a leader's entries and heartbeats if the followers have agreed to replace that leader because its
+// heartbeats arrive late. It reports whether it rejected rpc. For any other leader, it records when heartbeats arrive.
 func (t *transport) interceptLeader(rpc raft.RPC) (rejected bool) {
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if ok && t.abandoning.covers(q.Term) {

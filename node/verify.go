@@ -19,17 +19,17 @@ var ErrDamaged = raftlog.ErrDamaged
 // verify checks all data in the folder before any of it is used, and changes nothing. A new folder is valid.
 func (f *folder) verify(log *slog.Logger) error { return f.verifyWith(log, nil) }
 
-// verifyStopped checks all data in a stopped node's folder before an inspection or a recovery. A damaged log entry is only
-// logged if the newest snapshot covers it. A running node cannot tolerate such an entry, because it may have to send the entry
-// to a member that lags behind.
+// verifyStopped checks all data in a stopped node's folder before an inspection or a recovery. Unlike verify, it accepts a
+// damaged log entry with a warning if the newest snapshot already includes that entry. A running node must be stricter,
+// because it may have to send the entry to a member that lags behind.
 func (f *folder) verifyStopped(log *slog.Logger) error {
 	return f.verifyWith(log, func(index uint64, err error) {
 		log.Warn("damaged log entry covered by snapshot", "index", index, "error", err)
 	})
 }
 
-// verifyWith checks the folder. If covered is not nil, it is called for each damaged entry that the newest snapshot covers,
-// and such an entry is not an error.
+// verifyWith checks all data in the folder. The optional callback "covered" relaxes the check: damaged log entries that the
+// newest snapshot already includes are passed to the callback instead of causing an error.
 func (f *folder) verifyWith(log *slog.Logger, covered func(index uint64, err error)) error {
 	began := time.Now()
 	// The format is checked first, because the files of a newer format would look damaged.

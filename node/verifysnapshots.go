@@ -126,8 +126,9 @@ var errFilesMissing = errors.New("snapshot files are missing")
 // readSnapshot checks a snapshot without applying it. If the snapshot is damaged or incomplete, the returned term and index
 // come from the name of its folder. An error that does not wrap ErrDamaged means that a file could not be read.
 //
-// The Raft library orders snapshots by their meta.json alone. inPlace is true if the library cannot mistake a damaged
-// snapshot for a newer one. That is the case if meta.json is intact, or if it is invalid JSON, which the library skips.
+// The Raft library orders snapshots by their meta.json alone, so a corrupted meta.json could make an old snapshot look like
+// the newest. inPlace is true if there is no such risk: meta.json is either intact, or is invalid JSON, which makes the
+// library skip the snapshot.
 func readSnapshot(folder string) (found raft.SnapshotMeta, inPlace bool, err error) {
 	name := filepath.Base(folder)
 	found.ID = name
@@ -156,7 +157,8 @@ func readSnapshotMeta(folder string, named raft.SnapshotMeta) (meta storedMeta, 
 		return meta, false, err
 	}
 	if err := json.Unmarshal(text, &meta); err != nil {
-		// Unlike json.Unmarshal, the Raft library ignores data after the JSON value, so it may still accept this file.
+		// Parse the file again as the Raft library does, to learn whether the library would skip this snapshot. Unlike
+		// json.Unmarshal, its decoder ignores data after the JSON value, so it may still accept the file.
 		inPlace := json.NewDecoder(bytes.NewReader(text)).Decode(new(storedMeta)) != nil
 		return meta, inPlace, fmt.Errorf("%w: invalid %s: %w", ErrDamaged, metaFile, err)
 	}

@@ -9,9 +9,12 @@ import (
 
 const sealInterval = 500 * time.Millisecond
 
-// watchSeal gives a node that is sealed or unfit to lead a longer election timeout, so that other nodes win elections. The
-// heartbeat timeout stays the same, because a node denies its vote to others until that timeout shows that the leader has
-// failed. A leader that is sealed at two checks in a row transfers leadership.
+// watchSeal keeps leadership away from this node while it is sealed (it cannot decrypt secrets) or unfit to lead, for example
+// because its disk hangs. It lengthens the node's election timeout, so that other nodes win elections. If the node already
+// leads and is sealed at two checks in a row, it transfers leadership.
+//
+// The heartbeat timeout stays the same. A follower votes for no other node until that timeout has expired, so a longer one
+// would delay the election of a healthy node too.
 func (n *Node) watchSeal(ctx context.Context) {
 	for sealed := 0; ; {
 		reason, usable := n.cfg.Sealer.Usable(n.View())

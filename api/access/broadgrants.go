@@ -8,9 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// BroadGrant describes credentials that are not limited to any pool, and can therefore take keys from several pools. A grant
-// is either one rule of the --pods flag, or the access tokens of one namespace. Every namespace may use the default pool. So
-// a grant is broad as soon as one other pool allows its namespace.
+// BroadGrant describes credentials that can take keys from more than one pool. They are either one rule of the --pods flag, or
+// the access tokens of one namespace. Credentials without a pool restriction can always use the default pool. So they count as
+// broad as soon as a second pool allows their namespace.
 type BroadGrant struct {
 	// Rule is the entry of the --pods flag, as NAMESPACE/SERVICEACCOUNT. It is empty if the grant consists of access tokens.
 	Rule      string

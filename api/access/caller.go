@@ -76,7 +76,8 @@ func (c Caller) forPod(name string, maxKeys int) Caller {
 	return c
 }
 
-// OfPod returns the words " of pod NAMESPACE/NAME" to follow the name of a pod's token. It is empty for other callers.
+// OfPod returns the suffix " of pod NAMESPACE/NAME", which messages append to a token's name. It is empty if the caller is not
+// a pod.
 func (c Caller) OfPod() string {
 	if c.Pod == nil {
 		return ""
@@ -144,7 +145,7 @@ func (c Caller) hasName(namespace, pod string) bool {
 	return slices.Contains(c.Namespaces, namespace) || len(c.Namespaces) == 0 && len(c.Pools) > 0
 }
 
-// seesClouds reports whether the caller may read any part of the API under /v2.
+// seesClouds reports whether the caller may read any part of the API for logical clouds (/v2).
 func (c Caller) seesClouds() bool { return !c.Limited() || c.Pod == nil && len(c.Projects) > 0 }
 
 // SeesProject reports whether the caller has access to a project.

@@ -24,9 +24,9 @@ type Cookies struct {
 	own []byte
 }
 
-// Each value is encrypted with its own key, which is derived with a random salt, so the GCM nonce can always be zero. A
-// single key with random nonces is safe for a limited number of messages only, and anybody can make the node encrypt a value
-// by starting a sign-in.
+// Each cookie value is encrypted with its own key, derived with a random salt. No key is used twice, so the GCM nonce can
+// always be zero. A single key with random nonces would be safe for only a limited number of messages. An attacker could
+// exceed that number, because anybody can make the node encrypt a value by starting a sign-in.
 const (
 	keyBytes   = 32
 	saltBytes  = 24

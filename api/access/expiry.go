@@ -13,8 +13,8 @@ const (
 	// noticeShare is the divisor for the warning period: an expiry is announced during the last 1/6 of a credential's
 	// lifetime.
 	noticeShare = 6
-	// inUseShare is the divisor for how long a token counts as in use after a request: 1/3 of its lifetime. A 90-day token
-	// therefore stays in use between the runs of a monthly job.
+	// inUseShare sets how long a token counts as in use after its last request: for its lifetime divided by inUseShare. For a
+	// 90-day token that is 30 days, which bridges the gap between the runs of a monthly job.
 	inUseShare = 3
 	// shortLife is the lifetime up to which a token counts as temporary, which means that its owner expects it to expire.
 	shortLife = 24 * time.Hour
@@ -28,7 +28,7 @@ const (
 type ExpiringToken struct {
 	// Caller has the token's name and limits. Its Credential is the token's ID.
 	Caller Caller
-	// Notice is when the last sixth of the token's life began.
+	// Notice is when the warnings about the expiry began. They cover the last sixth of the token's lifetime.
 	Notice, Expires time.Time
 	// InFile means that the token is from the token file, and not from the replicated state.
 	InFile bool
@@ -97,7 +97,7 @@ func (t accessToken) isNeeded(use TokenUse, now time.Time) bool {
 	return inUse(use.Last)
 }
 
-// MayServe reports whether validators with this token could be pods of the named pool.
+// MayServe reports whether a pod that authenticates with this token could be using keys of the named pool.
 func (t ExpiringToken) MayServe(view *fsm.View, pool string) bool {
 	namespaces := t.Caller.Namespaces
 	if pod := t.Caller.Pod; pod != nil {

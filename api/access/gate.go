@@ -52,7 +52,8 @@ type Config struct {
 	// RateLimit is the number of requests per second that one caller may send. A caller may send four seconds' worth at once. 0
 	// disables the limit.
 	RateLimit int
-	// LeaseDuration is how long a lease lasts, or 0 without leases. With short leases, pods may make more changes per second.
+	// LeaseDuration is how long a pod's lease on its keys lasts, or 0 if leases are disabled. Short leases must be renewed
+	// more often, so they raise the rate limit for pods' changes.
 	LeaseDuration time.Duration
 	// SessionKey returns 32 secret bytes that all members share. If it is nil or fails, sessions are
 	// valid on this node only.
@@ -190,8 +191,8 @@ func (r *deniedRequest) Unwrap() error { return r.Problem }
 
 const unknownToken = "unknown-token"
 
-// ErrUnknownToken matches the error for a token that this node does not know. After too many wrong tokens the sender gets a
-// rate limit error instead, which does not match.
+// ErrUnknownToken lets errors.Is detect that a request was denied because this node does not know its token. A sender of too
+// many wrong tokens gets a rate limit error instead, which does not match ErrUnknownToken.
 var ErrUnknownToken = errors.New("unknown token")
 
 const expiredToken = "expired-token"

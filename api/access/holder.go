@@ -128,8 +128,8 @@ func (h Holder) IsTool() bool { return h.named == nil }
 // Caller returns the authenticated caller.
 func (h Holder) Caller() Caller { return h.caller }
 
-// VisibleKeys iterates over the keys that the caller may see. It skips retired keys, and keys that have only been generated
-// so far.
+// VisibleKeys iterates over the keys that the caller may see. It skips retired keys, and newly generated keys for which no
+// deposit is planned yet.
 func (h Holder) VisibleKeys() iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range h.state().Keys(nil) {

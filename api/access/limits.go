@@ -14,8 +14,9 @@ const (
 	// CredentialMemory is how many bytes the open requests of one credential may use on one node. It is enough for the
 	// largest block, together with the attestations of a slot.
 	CredentialMemory = 96 << 20
-	// RequestMemory is the estimated number of bytes that a request needs for its headers, buffers and stack. At this size, a
-	// credential reaches [CredentialMemory] before its requests can occupy a server's default number of connections.
+	// RequestMemory is the estimated number of bytes that a request needs for its headers, buffers and stack. Charging it
+	// against [CredentialMemory] also caps the number of concurrent requests per credential. That cap is below the server's
+	// default connection limit, so one credential cannot occupy all connections.
 	RequestMemory = 32 << 10
 
 	// These constants limit the status reports of pods, because each report is a request to the leader. A signer-proxy
@@ -75,7 +76,8 @@ func (g *Gate) Reserve(c Caller, bytes int64) (release func(), err error) {
 	return release, nil
 }
 
-// LimitChanges counts a command that a limited caller proposes for a pod, and denies it if there are too many.
+// LimitChanges rate-limits the commands that a caller proposes for one pod. It applies only to callers whose access is
+// restricted to a part of the cluster (see [Caller.Limited]).
 func (g *Gate) LimitChanges(c Caller, o Object) error {
 	if !c.Limited() || o.Pod == "" {
 		return nil

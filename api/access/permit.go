@@ -80,7 +80,8 @@ func (g *Gate) Permit(c Caller, o Object) error {
 	return nil
 }
 
-// DenyAccess denies a limited caller access to something outside its limits.
+// DenyAccess returns the 403 error for a caller that asks for something outside the namespaces, projects or pools to which it
+// is limited. The argument what names that resource in the message.
 func (g *Gate) DenyAccess(c Caller, what string) error {
 	return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden, "%s is limited %s: no access to %s", c.Name, c.Limits(), what))
 }

@@ -71,9 +71,9 @@ func (g *Gate) authenticatePod(ctx context.Context, token, remote string, rule R
 // checks the token's signature itself.
 const dutyReviewWait = 300 * time.Millisecond
 
-// presume lets a pod sign while Kubernetes is unavailable, although its token is new to this node (as after a failover or a
-// token rotation). It starts a review, and accepts the token by its signature if Kubernetes does not answer in time. If
-// presume returns false, the caller must use the result of a normal review.
+// presume authenticates a pod while Kubernetes is unavailable, so that the pod can keep signing. It handles tokens that this
+// node has not cached, as after a failover or a token rotation. It starts a TokenReview, and verifies the token's signature
+// locally if Kubernetes does not answer in time. If presume returns false, the caller must use the result of a normal review.
 func (g *Gate) presume(ctx context.Context, token, remote string) (podtoken.Pod, bool) {
 	if g.logins.reviewWait(remote, token) > 0 {
 		return podtoken.Pod{}, false
@@ -81,7 +81,8 @@ func (g *Gate) presume(ctx context.Context, token, remote string) (podtoken.Pod,
 	brief, cancel := context.WithTimeout(ctx, dutyReviewWait)
 	defer cancel()
 	_, err := g.cfg.PodTokens.Review(brief, token)
-	// Fall back only if Kubernetes was unavailable. A review that ended because the caller disconnected does not show that.
+	// Fall back to the signature check only if Kubernetes is unavailable. If ctx has ended, the review may have failed only
+	// because the client disconnected.
 	if !errors.Is(err, podtoken.ErrUnavailable) || ctx.Err() != nil {
 		return podtoken.Pod{}, false
 	}

@@ -29,7 +29,8 @@ type TokenUse struct {
 	ByValidator time.Time `json:"byValidator,omitzero"`
 }
 
-// CertificateUse describes a client certificate that a validator has sent in the last sixth of the certificate's life.
+// CertificateUse records that a validator still uses a client certificate that expires soon, so that operators can be warned.
+// "Soon" means that the certificate is in the last sixth of its lifetime.
 type CertificateUse struct {
 	Name    string    `json:"name"`
 	Serial  string    `json:"serial"`
@@ -96,8 +97,8 @@ func (u *useTable) noteCertificate(c *x509.Certificate, caller Caller, rule Rule
 	u.certificates[caller.Credential] = CertificateUse{Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now}
 }
 
-// Uses returns the recently used credentials that this node reports to the other members. It also deletes the records that can
-// no longer lead to an expiry warning.
+// Uses returns the recently used tokens and certificates that may need an expiry warning. This node sends the list to the
+// other members. As a side effect, Uses deletes the usage records that can no longer lead to a warning.
 func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	obsolete := g.uses.all()
 	var uses Uses
@@ -115,8 +116,9 @@ func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	return uses
 }
 
-// forget deletes the token records in obsolete, except for tokens that have been used again since. It also deletes the records
-// of certificates that validators have stopped sending, and returns the remaining certificate records.
+// forget prunes the usage records. It deletes those of the tokens in the map obsolete, unless a token was used again after the
+// map was built. It also deletes those of certificates that validators have stopped sending. It returns the remaining
+// certificate records.
 func (u *useTable) forget(obsolete map[string]TokenUse, now time.Time) []CertificateUse {
 	u.mu.Lock()
 	defer u.mu.Unlock()

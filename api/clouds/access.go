@@ -7,8 +7,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// whatProjectsShare is the Access.Object of routes that do not belong to one project. These routes either read objects that
-// all projects share, or return a list that contains only the caller's projects.
+// whatProjectsShare tells the authorization check that a route concerns logical clouds, but no particular project. Such a
+// route either reads objects that all projects share, or filters its result down to the caller's projects.
 func whatProjectsShare(*httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true}, nil
 }

@@ -146,8 +146,9 @@ func checkCloudNamespace(o *jsonbody.Object, namespace string) {
 	}
 }
 
-// mayHaveNamespace checks that a limited caller has access to the cloud's namespace. Such a caller also cannot move a cloud
-// to another namespace, because the cloud's user permissions would still apply to the old one.
+// mayHaveNamespace checks that the caller may use the cloud's namespace. It only affects callers whose access is restricted,
+// for example to certain projects or namespaces. Such a caller also cannot move a cloud to another namespace, because the
+// cloud's user permissions would still apply to the old one.
 func mayHaveNamespace(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	if !c.Caller.Limited() {
 		return nil

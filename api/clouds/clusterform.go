@@ -26,7 +26,7 @@ const (
 
 // clusterForm is the body that registers a Kubernetes cluster.
 type clusterForm struct {
-	// metadata is a JSON object that has the field "metadata".
+	// metadata is the form part "metadata", normalized to the shape {"metadata":{"name":…}}.
 	metadata *jsonbody.Object
 	// file is the kubeconfig, which is secret. The caller of readClusterForm must zero it after use.
 	file []byte

@@ -30,7 +30,8 @@ var kubernetesClusters = objects[*fsmpb.KubernetesCluster, wire.KubernetesCluste
 		return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: above[0], Metadata: m}}}
 	},
 	show: func(c *httpserver.Call, k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
-		// Limited callers see only the metadata. They need the cluster's name to refer to it from their clouds.
+		// Callers with restricted access, for example to certain projects, see only the metadata. They need the Kubernetes
+		// cluster's name to add it to their logical clouds.
 		if c.Caller.Limited() {
 			return wire.KubernetesCluster{Metadata: metadataOf(k.GetMetadata())}
 		}

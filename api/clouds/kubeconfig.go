@@ -93,8 +93,8 @@ func readKubeconfigRequest(c *httpserver.Call, params []string) (want kubeconfig
 	return want, err
 }
 
-// requestedUser returns the requested user, or "" for the default user. It must read c.Query, because ownKubeconfig writes
-// the token's user into c.Query.
+// requestedUser returns the user whose kubeconfig is requested, or "" for the cloud's default user. It must read c.Query and
+// not the request's URL: if the access token is tied to one user, ownKubeconfig has put that user's name into c.Query.
 func requestedUser(c *httpserver.Call) string { return c.Query.Get("user") }
 
 // findKubeconfig looks the kubeconfig up in this node's state. A former leader may have old state, so the lookup is repeated

@@ -71,8 +71,9 @@ func checkPodSecurity(mode, value string) error {
 	return nil
 }
 
-// maySetPodSecurity lets limited callers change the enforced Pod Security level, but only to the strictest level. Any other
-// level may be weaker than the cluster's default, and a privileged pod can take over its Kubernetes node.
+// maySetPodSecurity checks that the caller may change the Pod Security level that a cloud's namespace enforces. A caller with
+// restricted access, for example to certain projects, may change it only to the strictest level. Any other level may be weaker
+// than the Kubernetes cluster's default, and a privileged pod can take over its Kubernetes node.
 func maySetPodSecurity(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	if !c.Caller.Limited() {
 		return nil

@@ -29,8 +29,9 @@ func (s *Service) matchPermission(c *httpserver.Call, p *fsmpb.UserPermission) e
 	})
 }
 
-// matchQuota checks a quota against the clusters. It accepts object counts in the former API group "extensions", because
-// EMCO's examples use them. The cloud's status shows a remark for those.
+// matchQuota checks that the Kubernetes clusters know the resources that a quota names. Names in the removed API group
+// "extensions", such as count/deployments.extensions, are accepted because EMCO's examples use them. They only cause a remark
+// in the cloud's status.
 func (s *Service) matchQuota(c *httpserver.Call, q *fsmpb.ClusterQuota) error {
 	return s.match(c, q.GetProject(), q.GetCloud(), "spec", func(in *apiresources.Catalog) []apiresources.Mismatch {
 		return slices.DeleteFunc(in.Quota(q.GetHard()), func(m apiresources.Mismatch) bool { return strings.HasSuffix(m.Name, ".extensions") })
@@ -57,8 +58,9 @@ func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) e
 	})
 }
 
-// match checks resource or role names against the cloud's reachable clusters. It rejects a name only if find reports it as
-// permanently invalid in all of them. It uses the clusters' cached catalogs first, and confirms a rejection with fresh ones.
+// match rejects resource or role names that none of the cloud's reachable Kubernetes clusters knows. The function find looks
+// the names up in one cluster's catalog of API resources and ClusterRoles. A name is accepted if a later installation could
+// make it valid. The catalogs are cached, so match fetches them again before it rejects a name.
 func (s *Service) match(c *httpserver.Call, project, cloud, field string, find matcher) error {
 	ctx, cancel := context.WithTimeout(c.Context(), matchTimeout)
 	defer cancel()

@@ -35,13 +35,14 @@ type objects[P described, W any] struct {
 	row func(above []string, m *fsmpb.Metadata) *fsmpb.Object
 	// spec reads all fields of the request body except the metadata.
 	spec func(c *httpserver.Call, body *jsonbody.Object, o P) error
-	// check compares a valid object with what the Kubernetes clusters offer. It may be nil.
+	// check tests whether the resources or ClusterRoles that an object names exist in the Kubernetes clusters. It runs after
+	// the object has passed validation. It may be nil.
 	check func(c *httpserver.Call, o P) error
 	// show converts an object to its API form when it is read. echo does the same after the object was created or replaced.
 	show func(c *httpserver.Call, o P) W
 	echo func(o P) W
-	// guarded is set if the permission check for a limited caller depends on the current state. Call.Guard then makes the
-	// changes of such callers run one at a time.
+	// guarded is set if a caller that is limited to certain projects needs a permission check that reads the replicated state.
+	// Call.Guard then serializes the changes of such callers, so that one change cannot invalidate the check of another.
 	guarded bool
 	// awaitsTermination is set if the object cannot be deleted while its cloud is Terminating.
 	awaitsTermination bool

@@ -107,7 +107,8 @@ func checkEntries(o *jsonbody.Object, field string, entries []string, empty bool
 	}
 }
 
-// mayPermit checks that a limited caller grants a permission only within the cloud's own namespace.
+// mayPermit checks that the caller may add the permission p to a logical cloud. A caller with restricted access, for example
+// to some projects, may grant permissions only within the cloud's own namespace.
 func mayPermit(c *httpserver.Call, p *fsmpb.UserPermission) error {
 	if !c.Caller.Limited() {
 		return nil

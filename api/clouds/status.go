@@ -55,8 +55,9 @@ func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, er
 	return w, nil
 }
 
-// clusterStatuses returns the status of each cluster reference. A deleted reference is still listed while the cloud is being
-// removed from that cluster. It stays listed afterward if there are remarks about objects that were left behind.
+// clusterStatuses returns a logical cloud's status in each Kubernetes cluster that it references. After a reference is
+// deleted, its cluster stays in the list while the cloud is being removed from it. The cluster stays even longer if there are
+// remarks about objects that were left behind.
 func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStatus {
 	project := k.GetProject()
 	name := k.GetMetadata().GetName()
@@ -142,7 +143,8 @@ func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUs
 	}
 }
 
-// movedRemark returns a remark if the cluster's CA or address has changed during the cloud's current generation.
+// movedRemark warns that users' kubeconfigs may be outdated. It does so if the Kubernetes cluster's CA or address has changed
+// since the cloud was last instantiated or had its key rotated.
 func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []string {
 	for _, a := range k.GetActions() {
 		if at := cluster.GetMovedWallMs(); a.GetGeneration() == k.GetGeneration() && a.GetWallMs() < at {

@@ -32,7 +32,8 @@ const (
 	everybody
 )
 
-// topics maps the part of an action before the dot to the area and audience of its events.
+// topics says which area an event belongs to, and who may see it. The map key is the prefix of the audit action, such as
+// "pool" for "pool.put".
 var topics = map[string]struct {
 	area wire.Area
 	audience

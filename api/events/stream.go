@@ -23,7 +23,7 @@ const (
 	writeBytes = 32 << 10
 )
 
-// stream is the answer to one request.
+// stream holds the state of one client's stream of server-sent events.
 type stream struct {
 	service *Service
 	call    *httpserver.Call
@@ -69,9 +69,9 @@ func wait(ctx context.Context, changes fsm.Changes, until time.Time) {
 	}
 }
 
-// addChanges adds the events after the stream's position to the pending output, and reports whether it reached the newest
-// record. The position can be beyond the newest record if the client got it from a node that is ahead of this one. Such a
-// position is left unchanged.
+// addChanges buffers events for the audit records that the client has not seen yet, which are those after s.at. It returns
+// false if the buffer filled up before the newest record. A client that reconnects from another node can be ahead of this
+// node. In that case s.at is left unchanged.
 func (s *stream) addChanges(view *fsm.View) (complete bool) {
 	head := headOf(view)
 	oldest := view.AuditAnchor().Seq

@@ -16,8 +16,9 @@ import (
 // MaxBody is the maximum size of a body in bytes.
 const MaxBody = 1 << 20
 
-// reserveMemory counts the request and its body against the memory quota of a limited caller's credential. The quota also
-// keeps such a caller from occupying all connections or all slots for long polls.
+// reserveMemory charges the request and its body to the memory quota of the caller's credential. The quota applies only to
+// callers with access to just a part of the cluster, such as one pool. Every request has a fixed minimum cost, so the quota
+// also keeps such a caller from occupying all connections or all slots for long polls.
 func (c *Call) reserveMemory() (release func(), err error) {
 	if !c.Caller.Limited() {
 		return func() {}, nil
@@ -29,8 +30,8 @@ func (c *Call) reserveMemory() (release func(), err error) {
 	return c.server.gate.Reserve(c.Caller, access.RequestMemory+access.BodyMemory(length))
 }
 
-// reserveAnswer counts the answer to a GET request against the memory quota of a limited caller's credential. Other methods
-// are exempt, so that the answer to a change is always sent.
+// reserveAnswer charges the response to a GET request to the caller's memory quota, if one applies (see [Call.reserveMemory]).
+// Other methods are exempt, because a caller must always learn the result of a change that it has made.
 func (c *Call) reserveAnswer(length int) (release func(), err error) {
 	if !c.Caller.Limited() || c.route.Method != http.MethodGet {
 		return func() {}, nil
@@ -113,9 +114,9 @@ func RawBody(c *Call) ([]byte, error) { return readBody(c.Response(), c.Request(
 
 // JSONBody parses the body as one object. Each call returns a fresh copy.
 //
-// A request with a bearer token may have any Content-Type, as in EMCO. Other requests must declare JSON, which an HTML form
-// cannot do. That prevents forged requests: a browser adds cookies and client certificates to the forms of other sites, but
-// never a token.
+// Requests must declare a JSON Content-Type, which an HTML form cannot do. That prevents cross-site request forgery with
+// cookies or client certificates, which a browser sends automatically. A browser never adds a bearer token, so a request with
+// a token may have any Content-Type, as in EMCO.
 func JSONBody(c *Call) (*jsonbody.Object, error) {
 	data, read := c.body.([]byte)
 	if !read {

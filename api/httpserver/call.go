@@ -121,7 +121,7 @@ func (c *Call) Deny(reason string, p *problem.Problem) error {
 	return c.server.gate.Deny(c.Caller.Remote, reason, p)
 }
 
-// DenyAccess denies a limited caller access to something outside its limits.
+// DenyAccess denies a request for something outside the pod, namespaces, projects or pools to which the caller is restricted.
 func (c *Call) DenyAccess(what string) error { return c.server.gate.DenyAccess(c.Caller, what) }
 
 // DenyRepeat denies a request that was repeated too often, and tells the client how long to wait.
@@ -180,9 +180,9 @@ func (c *Call) Change(cmd *fsmpb.Command) (Answer, error) {
 	return Answer{Status: http.StatusNoContent}, err
 }
 
-// Guard takes a lock so that the changes of limited callers run one at a time. Use it if a permission check reads the state:
-// the lock keeps other limited callers from modifying that state between the check and the change. Guard also confirms that
-// this node is the leader. It does nothing for a caller without limits.
+// Guard prevents a race between a permission check that reads the state and the change that the check allows. It takes one
+// lock that all callers with restricted access share (see [access.Caller.Limited]), so none of them can modify the state in
+// between. Guard also confirms that this node is the leader. It does nothing for an unrestricted caller.
 func (c *Call) Guard() (release func(), err error) {
 	if !c.Caller.Limited() {
 		return func() {}, nil

@@ -66,7 +66,8 @@ type Access struct {
 // Public routes need no authentication.
 var Public = Access{Rule: access.Rule{Open: func(*http.Request) bool { return true }}}
 
-// OwnOnly is the Access.Object of routes whose handler limits the answer to what the caller can read.
+// OwnOnly is an Access.Object function that skips the check of the caller's limits. The route's handler must then filter the
+// answer itself, so that it contains only what the caller may read.
 func OwnOnly(*Call) (access.Object, error) { return access.Object{Filtered: true}, nil }
 
 // echoPath is the path in echo's syntax: /v1/keys/:pubkey.

@@ -89,8 +89,9 @@ func (c *Call) read(byDefault string) error {
 	return problem.BadField(consistencyParam, "%s must be linearizable or stale", problem.Quote(consistency))
 }
 
-// readStale sets c.View to this node's own state. It measures the age first and reads the state second, so that the state is
-// never older than the reported age.
+// readStale sets c.View to this node's own state, which may lag behind the leader's. The response reports the state's age,
+// which is the time since the last contact with a leader. The age is measured before the state is read, so that the state is
+// never older than reported.
 func (c *Call) readStale() {
 	age := AgeMs(c.Node())
 	c.use(c.Node().View(), age)

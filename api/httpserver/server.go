@@ -73,8 +73,8 @@ type Node interface {
 	Checks() []node.Check
 }
 
-// Server answers HTTP requests. It cannot be restarted: once a call of Serve has returned, requests can no longer wait for
-// state changes.
+// Server answers HTTP requests. It cannot be restarted, because long polling (?wait) stays disabled once a call of Serve has
+// returned.
 type Server struct {
 	cfg     Config
 	gate    *access.Gate

@@ -32,8 +32,8 @@ const (
 
 // getSnapshot streams a backup. The secrets in a backup are encrypted, so it does not count as a disclosure of keys.
 //
-// The leader writes an audit record before it sends the first byte. With a stale read, any other node can also create a
-// backup, even if there is no leader. Such a node only writes a message to its own log.
+// The leader writes an audit record before it sends the first byte. If the caller asks for a stale read, any other node can
+// also create a backup, even if there is no leader. Such a node cannot write audit records, so it only logs a message.
 func (s *Service) getSnapshot(c *httpserver.Call) (httpserver.Answer, error) {
 	creator := create.Creator{KeySource: s.cfg.Seal, Node: c.Node().Status().NodeID, Program: s.cfg.Version}
 	b, err := creator.Prepare(c.View, time.Now())

@@ -58,7 +58,7 @@ func (s *Service) createUserToken(c *httpserver.Call, body wire.NewToken) (https
 func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error) {
 	id, err := pathTokenID(c)
 	if err == nil {
-		err = c.Barrier() // A former leader may not know the token.
+		err = c.Barrier() // Verify the leadership first, because a deposed leader may wrongly report the token as unknown.
 	}
 	if err != nil {
 		return httpserver.Answer{}, err

@@ -92,7 +92,8 @@ type item struct {
 	age time.Duration
 	// grace is how long the problem may last before the item is shown.
 	grace time.Duration
-	// concerns reports whether a limited caller sees the item. If it is nil, only callers without limits do.
+	// concerns decides whether the item is shown to a caller who can access only part of the cluster, such as one pool. If it
+	// is nil, the item is hidden from all such callers. Callers with access to the whole cluster always see the item.
 	concerns func(*access.Caller) bool
 }
 

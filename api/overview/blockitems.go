@@ -68,8 +68,9 @@ func lostBlockItem(p *fsmpb.Pod, lost []beacon.Proposal) item {
 	return it
 }
 
-// mispaid returns the blocks whose fees did not go to their pool's fee recipient. For a block of a shared pool, it fills in
-// the pod that requested the signature, if a member's report still lists the block.
+// mispaid returns the blocks whose fees did not go to their pool's fee recipient. In a shared pool, several pods can use one
+// key, so the key does not identify the proposing pod. mispaid looks that pod up in the members' lists of recently signed
+// blocks, and leaves it empty if the block is no longer listed.
 func (s *snapshot) mispaid() []beacon.Proposal {
 	list := slices.Clone(s.chain.Mispaid)
 	for i := range list {

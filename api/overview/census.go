@@ -52,8 +52,8 @@ type census struct {
 type namespaceCounts struct {
 	name              string
 	pods, waitingPods int
-	// served counts the distinct keys that are assigned to the namespace's pods. The keys field below leaves out keys in the
-	// shared state, because pods of several namespaces can use the same shared key.
+	// served counts the distinct keys that are assigned to the namespace's pods. It cannot be computed from the keys field,
+	// which omits the keys of shared pools: such a key can serve pods of several namespaces at once.
 	served   int
 	keys     [fsmpb.KeyState_KEY_STATE_SHARED + 1]uint64
 	deposits [fsmpb.DepositState_DEPOSIT_STATE_FINAL]uint64

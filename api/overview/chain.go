@@ -36,9 +36,9 @@ type silence struct {
 	items []item
 }
 
-// watchChain adds the newest summary of duties on the chain to the snapshot, and returns an item if duties cannot be read.
-// If there is no recent summary, it falls back on the remote signer's history, and also returns items for pods that have
-// stopped attesting.
+// watchChain adds the newest summary of performed and missed validator duties to the snapshot. It returns warnings for the
+// operator (attention items), including one if duties cannot be read from the beacon chain. Without a recent summary, it uses
+// the remote signer's signing history instead, and warns about pods that have stopped attesting.
 func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	next.chain = s.cfg.Reports.Chain()
 	if next.chain != nil && next.chain.Problem != "" {
@@ -68,9 +68,10 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	return append(items, s.silence.items...)
 }
 
-// findSilence finds the remote signer's keys that have not attested in epoch-2 or later. The argument since is the start of
-// epoch-2, and pods that got their keys after that time are skipped. A new key that has never signed is counted, but raises no
-// attention item, because its validator may still wait for activation.
+// findSilence finds the keys for which the remote signer has signed no attestation in the given epoch or the two before it.
+// The argument since is the start of that period. Pods that got their keys later are skipped.
+//
+// A new key that has never signed is counted, but raises no warning, because its validator may still wait for activation.
 func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
 	found := silence{epoch: epoch}
 	for a := range view.Allocations() {

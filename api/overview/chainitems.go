@@ -84,7 +84,9 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 		case g.Pod != "" && view.Allocation(g.Namespace, g.Pod).GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD:
 		case g.Failing == 0 && g.FailingSync > 0:
 			items = append(items, s.syncItem(g))
-		case g.Failing == 0, why == wire.MissReasonPaused: // Version 9b7ab5f5 counts paused keys as failing.
+		case g.Failing == 0, why == wire.MissReasonPaused:
+			// Report nothing if no key is failing, or if signing is paused. The second check is needed because Keysteward version
+			// 9b7ab5f5 counts paused keys as failing.
 		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
 			items = append(items, item{
 				code: "duties-missed", object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool + " misses duties",

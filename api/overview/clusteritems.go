@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// electionGrace is how long a missing leader, or an unreachable or sealed member, is tolerated before it is listed. A
-	// normal leader election takes less time.
+	// electionGrace is how long the overview waits before it reports a missing leader, an unreachable member or a sealed
+	// member. A normal leader election takes less time.
 	electionGrace = 5 * time.Second
-	// memberGrace is how long the other problems of a member may last before they are listed. A node normally starts in less
-	// time.
+	// memberGrace is how long the overview waits before it reports a member's problems that electionGrace does not cover. A
+	// node normally starts in less time.
 	memberGrace = 30 * time.Second
 )
 

@@ -44,8 +44,9 @@ func (s *snapshot) confirmations() (list []wire.Confirmation) {
 	return list
 }
 
-// confirmationItems returns the attention items about checking attestations against beacon nodes before signing. Attestations
-// that the check refused are reported by [snapshot.refusalItems] instead.
+// confirmationItems returns the problems with attestation confirmation that need an operator's attention. Confirmation means
+// that the remote signer checks an attestation against beacon nodes before signing it. Attestations that this check refused
+// are reported by [snapshot.refusalItems] instead.
 func (s *snapshot) confirmationItems() (items []item) {
 	differing := make(map[string]beacon.View)
 	bySettings := make(map[string][]string)

@@ -101,8 +101,9 @@ func (g tokenGroup) action() string {
 		"Extend them: their holders need no change. Revoke those that are no longer needed.")
 }
 
-// command returns the CLI command that extends the group's tokens, or "" for a token from the token file. A group with too
-// many tokens to list always belongs to the pods of one namespace, so the command then selects that namespace.
+// command returns the CLI command that extends the group's tokens. It returns "" if they are defined in the token file. The
+// command names up to maxNamedTokens tokens individually. For a larger group it selects all pod tokens of a namespace. That
+// covers the group, because a larger group contains only tokens of pods in one namespace.
 func (g tokenGroup) command(expired bool) string {
 	words := []string{"keysteward", "tokens", "extend"}
 	switch {
@@ -120,8 +121,8 @@ func (g tokenGroup) command(expired bool) string {
 	return shell(words...)
 }
 
-// concerns reports whether a limited caller sees the group's attention item. Every token in the group must be the caller's
-// own, or belong to a pod that the caller sees.
+// concerns reports whether the expiry warning for these tokens is shown to a caller with restricted access. Every token in the
+// group must be the caller's own, or belong to a pod that the caller may see.
 func (g tokenGroup) concerns(c *access.Caller) bool {
 	return !slices.ContainsFunc(g, func(t access.ExpiringToken) bool {
 		pod := t.Caller.Pod
@@ -154,7 +155,8 @@ func (s *snapshot) blameTokens(it *item, view *fsm.View, pool string) {
 func (s *snapshot) clientCertificateItems() (items []item) {
 	bySerial := make(map[string]access.CertificateUse)
 	for _, m := range s.cluster.Members {
-		// Skip an unreachable member. Its last report is never replaced, so the certificates in it would stay listed.
+		// Skip an unreachable member. Its last report is stale, and would keep warning about certificates that have been
+		// replaced since.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}

@@ -74,8 +74,9 @@ func (c *census) keyFigures(view *fsm.View, caller *access.Caller) (wire.KeyFigu
 	return k, d
 }
 
-// addPools adds the pools to the key figures. For a caller that is limited to pools, it also counts the keys and pods,
-// because the cached scan of the state counts them by namespace only.
+// addPools adds the list of pools to the key statistics k. If the caller's access is restricted to certain pools, addPools
+// also counts the caller's keys and pods. The cached counts cannot be used for that, because they are grouped by namespace
+// only.
 func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools []wire.Pool) {
 	k.Pools = pools
 	if len(pools) == 1 && pools[0].Name == fsm.DefaultPool {
@@ -101,8 +102,9 @@ func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools [
 	}
 }
 
-// addShares adds shared pools to the figures of a limited caller. It counts the shared keys that are assigned to the caller's
-// pods, and the pods in the caller's pools. The cached scan of the state cannot attribute either to a caller.
+// addShares adds shared pools to the key statistics k, for a caller that may see only part of the cluster. It counts the
+// shared keys that are assigned to the caller's pods, and the pods in the caller's pools. The cached counts do not say which
+// caller these keys and pods belong to.
 func addShares(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, all *shares.Shares) {
 	if !caller.Limited() {
 		return

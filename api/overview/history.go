@@ -13,8 +13,8 @@ import (
 
 const (
 	maxLeaders = 10
-	// eventShown is how long an item about a past event is listed. Such items need a time limit, because no command can resolve
-	// them.
+	// eventShown is how long the overview warns about a past event. Such a warning must expire, because there is no command
+	// with which an operator could resolve it.
 	eventShown = 24 * time.Hour
 )
 

@@ -75,7 +75,8 @@ func stateOf(p node.Peer, leader string) wire.MemberState {
 	return wire.MemberStateInSync
 }
 
-// withoutDetails reduces the figures to the ones that limited callers can also read from /v1/cluster.
+// withoutDetails redacts the figures for a caller with access to just a part of the cluster. It keeps only what such a caller
+// can also read from /v1/cluster.
 func withoutDetails(f wire.ClusterFigures) wire.ClusterFigures {
 	f.Members = slices.Clone(f.Members)
 	f.Backups = wire.Backups{}

@@ -52,7 +52,8 @@ type Service struct {
 	last    *snapshot
 	history history
 	silence silence
-	// seen records when this node first noticed each attention item. It supplies the start time if the state has none.
+	// seen records when this node first noticed each problem on the attention list. That time is shown as the start of the
+	// problem if the replicated state does not say when it began.
 	seen map[itemKey]time.Time
 }
 
@@ -65,16 +66,18 @@ type snapshot struct {
 	cluster wire.ClusterFigures
 	reports map[string]received
 	chain   *beacon.Summary // chain is nil if no leader has read the duties from the chain.
-	// silent counts the keys without a recent attestation. It is set only if there is no recent summary of the chain.
+	// silent counts the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
+	// chain is missing or outdated.
 	silent int
 	tokens []access.ExpiringToken
-	items  []item // items lists the attention items other than those in census.found.
+	items  []item // items lists further attention items, in addition to those from the scan of the state (census.found).
 }
 
 // New creates the service and registers the metrics of the attention list.
 func New(cfg Config, server httpserver.Config) (*Service, error) {
 	s := &Service{cfg: cfg, node: server.Node, shares: server.Shares, last: &snapshot{census: &census{}}}
-	// A snapshot is taken after each round of reports, so that an item's start time does not depend on when a caller asks.
+	// Recompute the overview whenever the members' reports have been collected. Otherwise a problem would be noticed, and get
+	// its start time, only when a caller asks for the overview.
 	if cfg.Reports != nil {
 		cfg.Reports.collected = func() {
 			for _, r := range cfg.Reports.all() {

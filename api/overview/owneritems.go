@@ -18,8 +18,9 @@ import (
 // keystoresNotice is how long the attention list reports that a pool has been changed to allow keystores again.
 const keystoresNotice = 24 * time.Hour
 
-// ownerItems returns the attention items about the safeguards that protect pool owners. It reports pools that have reached
-// their exit limit, pools that allow keystores again, and credentials that can take keys from several pools.
+// ownerItems returns warnings about the safeguards that protect pool owners. It reports pools that have reached their daily
+// limit of validator exits, pools whose ban on keystores was recently lifted, and credentials that can take keys from several
+// pools.
 func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
 	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, view.Pools()) {
 		name := view.PoolName(pool.GetId())

@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// pauseItems returns an item for each pause of signing. The item's object is the name of the paused target. If operators
-// have paused many keys of one pool, those pauses share one item.
+// pauseItems returns the overview's warnings (items) about paused signing, one for each pause. An item's field object names
+// what is paused, such as a key or a pool. If operators have paused many keys of one pool, those pauses share one item.
 func pauseItems(view *fsm.View) (items []item) {
 	keysByPool := make(map[string][]*fsmpb.Pause)
 	for p := range view.Pauses() {

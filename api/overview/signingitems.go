@@ -54,7 +54,8 @@ var refusalGraces = map[string]time.Duration{
 func (s *snapshot) isOver(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
 	duringRestore := view.RestoreOpen() || r.Last.UnixMilli() < view.Meta().GetRestore().GetConfirmedWallMs()
 	quiet := s.at.Sub(r.Last)
-	// A client that is still affected is refused again at its next attestation, which is less than two epochs later.
+	// Two epochs without a refusal mean that the problem is fixed. Every validator attests within that time, so a client that
+	// still had the problem would have been refused again.
 	cured := epoch > 0 && quiet > max(2*epoch, conflictGrace)
 	switch r.Reason {
 	case "fee-recipient": // A quiet period proves nothing, because clients rarely repeat their registrations.

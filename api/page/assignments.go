@@ -15,7 +15,7 @@ const (
 	// pageKeys ends a page of pods early, as soon as the listed pods hold this many keys in total. It bounds the work for
 	// one page, because each table row sums up all keys of its pod.
 	pageKeys = 5000
-	// fewKeys is the number of keys on a page up to which the pods' rows are expanded by default.
+	// fewKeys is the threshold for expanding rows: if a page has at most this many keys, its pods are expanded by default.
 	fewKeys = 12
 )
 
@@ -28,12 +28,12 @@ type assignmentList struct {
 	Next    string
 }
 
-// group sums up the matching pods of a namespace.
+// group holds the totals for one namespace. Only the pods that match the search are counted.
 type group struct {
 	Name                string
 	Pods, Keys, Waiting int
-	// counted remembers the keys already counted. Only keys of named pools are tracked, because only those can be in several
-	// pods.
+	// counted prevents a key that several pods share from being counted twice. Keys of the default pool are left out, because
+	// they are never shared.
 	counted map[string]bool
 }
 

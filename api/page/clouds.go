@@ -108,8 +108,8 @@ func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 		cell := cloudCell{c, cellStatus(c), mayDownload && c.Ready}
 		column := c.ClusterProvider + "/" + c.Cluster
 		row.Cells[column] = append(row.Cells[column], cell)
-		// If the cloud has been removed from a cluster, that cluster is listed only to show remarks. It does not affect
-		// whether the cloud is ready.
+		// A Kubernetes cluster from which the cloud has been removed does not affect whether the cloud is ready. It is listed
+		// only to show remarks, for example about objects that were left behind.
 		left := fsm.IsUp(k) && c.Step == wire.CloudStepRemoved
 		ready = ready && (c.Ready || left)
 		failed = failed || cell.Status.Shape == "bad"

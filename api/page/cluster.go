@@ -40,8 +40,8 @@ func (v *visit) OtherNodes() map[string]string {
 	return others
 }
 
-// Degraded reports whether the cluster has no leader, or a sealed or unreachable member. That becomes an attention item if
-// it lasts.
+// Degraded reports whether the cluster has no leader, or has a member that is sealed (unable to decrypt secrets) or
+// unreachable. If the condition lasts, the overview also lists it among the problems that need an operator's attention.
 func (v *visit) Degraded() bool {
 	return v.Cluster.Leader == "" || slices.ContainsFunc(v.Cluster.Members, func(m wire.MemberFigures) bool {
 		return memberStatus(m.State).Shape == "bad"

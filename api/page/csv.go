@@ -18,7 +18,8 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
 		w := csv.NewWriter(out)
 		found := v.search()
-		waiting := found.status == "waiting" // Only pods have this state, keys do not.
+		// "waiting" is a status of pods, not of keys. For this filter, export the keys that are reserved for waiting pods.
+		waiting := found.status == "waiting"
 		if waiting {
 			found.status = ""
 		}

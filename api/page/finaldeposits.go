@@ -16,9 +16,9 @@ type finalPage struct {
 	keys []*fsmpb.Key
 }
 
-// finalQuery is the cache key for a page of finalized deposits. The cache is used only for callers without limits. The
-// number of finalized deposits and the time of the last restore are enough to detect a change, because only a restore
-// removes finalized deposits.
+// finalQuery is the cache key for a page of finalized deposits. Only callers with access to the whole cluster use the cache.
+// The list of finalized deposits only grows, unless a backup is restored. So a cached page is valid as long as their number
+// (finals) and the time of the last restore (restoredMs) stay the same.
 type finalQuery struct {
 	before, finals uint64
 	restoredMs     int64

@@ -105,7 +105,8 @@ func (v *visit) explain(row *podRow, p pod) {
 	if a.GetDetail() != "" {
 		row.Holding += " Reason: " + a.GetCode() + ", " + a.GetDetail()
 	}
-	// The page offers no release of keys that a restore has quarantined, because their pod probably still signs.
+	// The release button is hidden if the keys are in quarantine because a backup was restored. Their pod is probably still
+	// signing with them.
 	row.MayRelease = a != nil && a.GetProof() == nil && a.GetCode() != fsm.CodeRestored && v.May("release")
 	if p.request != nil {
 		w := validators.PendingOf(v.state, p.request)

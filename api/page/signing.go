@@ -35,7 +35,8 @@ func (v *visit) showSigning(row *podRow, p pod) {
 		return
 	}
 	row.MayPause = v.May("pause")
-	// Skip the first pause target. It is the key itself, and a paused key does not mean that the pod is paused.
+	// Check whether a pause covers the pod, its pool or the whole cluster. Skip the first result of TargetsOf, which stands
+	// for the single key: one paused key does not mean that the pod is paused.
 	for _, t := range v.state.TargetsOf(p.Pod, v.state.Key(p.holding.Keys[0]))[1:] {
 		if v.state.Pause(t) != nil {
 			row.Status = status{"warn", "Paused"}

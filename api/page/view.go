@@ -23,7 +23,7 @@ type view struct {
 	Name, Title, Path string
 	// Area selects the attention items that the view shows. If it is empty, no items are filtered out.
 	Area wire.Area
-	// Follows lists the areas whose events change the view.
+	// Follows lists the event areas, such as keys or deposits, that make the browser fetch this view again.
 	Follows string
 	content func(*visit) (any, error)
 }

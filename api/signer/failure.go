@@ -44,8 +44,9 @@ func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.H
 
 func (s *Server) authenticate(r *http.Request) (access.Holder, error) {
 	holder, err := s.cfg.Holders.Authenticate(r)
-	// If this node's state is stale, the token may have been revoked or the keys may have moved. If the token is unknown, it
-	// may be newer than the state. In both cases the state is updated and the caller is authenticated again.
+	// Catch up with the leader and authenticate again if the result may be outdated. A success on stale state may overlook
+	// that the token was revoked or that the keys have moved. An unknown token may just not have been replicated to this node
+	// yet.
 	if err == nil && s.cfg.Signer.Stale() || errors.Is(err, access.ErrUnknownToken) {
 		err = s.cfg.Signer.Update(r.Context())
 		if err == nil {

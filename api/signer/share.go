@@ -57,7 +57,8 @@ func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Hol
 	return answerKeys(w, holder, len(share.Keys), share)
 }
 
-// These are the maximum lengths of a report's texts in bytes. The name of the Kubernetes node is written to the log.
+// These are the maximum lengths in bytes of the strings in a signer-proxy's status report. The name of the Kubernetes node
+// needs a limit because it is stored in the Raft log.
 const (
 	maxVersion  = 64
 	maxNodeName = 253

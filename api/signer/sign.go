@@ -76,8 +76,9 @@ func (s *Server) parse(body []byte) (*message.Message, error) {
 	return m, err
 }
 
-// operate signs an exit or a deposit. Only a caller that has not specified a pod can get such a signature. A caller that
-// signs for a pod cannot, even with an operator's token, because the proxy of a validator client may be using that token.
+// operate signs a voluntary exit or a deposit for an operator's tool. It serves only requests that name no pod. A request on
+// behalf of a pod never gets such a signature, even with an operator's token. Otherwise a validator client could sign exits
+// if its proxy was configured with that token.
 func (s *Server) operate(w http.ResponseWriter, r *http.Request, tool access.Holder, pubkey validator.PublicKey, body []byte) error {
 	if s.cfg.ExitDomain == nil {
 		var invalid *message.Error

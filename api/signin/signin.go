@@ -29,7 +29,8 @@ func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route {
 		op(http.MethodPost, "/v1/session", readers, httpserver.LocalState, begin),
 		op(http.MethodDelete, "/v1/session", httpserver.Public, httpserver.LocalState, end),
 		op(http.MethodGet, startPath, httpserver.Public, httpserver.LocalState, s.startOIDC, "next"),
-		// The callback uses WithoutState, which accepts unknown query parameters, because providers add their own.
+		// OIDC providers add their own query parameters to the callback. It is therefore a WithoutState route, because such
+		// routes accept unknown parameters.
 		op(http.MethodGet, CallbackPath, httpserver.Public, httpserver.WithoutState, s.finishOIDC),
 	}
 }

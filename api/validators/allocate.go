@@ -89,9 +89,9 @@ func (s *Service) request(
 	return answer, true, err
 }
 
-// checkAgain checks that the caller may still get keys, just before the command that can disclose them. held means that the
-// HTTP request was kept open to wait. In that case the caller is authorized again. checkAgain also rate-limits repeated
-// requests for the same keys.
+// checkAgain runs just before the command that can disclose keys to the caller. If the request has waited as a long poll (held
+// is true), the caller is authorized again, because it may have lost its access in the meantime. checkAgain also rate-limits
+// requests for keys that the pod already holds.
 func (s *Service) checkAgain(c *httpserver.Call, view *fsm.View, body allocationBody, held bool) error {
 	if held {
 		if err := c.AdmitAgain(); err != nil {
@@ -113,9 +113,8 @@ func reasonChanged(view *fsm.View, body allocationBody, known *string) bool {
 	return old != "" && old != now
 }
 
-// stillWaiting answers 202 with the status of the pending request. If fresh is true, it reads the status from view.
-// Otherwise it confirms the leadership and reads the state again, because this node may be a former leader with an outdated
-// state.
+// stillWaiting answers 202 with the status of the pod's pending request for keys. fresh means that view is known to be up to
+// date. Otherwise stillWaiting does a linearizable read, because this node may have lost its leadership and have stale state.
 func stillWaiting(c *httpserver.Call, body allocationBody, view *fsm.View, fresh bool) (httpserver.Answer, error) {
 	if !fresh {
 		if err := c.ReadBarrier(); err != nil {

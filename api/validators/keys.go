@@ -67,7 +67,7 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 		answered.Network = s.cfg.Stakes.Network.Name
 		answered.ForkVersion = httpserver.Hex(s.cfg.Stakes.Network.ForkVersion[:])
 	}
-	if !c.Caller.Limited() { // The funds belong to the whole cluster.
+	if !c.Caller.Limited() { // Only callers with access to the whole cluster may see its funds.
 		answered.Accounts = accountsOf(view.Accounts())
 		answered.Spares = sparesOf(view.Spares())
 		answered.Funds = fundsOf(view.DepositStatus().GetFunds())

@@ -124,8 +124,11 @@ func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error 
 }
 
 // maxUnpaidOffers limits how many keys of one pool can wait for another party to pay their deposits. Admins of the whole
-// cluster may exceed it. All pools take such keys from one range of derivation indexes, in which unpaid keys leave a gap.
-// After a restore, the search for keys stops at a long gap, so other pools could not register their deposit data again.
+// cluster may exceed it.
+//
+// The limit protects the other pools, because all pools derive such keys from one range of indexes. After a restore, the
+// cluster finds the keys again by scanning that range, and gives up after a long run of unpaid keys. Pools with keys beyond
+// that gap could not register their deposit data again.
 const maxUnpaidOffers = 2 * fsm.MaxOffer
 
 func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error {

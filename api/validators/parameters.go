@@ -90,7 +90,8 @@ func poolOfPath(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Pool: c.Param("pool")}, nil
 }
 
-// anyPool is the Access.Object of routes that a caller may use if it has access to at least one whole pool.
+// anyPool opens a route to every caller that has access to at least one whole pool. Used as the route's Access.Object
+// function, it names the caller's own first pool as the resource to check.
 func anyPool(c *httpserver.Call) (o access.Object, err error) {
 	if len(c.Caller.Pools) > 0 {
 		o.Pool = c.Caller.Pools[0]
@@ -109,8 +110,8 @@ func poolOfImport(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Pool: cmp.Or(body.Pool, fsm.DefaultPool)}, nil
 }
 
-// poolOfKey returns the Access.Object function for a route about one key. That function finds the key's pool, to which the
-// caller needs access. A caller that is limited to other pools gets the same answer as for a key that does not exist.
+// poolOfKey builds the Access.Object function for a route about one key, so that the caller needs access to that key's pool. A
+// caller that is limited to other pools gets "not found", and so cannot learn whether the key exists.
 func poolOfKey(key func(*httpserver.Call) (string, error)) func(*httpserver.Call) (access.Object, error) {
 	return func(c *httpserver.Call) (access.Object, error) {
 		if len(c.Caller.Pools) == 0 {

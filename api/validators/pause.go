@@ -106,8 +106,9 @@ func denyPause(c *httpserver.Call, t *fsmpb.PauseTarget) error {
 	return c.DenyAccess("the pause of " + problem.Quote(fsm.TargetName(t)))
 }
 
-// limitsPodPauses reports whether this caller, when it pauses a pod, pauses only the keys of its own pools. The restriction
-// is needed because the pause also applies to later pods with the same name, which may belong to another owner.
+// limitsPodPauses reports whether this caller's pause of a pod must be restricted to keys in the caller's own pools. A pause
+// is tied to the pod's name, so it also applies to later pods with that name. Without the restriction, it could stop a later
+// pod that signs with another owner's keys.
 func limitsPodPauses(c access.Caller, view *fsm.View) bool {
 	return len(c.Pools) > 0 && view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel
 }
@@ -138,8 +139,9 @@ func MayResume(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	return MayPause(c, view, t) && (!inEveryPool || !limitsPodPauses(c, view))
 }
 
-// targetsToResume returns the targets for a resume command, after checking the caller's access to the named ones. A pod can
-// have one pause per pool. Naming the pod selects each of its pauses that the caller may end.
+// targetsToResume converts the targets that the caller has named into the targets of a resume command, and checks the caller's
+// access to them. A pod can be paused separately for each pool. So a pod's name expands to all pauses of that pod that the
+// caller may end.
 func targetsToResume(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
 	view := c.Node().View()
 	inPools := make(map[string][]*fsmpb.PauseTarget)

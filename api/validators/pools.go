@@ -131,7 +131,8 @@ type poolCounts struct {
 	until  time.Time
 }
 
-// of returns the counts, or nil if there are no named pools. Callers must not modify the result.
+// of returns the key counts of each pool, possibly from the cache. It returns nil if only the default pool exists. Callers
+// must not modify the result.
 func (p *poolCounts) of(view *fsm.View) keysByPool {
 	const fewKeys = 5000
 	p.mu.Lock()

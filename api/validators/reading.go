@@ -65,8 +65,8 @@ func (r reading) key(pubkey []byte) *fsmpb.Key {
 	return nil
 }
 
-// ownsKey reports whether the caller may read a key's deposit. It is not enough that one of the caller's pods signs with the
-// key as part of a shared pool.
+// ownsKey reports whether the caller may read a key's deposit. This is stricter than reading the key itself: a caller whose
+// pods merely sign with the key in a shared pool may not read its deposit.
 func (r reading) ownsKey(pubkey []byte) bool {
 	k := r.key(pubkey)
 	return k != nil && r.Caller.SeesKey(k)

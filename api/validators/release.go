@@ -26,9 +26,9 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: body}})
 }
 
-// poolPodToRelease returns the pod that the release r should remove from a shared pool, or nil if r is an ordinary release.
-// A release with a fencing token is ordinary, because the pods of a shared pool have none. So is the release of a pod with a
-// pending request for keys, because that request must be withdrawn first.
+// poolPodToRelease returns the pod that the release r should remove from a shared pool, or nil if there is none. A release
+// with a fencing token removes no pod, because only allocations have such tokens. The result is also nil if the pod has a
+// pending request for keys, because the release must withdraw that request first.
 func poolPodToRelease(view *fsm.View, r *fsmpb.Release) *fsmpb.PoolPod {
 	named := func(p *fsmpb.Pod) bool { return p != nil && (r.GetPodUid() == "" || r.GetPodUid() == p.GetUid()) }
 	if r.GetFence() != 0 || named(view.Request(r.GetNamespace(), r.GetPod()).GetPod()) {
@@ -61,7 +61,8 @@ func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err e
 	return body, confirmed, nil
 }
 
-// proof returns the evidence that the pod has stopped, if the release counts as such evidence. Otherwise it returns nil.
+// proof returns the proof of termination to record with a release. A release counts as proof if an operator confirms that the
+// pod has stopped, or if the servers require no independent proof ([WitnessNone]). Otherwise proof returns nil.
 func (s *Service) proof(by access.Caller, confirmed bool) *fsmpb.Proof {
 	switch {
 	case confirmed:

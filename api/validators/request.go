@@ -13,14 +13,15 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// These constants limit how often a pod can get the same keys, because each disclosure adds an audit record. The limit is
-// reset whenever the pod's allocation gets a new fencing token.
+// These constants limit how often a pod can fetch the keys that it already holds, because each fetch adds an audit record. The
+// limit is reset whenever the pod's allocation changes, which gives it a new fencing token.
 const (
 	repeatsPerSecond = 0.2
 	repeatsBurst     = 60
 )
 
-// allocationBody is [wire.AllocationRequest] with an optional recipient.
+// allocationBody is [wire.AllocationRequest], but with Recipient as a pointer, so that it can be absent. The recipient is the
+// public key for which the secrets in the response are encrypted.
 type allocationBody struct {
 	wire.AllocationRequest
 	Recipient *wire.Recipient `json:"recipient"`

@@ -36,9 +36,12 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	return httpserver.OK(keyOf(c, c.Node().View(), c.Node().View().Key(pubkey))), nil
 }
 
-// checkCopies refuses to retire an imported key, because the mnemonic cannot restore its secret. The check runs outside the
-// state machine, because members with an older version lack it and would diverge. This causes no race, because a key is
-// marked as imported when it is first stored.
+// checkCopies refuses to retire an imported key. The cluster may have the only copy of its secret, and the mnemonic cannot
+// restore it.
+//
+// The check cannot run in the state machine: members with an older version would still retire the key, and their state would
+// diverge. Checking before the command is proposed causes no race, because a key is marked as imported when it is first
+// stored.
 func checkCopies(c *httpserver.Call, pubkey []byte) error {
 	if err := c.Barrier(); err != nil {
 		return err

@@ -8,7 +8,8 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 )
 
-// These are the access rules for routes about one pod, and for routes whose handlers check the caller's limits themselves.
+// These access rules say who may call a route. With podOfBody or podOfPath, the caller needs access to the pod that the
+// request names. With OwnOnly, the handler itself must restrict the caller to the objects that the caller may access.
 var (
 	allocators = httpserver.Access{
 		Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RolePod}}, Object: podOfBody,

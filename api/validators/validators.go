@@ -123,7 +123,7 @@ func (c Config) check() error {
 // Service has the handlers of validator keys.
 type Service struct {
 	cfg Config
-	// repeats limits how often a pod can get the same keys.
+	// repeats rate-limits a pod's repeated requests for the keys that it already holds.
 	repeats *ratelimit.Buckets
 	// seedKey decrypts the seeds and keys that clients upload. Each process generates its own and never stores it.
 	seedKey       hpke.PrivateKey

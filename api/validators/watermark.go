@@ -31,9 +31,9 @@ func (c Chain) slotAt(t time.Time) int64 {
 	return max(0, int64(t.Sub(c.GenesisTime)/time.Second)/c.SecondsPerSlot)
 }
 
-// signedUntil returns a slot that is high enough to serve as the low watermark for the history h. The slot covers the last
-// block and the last attestation's target epoch. It is also at least one epoch after that attestation's source epoch,
-// because a watermark in epoch N covers source epochs only up to N-1.
+// signedUntil returns a low watermark for a key: a slot that covers everything in the key's signing history h. The slot is at
+// least that of the last block, and lies in or after the last attestation's target epoch. Its epoch is also higher than that
+// attestation's source epoch, because a watermark in epoch N covers source epochs only up to N-1.
 func (c Chain) signedUntil(h *fsmpb.SigningHistory) int64 {
 	last := h.GetAttestation()
 	epoch := last.GetTarget()
@@ -43,9 +43,9 @@ func (c Chain) signedUntil(h *fsmpb.SigningHistory) int64 {
 	return max(httpserver.Int(h.GetBlock().GetSlot()), httpserver.Int(epoch)*c.SlotsPerEpoch)
 }
 
-// signedRecently reports whether the keystores must be withheld because the remote signer used one of the keys in this epoch
-// or the one before. Keystores are withheld only from a validator client that does not import low watermarks for slashing
-// protection.
+// signedRecently reports whether a pod must wait for its keystores because the remote signer used one of the keys in this
+// epoch or the one before. The pod's validator client does not know those signatures, and could sign a conflicting message. A
+// client that imports low watermarks into its slashing protection is safe from that, and need not wait.
 func (s *Service) signedRecently(view *fsm.View, body allocationBody, a *fsmpb.Allocation) bool {
 	if body.Recipient == nil || body.SlashingProtection || s.cfg.Chain == nil || a.GetRemote() {
 		return false
@@ -78,10 +78,12 @@ func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Alloc
 // justifiedTimeout is how long an allocation request waits for the beacon node to report the justified epoch.
 const justifiedTimeout = 2 * time.Second
 
-// sourceEpoch returns the source epoch for the low watermarks. No previous holder of the keys can have attested with a
-// higher source up to the given slot. The result is the justified epoch or the highest source epoch in the keys' histories,
-// whichever is higher. It is nil if the justified epoch is unknown. The new holder then assumes the highest possible source
-// epoch. That is safe, but the holder cannot attest while the chain fails to justify new epochs.
+// sourceEpoch returns the source epoch for the low watermarks. It is an upper bound for the source of every attestation that
+// the keys' previous holders can have signed up to the given slot. The bound is the chain's justified epoch or the highest
+// source epoch in the keys' signing histories, whichever is higher.
+//
+// The result is nil if the justified epoch is unknown. The pod that receives the keys then assumes the highest possible source
+// epoch. That is safe, but the pod cannot attest while the chain fails to justify new epochs.
 func (s *Service) sourceEpoch(ctx context.Context, view *fsm.View, a *fsmpb.Allocation, slot int64) *int64 {
 	if s.cfg.JustifiedEpoch == nil {
 		return nil

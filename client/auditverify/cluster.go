@@ -29,10 +29,12 @@ type walk struct {
 	next audit.Record
 }
 
-// Cluster verifies all records that a cluster keeps. It compares the records with the audit files in s. It also checks the
-// saved heads (sequence numbers and hashes) that were not found in those files. The error is an [audit.BrokenError], wraps
-// [ErrDifferent] or [ErrIncomplete], or comes from a failed request. If all records were read, the report is returned even
-// with an error.
+// Cluster verifies the audit log that a cluster stores, and compares it with the audit files in s. The user may have saved the
+// sequence numbers and hashes of earlier records ([audit.Head]). Any of these that were not found in the files are checked
+// against the cluster's log.
+//
+// The error is an [audit.BrokenError], wraps [ErrDifferent] or [ErrIncomplete], or comes from a failed request. If all records
+// were read, the report is returned even with an error.
 func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
 	w := &walk{Report: &Report{}, firsts: make(map[uint64]audit.Record), fileEnd: s.end()}
 	s.fill(w.Report)
@@ -48,9 +50,9 @@ func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report,
 	return report, err
 }
 
-// unmatched returns the heads (sequence numbers and hashes) that made the verification fail with err. These heads were
-// expected in the cluster's audit log, but no record there matched them. Each was either saved by the user, or ends a run of
-// consecutive records in the audit files.
+// unmatched identifies the records that made the verification fail with err, because the cluster's audit log lacks them or has
+// a different hash for them. The log is expected to contain the records whose hashes the user saved, and the last record of
+// each gapless sequence in the audit files.
 func (w *walk) unmatched(err error) []audit.Head {
 	if broken, ok := errors.AsType[*audit.BrokenError](err); ok {
 		return slices.DeleteFunc(w.chain.Unseen(), func(h audit.Head) bool { return h.Seq != broken.Seq })

@@ -44,7 +44,8 @@ func Newest(ctx context.Context, source Source) (audit.Head, error) {
 
 func (s *Shipped) given() bool { return s.files > 0 }
 
-// beginning adds a gap to the report if the files begin after the oldest record.
+// beginning adds a gap to the report if records are missing at the start of the audit files. The argument oldest is the
+// sequence number of the first record that the files should contain.
 func (h *history) beginning(r *Report, oldest uint64) {
 	if h.start > oldest {
 		r.Gaps = append([]audit.Gap{{First: oldest, Last: h.start - 1, Reason: "the first file begins after them"}}, r.Gaps...)

@@ -37,7 +37,7 @@ type Shipped struct {
 	records  int
 	gaps     []audit.Gap
 	notes    []string
-	// unseen are the saved heads that the files do not contain.
+	// unseen lists the record hashes that the caller of ReadFiles had saved earlier and that were not found in the files.
 	unseen []audit.Head
 }
 
@@ -53,8 +53,9 @@ type reader struct {
 	noted []audit.Head
 }
 
-// ReadFiles verifies audit files, which must be ordered from oldest to newest. The argument noted lists heads that were
-// saved earlier. ReadFiles checks each of these heads if the files contain its record.
+// ReadFiles verifies audit files, which must be ordered from oldest to newest. The argument noted lists sequence numbers and
+// hashes of records, saved earlier in order to detect a rewritten log. If the files contain such a record, its hash must
+// match.
 //
 // Records that are missing between two files are reported as a gap. Within a file, a gap is accepted only if a line of the
 // file declares the gap. Sequence numbers may start over only if a later record shows that a backup was restored. An empty

@@ -6,7 +6,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// history is a part of the files in which sequence numbers only increase. A restore begins a new history.
+// history is a stretch of audit records whose sequence numbers only increase. Restoring a backup can set the numbers back, so
+// a restore begins a new history.
 type history struct {
 	// start is the sequence number of the first record. If the history begins with a declared gap, start is the gap's first number.
 	start    uint64

@@ -57,11 +57,13 @@ type replacedHistory struct {
 	announced bool
 }
 
-// checkReplaced checks that a restore explains each place in the files where the sequence numbers start over. The restore's
-// record need not be in the history that follows directly, because the log of an empty cluster may lie in between.
+// checkReplaced checks that a restore from a backup explains each place in the audit files where the sequence numbers start
+// over. These places divide the files into parts, called histories. The record of the restore need not be in the very next
+// history: the backup may have been restored into a new, empty cluster, which first wrote a history of its own.
 func (s *Shipped) checkReplaced() error {
 	next := &s.history
-	// restored is the nearest later history that contains a restore. It starts as the last history.
+	// The loop walks backward through the parts of the files. restored is the nearest part after old that has the record of a
+	// restore, or the last part if there is none.
 	restored := &s.history
 	for i := range slices.Backward(s.replaced) {
 		old := &s.replaced[i]
@@ -80,8 +82,8 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 	i := slices.IndexFunc(later.restores, func(r restore) bool { return !old.has(r.head()) })
 	if i < 0 {
 		if old.announced && len(later.restores) > 0 && later.has(old.runs[len(old.runs)-1].last) {
-			// No new restore is needed to explain this case: a node that got a new disk wrote the restored history a second
-			// time.
+			// The sequence numbers start over without a new restore, but no records were replaced. A node that got a new disk
+			// has written the records of the restored audit log a second time.
 			return nil
 		}
 		return old.unexplained
@@ -98,9 +100,9 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 	return nil
 }
 
-// explainByRestore adds a hint to the error cause if a restore may have discarded a record that one of the heads identifies.
-// The hint names the most recent such restore. The result is still an error, because otherwise a restore could remove
-// records unnoticed.
+// explainByRestore adds a hint to the verification error cause if a restore from a backup may explain it. A restore discards
+// the records that are newer than the backup, and the caller's saved hashes (heads) may refer to those records. The hint names
+// the most recent such restore. The result is still an error, because otherwise a restore could remove records unnoticed.
 func explainByRestore(ctx context.Context, source Source, heads []audit.Head, cause error) error {
 	page, err := source.AuditPage(ctx, client.AuditFilter{Action: restoreAction}, 0)
 	if err != nil {

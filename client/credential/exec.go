@@ -19,8 +19,8 @@ const ExecInfo = "KUBERNETES_EXEC_INFO"
 
 const execKind = "ExecCredential"
 
-// CheckExecInfo checks that client-go uses version client.authentication.k8s.io/v1. It also accepts an empty text, because
-// the variable is not set when the plugin is started manually.
+// CheckExecInfo checks that client-go uses the plugin API client.authentication.k8s.io/v1. text is the value of the
+// environment variable [ExecInfo]. It may be empty, because the variable is not set when a person starts the plugin.
 func CheckExecInfo(text string) error {
 	if text == "" {
 		return nil

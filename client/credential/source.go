@@ -10,7 +10,8 @@ const (
 	refreshTimeout = 5 * time.Second
 	// retryPause is how long the plugin waits before it asks an unreachable cluster again.
 	retryPause = 30 * time.Second
-	// renewalPause is how long the plugin waits between requests once the cluster is expected to renew the certificate.
+	// renewalPause is the interval at which the kubectl credential plugin polls the cluster for a new certificate, once the
+	// cached one is due for renewal.
 	renewalPause = time.Minute
 	// minUse is the shortest lifetime that the plugin reports to client-go, unless the credential really expires sooner.
 	minUse = 10 * time.Second

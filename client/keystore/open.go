@@ -34,7 +34,8 @@ type Opened struct {
 func OpenAll(ctx context.Context, found []Found, common Password, options Options) ([]Opened, error) {
 	for _, one := range found {
 		if one.key != nil && one.key.Scrypt {
-			options.KDF = Scrypt // This limits the default number of workers.
+			// Scrypt needs a lot of memory. Setting the KDF makes options.complete cap the default number of workers.
+			options.KDF = Scrypt
 		}
 	}
 	options, err := options.complete()
@@ -101,7 +102,7 @@ func (f Found) passwords(common Password) []finder.Source {
 	case f.PasswordFile == "":
 		return nil
 	case len(all) == 0 || all[0].Name != f.PasswordFile:
-		// The caller has set another password file.
+		// The caller has overridden f.PasswordFile, so try only that file and ignore the discovered ones.
 		return []finder.Source{{Name: f.PasswordFile}}
 	}
 	return all

@@ -67,7 +67,8 @@ func decodePassword(raw []byte) (Password, error) {
 	text, err := textfile.Decode(raw)
 	switch {
 	case errors.Is(err, textfile.ErrEncoding) && utf8.Valid(raw):
-		// The text contains zero bytes. They are harmless, because EIP-2335 removes control characters.
+		// Decode rejects valid UTF-8 if it contains NUL bytes. Accept such a password anyway, because EIP-2335 removes
+		// control characters before the password is used.
 		text = bytes.Clone(bytes.TrimRight(raw, "\r\n"))
 	case err != nil && !errors.Is(err, textfile.ErrEmpty):
 		return Password{}, err

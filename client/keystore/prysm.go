@@ -102,7 +102,8 @@ func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error)
 // requireOwnWallet fails if the wallet contains keys that this package did not write, because rewriting the wallet would
 // lose them. A wallet that cannot be decrypted counts as damaged, and may be replaced.
 func (f *folder) requireOwnWallet(found folderState, wanted []Key) error {
-	// The wanted keys count as ours, because a killed run may have written them without updating the manifest.
+	// Accept the keys that are about to be written (wanted), even if the manifest does not list them. An earlier run may have
+	// put them into the wallet, and been killed before it updated the manifest.
 	ours := map[validator.PublicKey]bool{}
 	for _, key := range wanted {
 		ours[key.name()] = true

@@ -38,7 +38,8 @@ func Read(ctx context.Context, dir string) ([]Entry, error) {
 	if m.Layout == Prysm {
 		return readPrysm(dir, m)
 	}
-	// The keystores may use scrypt, which needs much memory. Setting the KDF to Scrypt limits the number of workers.
+	// The options only determine how many keystores are decrypted in parallel. Assume that the keystores use scrypt, which
+	// needs much memory and so limits the number of workers.
 	options, err := Options{KDF: Scrypt}.complete()
 	if err != nil {
 		return nil, err

@@ -73,7 +73,7 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 			gone[key] = true
 		}
 	}
-	// The caller may pass a formerly retired key to Write again. Such a key keeps its entry.
+	// Keep the entries of all keys that are being written now, even if an earlier run treated them as retired.
 	for _, key := range wanted {
 		delete(gone, key.name())
 	}

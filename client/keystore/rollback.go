@@ -7,9 +7,11 @@ import (
 	"slices"
 )
 
-// rollBack removes a hidden staging folder. If that folder still contains its manifest, the run did not finish, and rollBack
-// also removes the files that were already moved into place. It keeps every file that the destination's manifest lists, even
-// if the unfinished run replaced that file. The next run checks those files against the manifest.
+// rollBack cleans up after an earlier write by removing its hidden staging folder. If that folder still contains a manifest,
+// the write was interrupted, and rollBack also removes the files that were already moved to the destination.
+//
+// Files that the destination's own manifest lists are kept, even if the interrupted write replaced them. The next write
+// checks them against that manifest.
 func (f *folder) rollBack(stage string) error {
 	present, err := readManifest(f.path)
 	if err != nil {

@@ -19,7 +19,8 @@ type Result struct {
 	Written int
 	// Kept counts the keys that were already in the folder.
 	Kept int
-	// Ended counts the keys of Options.Ended that stay in the folder. Revoked counts the keys that were removed.
+	// Ended counts the keys of exited validators (Options.Ended) that were left in the folder. Revoked counts the keys that
+	// were removed because they must not sign (Options.Revoked).
 	Ended, Revoked int
 }
 

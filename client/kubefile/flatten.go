@@ -43,8 +43,8 @@ func Flatten(path, context string) ([]byte, error) {
 	return flat, nil
 }
 
-// readWrapped reads a kubeconfig, including the wrapped forms that [kubeconfig.Unwrap] accepts and kubectl does not. It must
-// not be used for files that are written back.
+// readWrapped reads a kubeconfig. Unlike kubectl, it also accepts one that is encoded in base64 or wrapped in the manifest of
+// a Secret (see [kubeconfig.Unwrap]). Do not use it for a file that is written back, because the wrapping would be lost.
 func readWrapped(path string) (*clientcmdapi.Config, error) {
 	raw, err := textfile.ReadUpTo(path, textfile.MaxDocument)
 	if err != nil {

@@ -43,6 +43,6 @@ func originOf(extensions map[string]runtime.Object) (Origin, bool) {
 	return found, ok
 }
 
-// suffix returns the text that turns USER@REFERENCE into a full name. The names of references, projects and clouds contain
-// neither "@" nor "/", so two full names differ if any of their parts differ.
+// suffix returns the text that extends the short name of a kubeconfig entry, USER@REFERENCE, to the full name
+// USER@REFERENCE/PROJECT/CLOUD. Full names are unambiguous, because the last three parts contain neither "@" nor "/".
 func (o Origin) suffix() string { return "/" + o.Project + "/" + o.Cloud }

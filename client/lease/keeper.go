@@ -194,9 +194,11 @@ func (k *Keeper) renewAlways(ctx context.Context) {
 	}
 }
 
-// renew makes one attempt to renew the lease, and returns the delay before the next attempt. It asks the cluster to start a
-// lease only once the keeper already stores and enforces a deadline. Otherwise, if the response were lost, the cluster would
-// rely on a lease that the pod does not enforce.
+// renew makes one attempt to renew the lease, and returns the delay before the next attempt.
+//
+// Starting a lease takes two calls. The first only learns the duration, so that the keeper can store and enforce a deadline.
+// The second asks the cluster to start the lease. With a single call, a lost response would leave the cluster relying on a
+// lease that the pod does not enforce.
 func (k *Keeper) renew(ctx context.Context) time.Duration {
 	sent := k.now()
 	k.mu.Lock()
@@ -241,7 +243,7 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 		k.cfg.Logger.Info("lease", "state", is, "was", was, "lasts", d, "reason", k.lastErr)
 	}
 	if again {
-		// The deadline is enforced now, so the next attempt starts the lease at once.
+		// The keeper has just stored its first deadline. Call again at once, this time to ask the cluster to start the lease.
 		return 0
 	}
 	return k.every

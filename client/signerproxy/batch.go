@@ -35,7 +35,7 @@ type batcher struct {
 	node  *url.URL
 
 	mu sync.Mutex
-	// lanes has no entry for an idle lane.
+	// lanes has one queue for each message type and slot with requests in flight. An entry is deleted when it becomes idle.
 	lanes map[summary]*lane
 }
 
@@ -89,7 +89,8 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m summa
 			defer b.answered(ctx, m)
 			return b.proxy.askNode(ctx, b.node, r, body)
 		}
-		l.busy-- // flush counts the batch instead.
+		// This request joins the batch instead of being sent alone, so undo its count. flush counts the batch as one request.
+		l.busy--
 	}
 	own, place := l.add(r, body)
 	if first || len(own.requests) == wire.MaxSignerBatch {

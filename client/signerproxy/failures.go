@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// logEvery is the minimum time between two log lines about the same status or the same failing step.
+// logEvery rate-limits the log. It is the minimum time between two lines about responses with the same HTTP status, or about
+// failures of the same recurring operation (see fault).
 const logEvery = 10 * time.Second
 
 // failures counts the answers other than 200, by status.

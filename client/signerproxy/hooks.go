@@ -13,8 +13,9 @@ import (
 // validator client may stop.
 const LeavePath = "/keysteward/v1/leave"
 
-// hookGap is how long /covered waits for the pod to begin leaving. Kubernetes runs the preStop hooks of all containers at
-// the same time, so the request can arrive before the proxy is told to leave.
+// hookGap is how long a GET /covered request waits for the pod to begin leaving its pool. A preStop hook sends that request to
+// learn when the validator client may stop. Kubernetes runs the preStop hooks of all containers at the same time, so the
+// request can arrive before the proxy is told to leave.
 const hookGap = 10 * time.Second
 
 // Health returns the handler for probes and hooks. Its endpoints are read-only, so they are safe to serve on the pod's

@@ -32,9 +32,10 @@ type loader struct {
 	listed  []remoteKey
 	own     []string
 	foreign map[string]string
-	// delaysImports turns off importAgain. It is set when the client accepts a key but does not list it, as Teku does for two
-	// epochs if doppelganger detection is on. That detection would reject a key that is imported again. The field stays false
-	// for a pod in a shared pool, because such a pod cannot use doppelganger detection.
+	// delaysImports is set if the client has accepted a key but does not list it yet. Teku does that for two epochs if
+	// doppelganger detection is on. The field turns off the workaround that removes a key and adds it again (importAgain),
+	// because the detection would reject the key. It stays false for a pod in a shared pool, which cannot use doppelganger
+	// detection.
 	delaysImports              bool
 	removeFault, reimportFault fault
 }
@@ -128,7 +129,8 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 	if missing := without(share.Keys, l.own); len(missing) > 0 {
 		addErr = l.add(ctx, missing)
 		changed = true
-		// Track the keys even if add failed, because the client may have accepted some of them and will sign with those.
+		// Queue the new keys for a check of their settings, such as the fee recipient. Do so even if add failed, because the
+		// client may have accepted some of the keys and will sign with them.
 		l.settings.track(l.own, share.Keys)
 	}
 	configured, err := l.settings.configure(ctx, share)

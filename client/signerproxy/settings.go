@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// sampleEvery is the number of rounds after which the settings of one key are read again.
+	// sampleEvery is the number of rounds between two spot checks, which read one key's settings back from the validator
+	// client. A round is one call of configure.
 	sampleEvery = 5
 	// maxRetryRounds is the longest pause, in rounds, before a refused gas limit or graffiti is tried again.
 	maxRetryRounds = 64
@@ -70,14 +71,16 @@ type configurer struct {
 // settingState tracks one setting for all keys. A key that is neither unchecked nor failed has the pool's value.
 type settingState struct {
 	setting setting
-	// want is the pool's value, or empty if the pool has none. former lists the pool's earlier values. A value is deleted
-	// from the client only if it is in former or cannot be read, because any other value was set by the operator.
+	// want is the value that the pool prescribes, or empty if the pool has none. former lists the pool's earlier values, which
+	// are deleted from the validator client while want is empty. A value that cannot be read is deleted too. Any other value
+	// was set by the operator, and is kept.
 	want   string
 	former []string
 	// unchecked and retries are queues of keys. failed has the error of each key in retries.
 	unchecked, retries []string
 	failed             map[string]error
-	// shown is the key whose error is reported. It changes rarely, so that the log does not repeat the error for each key.
+	// shown is the failed key whose error is reported on behalf of all failed keys. The same key is used for as long as it
+	// fails, so that the log does not repeat the error for each key.
 	shown string
 	// retryAt is the round of the next retry. pause is the current number of rounds between two retries.
 	retryAt, pause int
@@ -184,7 +187,7 @@ func (c *configurer) sampleDiffers(ctx context.Context) bool {
 			continue
 		}
 		value, err := c.read(ctx, s, key)
-		// An error status also counts as a difference, because Prysm and Nimbus answer with one if they have no value.
+		// An HTTP error also counts as a difference, because that is how Prysm and Nimbus report that the key has no value.
 		if err == nil && !s.setting.equal(value, s.want) || statusOf(err) != 0 && s.readable {
 			return true
 		}
@@ -219,8 +222,8 @@ func (c *configurer) work(ctx context.Context, s *settingState) bool {
 	return true
 }
 
-// retry tries the failed keys in turn, and stops at the first that fails again. So a client that refuses a setting for all
-// keys is asked for only one of them at a time.
+// retry applies the setting again to the keys for which it has failed, in round-robin order. It stops at the first failure. So
+// if the validator client refuses the setting for all keys, each retry tries only one key.
 func (c *configurer) retry(ctx context.Context, s *settingState) (progress bool) {
 	if c.rounds < s.retryAt {
 		return false
@@ -285,12 +288,12 @@ func (c *configurer) apply(ctx context.Context, s *settingState, key string) err
 	return nil
 }
 
-// prepareForGraffiti explicitly sets the fee recipient of a key that may so far use only the client's default. It must run
-// before the key's first graffiti is set. If graffiti is the first thing that Prysm stores for a key, the key does not get
-// the default builder settings, and Prysm refuses its gas limit from then on.
+// prepareForGraffiti works around a problem in Prysm, and must run before a key's graffiti is first set. If graffiti is the
+// first setting that Prysm stores for a key, the key does not get the default builder settings, and Prysm refuses its gas
+// limit from then on. So if the client may have stored nothing for the key yet, this function stores the fee recipient first.
 func (c *configurer) prepareForGraffiti(ctx context.Context, key string) {
 	if address := c.states[feeRecipient].want; address != "" && c.inherited[key] {
-		// A refusal does no harm, because the key has this address already.
+		// The error is ignored, because the client already uses this fee recipient for the key.
 		_ = c.keymanager.setSetting(ctx, key, feeRecipient, address)
 		c.inherited[key] = false
 	}
@@ -318,7 +321,8 @@ func (s *settingState) setWant(value string, keys []string) {
 	clear(s.failed)
 }
 
-// required reports whether the client counts as down while a key lacks this setting.
+// required reports whether this setting is mandatory. While a mandatory setting cannot be applied to some key, the validator
+// client counts as down.
 func (s *settingState) required() bool { return s.setting == feeRecipient && s.want != "" }
 
 // err returns the error of one failed key, or nil if there is none.

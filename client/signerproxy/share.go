@@ -75,24 +75,26 @@ type sharer struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// share is the cluster's last answer, with the pod's assigned keys. While the client is down, the answers assign no keys,
-	// and share keeps the previous ones. That way a client that restarts gets its keys back at once, and a client that
-	// refused the keys counts as down until it accepts them.
+	// share is the cluster's last answer, which lists the keys assigned to this pod. While the validator client is down, the
+	// cluster assigns no keys, but share.Keys keeps the previous list, and the proxy keeps trying to load it. So a restarted
+	// client gets its keys back at once. A client that rejects the keys keeps failing, and counts as down until it accepts
+	// them.
 	share wire.PoolShare
 	// current is true if share.Keys is up to date: the leader confirmed the list in its last answer, and knew which keys the
 	// client had loaded. The loader removes keys from the client only while current is true.
 	current bool
 	// loaded lists the keys that the client has, in sorted order.
 	loaded []string
-	// waiting is true for each key that has had no successful attestation request since it was loaded. The fields waiting and
-	// attested are reported only for nodes of version 9b7ab5f5. Later versions count the signatures themselves.
+	// waiting is true for each key that has had no successful attestation request since it was loaded. Like attested, it
+	// exists for backward compatibility: Keysteward nodes built from commit 9b7ab5f5 need both in the proxy's reports. Newer
+	// nodes count the signatures themselves.
 	waiting map[string]bool
 	// loadedVersion is a hash of loaded, and leaderVersion is the hash of the list that the leader has. Reports include the
 	// list of keys only while the two differ.
 	loadedVersion, leaderVersion string
 	// attested is true if the client has requested an attestation since the last successful report.
 	attested bool
-	// reimport is used only if the client is Teku.
+	// reimport is the state of a workaround for Teku, which gives a new key sync committee duties only after a second import.
 	reimport reimport
 	// lastRequest is the time of the client's last request. It is set only for a client that polls.
 	lastRequest time.Time
@@ -110,7 +112,8 @@ func newSharer(p *Proxy, cfg ShareConfig) (s *sharer, err error) {
 	s.post = p.postReport
 	s.reimport.lastSync = map[string]time.Time{}
 	if cfg.Pool != "" {
-		// Schedule Teku's second import (see reimport), in case the proxy was restarted while one was pending.
+		// Teku needs a second import after it gets new keys (see reimport). A restarted proxy does not know whether that
+		// import was still due, so always schedule one.
 		s.reimport.schedule()
 	}
 	if cfg.KeymanagerURL == "" {
@@ -249,7 +252,8 @@ func (s *sharer) nextReport() wire.PoolPodReport {
 	if s.leaderVersion != s.loadedVersion {
 		r.Loaded = s.loaded
 	}
-	// Nodes of version 9b7ab5f5 need Waiting and Attested.
+	// Waiting is a bitmap with one bit for each loaded key. It and Attested are sent for older nodes (commit 9b7ab5f5), which
+	// do not count signatures themselves.
 	r.Waiting = make([]byte, (len(s.loaded)+7)/8)
 	s.attested = false
 	for i, key := range s.loaded {

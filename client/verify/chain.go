@@ -69,7 +69,8 @@ type Chain struct {
 	Unproven string
 }
 
-// notes returns remarks for the report that are not differences.
+// notes returns informational remarks for the verification report. They do not count as mismatches between the chain and the
+// cluster's records.
 func (c *Chain) notes(books *Books) (notes []string) {
 	if c.Unproven != "" {
 		notes = append(notes, c.Unproven)

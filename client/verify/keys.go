@@ -75,9 +75,9 @@ func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Even
 // retiredForeign is the retirement reason that the cluster records when a third party has made a deposit for a key.
 const retiredForeign = "foreign"
 
-// foreign checks the DepositEvents of a key for which the cluster has recorded no deposit on this chain. A deposit from a
-// funding account is always a difference. A third-party deposit is accepted if known is true, which means that the cluster
-// expects it.
+// foreign checks the DepositEvents of a key for which the cluster has recorded no deposit on this chain. A deposit from one of
+// the cluster's funding accounts is always reported as a discrepancy, because it should have been recorded. A third-party
+// deposit is reported too, unless the argument known says that the cluster expects one.
 func (c *comparison) foreign(key validator.PublicKey, events []Event, known bool) {
 	for _, e := range events {
 		switch tx := c.chain.Transactions[e.TxHash]; {

@@ -104,7 +104,8 @@ func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	s.from = first
 	s.skipped = first
 	if s.next == 0 && r.unproven != "" {
-		// Fail now. The index of the next event is unknown, so deposits in the skipped blocks would go unnoticed.
+		// Skipped deposits normally show up later as a gap in the event indexes. Here the number of deposits before the start
+		// block is unknown, so such a gap could not be detected. Fail now instead.
 		return r.missing(s, "the start block is older")
 	}
 	return nil

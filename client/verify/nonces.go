@@ -12,10 +12,10 @@ import (
 // use describes what a nonce was used for, according to the cluster's records.
 type use struct {
 	pubkey  string            // pubkey is the key of the deposit. It is empty if no deposit used the nonce.
-	deposit wire.Deposit      // deposit is set if the nonce is the deposit's current one.
+	deposit wire.Deposit      // deposit is set if a deposit's current transactions have this nonce.
 	own     bool              // own reports whether deposit is set.
-	lost    bool              // lost is set if the deposit's transactions with this nonce were lost.
-	state   wire.DepositState // state is the state of deposit.
+	lost    bool              // lost is set if a deposit tried this nonce earlier, without success.
+	state   wire.DepositState // state is a copy of deposit.State.
 	change  wire.StakeChange  // change is set if a stake change used the nonce.
 }
 

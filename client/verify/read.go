@@ -25,8 +25,9 @@ type span struct {
 	from   uint64                          // from is the first block that was not read.
 	next   uint64                          // next is the expected index of the next DepositEvent.
 	events map[validator.PublicKey][]Event // events has only the events of the cluster's keys.
-	// skipped is the first block after a pruned range that could not be read, or 0. It is reset to 0 once the index of a
-	// later event shows that the range had no deposits.
+	// skipped is nonzero if the reader had to skip blocks that the execution client has pruned. It is the block at which
+	// reading resumed. If the next event has the expected index, the skipped blocks had no deposits, and skipped is reset to
+	// 0.
 	skipped uint64
 }
 
@@ -56,7 +57,8 @@ func (r *reader) read(ctx context.Context) (*Chain, error) {
 	if err := r.extend(ctx, r.final, final, c.Head); err != nil {
 		return nil, err
 	}
-	// Reading the finalized blocks can take hours, and clients keep only the state of recent blocks. So the head is read again.
+	// Fetch the head again, because reading the finalized blocks can take hours. The calls below query the state at the head,
+	// and execution clients keep the state of recent blocks only.
 	c, _, err = r.identify(ctx)
 	if err != nil {
 		return nil, err
@@ -103,8 +105,8 @@ func (r *reader) identify(ctx context.Context) (c *Chain, final uint64, err erro
 	}, final, nil
 }
 
-// begin returns an empty span that starts at the start block. It reads the number of earlier deposits, which is the expected
-// index of the first event.
+// begin returns an empty span that starts at block r.start. It asks the deposit contract how many deposits were made before
+// that block. Deposits are numbered from 0, so the first DepositEvent in the span must have that count as its index.
 func (r *reader) begin(ctx context.Context) (*span, error) {
 	s := &span{from: r.start, events: make(map[validator.PublicKey][]Event)}
 	if r.start == 0 {

@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// compareTopUps compares the cluster's top-ups with their events, and notes their transactions.
+// compareTopUps compares the top-ups that the cluster has recorded with the DepositEvents on the chain. It collects their
+// transaction hashes in c.topUps, so that the other checks do not mistake a top-up for a second deposit.
 func (c *comparison) compareTopUps(known map[validator.PublicKey]bool) {
 	c.topUps = make(map[common.Hash]bool)
 	for _, s := range c.books.StakeChanges {

@@ -48,11 +48,11 @@ type Options struct {
 	Validators int
 	// Shared is the number of example validators among which the keys of a shared pool are divided.
 	Shared int
-	// TLS enables TLS on both ports, with generated certificates. It cannot be disabled for an existing folder.
+	// TLS enables TLS on the API and Raft ports, with generated certificates. Once a data folder uses TLS, it always does.
 	TLS bool
 	// Context is the name under which a context for the keysteward command is saved. If it is empty, none is saved.
 	Context string
-	// Once stops everything after the examples got their keys.
+	// Once makes the launcher stop the cluster and exit as soon as the example pods have received their keys.
 	Once bool
 	// NodeFlags are flags of every node. They override the launcher's.
 	NodeFlags []string

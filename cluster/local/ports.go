@@ -34,12 +34,14 @@ type ports struct {
 
 func (p ports) fit(nodes int) bool { return len(p.API) == nodes && len(p.Raft) == nodes }
 
-// choosePorts selects the ports of the nodes and the chain. A port flag other than 0 is used as given. Without the flag, the
-// ports of an earlier start are reused, or the defaults in a new folder. With a flag of 0, the earlier ports are reused if
-// they are free, and any free ports are picked otherwise. Raft ports never change, because the cluster's configuration
-// contains them.
+// choosePorts selects the ports of the nodes and the chain. Each port flag has three cases:
 //
-// The returned ports are free, and stay reserved until the folder is closed.
+//   - A value other than 0 is used as given.
+//   - With the value 0, the ports of the previous start are reused if they are free. Otherwise any free ports are picked.
+//   - Without the flag, the ports of the previous start are reused. A new data folder gets the default ports.
+//
+// Raft ports cannot change after the first start, because the cluster's configuration contains them. The returned ports are
+// free, and stay reserved until the folder is closed.
 func choosePorts(ctx context.Context, o Options, f *folder, nodes int) (ports, error) {
 	var before ports
 	if !f.fresh {

@@ -28,7 +28,8 @@ type launcher struct {
 	spawner *spawner
 	nodes   *supervisor
 	chain   *devchain.Chain
-	// killAfter is the minimum time between the first stop signal and a second one that kills the nodes.
+	// killAfter is how long further stop signals are ignored after the first one. After that time, another signal kills the
+	// nodes.
 	killAfter time.Duration
 
 	validators []*process

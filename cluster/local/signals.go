@@ -64,7 +64,8 @@ func terminals() (list []int) {
 	return list
 }
 
-// hungUp reports whether the terminal was closed. Then SIGHUP has its usual meaning: exit.
+// hungUp reports whether the terminal was closed. It tells the two meanings of SIGHUP apart: after a real hangup the launcher
+// exits, and otherwise the signal asks it to restart stopped nodes.
 func hungUp(terminals []int) bool {
 	for _, fd := range terminals {
 		if !term.IsTerminal(fd) {

@@ -81,9 +81,11 @@ func announceOnce(ctx context.Context, n *node.Node, p *peers, self announcement
 	return node.ErrNotLeader
 }
 
-// announceAsLeader records the leader's own announcement in the replicated state. The first time, it raises the feature level
-// beforehand. The order matters because members can report ready as soon as this record exists, and a new cluster refuses
-// most commands until its level is raised.
+// announceAsLeader stores the leader's own member record, such as its API address, in the replicated state.
+//
+// If the leader has no record yet, the cluster's feature level is raised first. Members can report ready as soon as the
+// record exists. In the opposite order, a new cluster would look ready while it still refuses most commands because its level
+// is too low.
 func (p *peers) announceAsLeader(ctx context.Context, self announcement) error {
 	if p.node.View().Member(self.ID) == nil {
 		p.queryAll(ctx)

@@ -94,15 +94,16 @@ func (p *peers) raiseFeatureLevel(ctx context.Context, status node.Status) error
 	return nil
 }
 
-// comparison is the leader's progress in comparing the members' running hashes. A checkpoint command creates a mark: a log
-// index at which every member remembers its running hash.
+// comparison tracks the leader's periodic check that all members have the same state. The leader proposes checkpoint commands.
+// When a member applies one, it saves a mark: the log index and its running hash at that point. The leader then compares the
+// marks.
 type comparison struct {
 	// last is the time of the last checkpoint.
 	last time.Time
 	// waits counts how many checks in a row have found that too few members had reported their hash for the last checkpoint.
 	waits int
-	// final is the log index that follows the last confirmed checkpoint. If the log ends there, the only newer entry is the
-	// confirmation itself, so nothing is left to compare.
+	// final keeps an idle cluster from writing checkpoints forever. It is the log index just after the last confirmed
+	// checkpoint. If the log ends there, the only newer entry is the confirmation itself, so nothing is left to compare.
 	final uint64
 }
 

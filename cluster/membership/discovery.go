@@ -86,7 +86,7 @@ func (s *discovery) noLeaderReason(ctx context.Context, config node.Configuratio
 		s.noLeaderSince = time.Now()
 	}
 	if time.Since(s.noLeaderSince) < noLeaderDelay {
-		return s.report.get() // The previous reason stays in place.
+		return s.report.get() // It is too early to investigate, so keep reporting the previous reason.
 	}
 	if reason, err := s.requestJoin(ctx, config); err == nil && s.notMember {
 		return reason
@@ -178,7 +178,8 @@ func (s *discovery) joinAddresses(config node.Configuration) (list []string) {
 	return list
 }
 
-// handleAnswer acts on an answer. If decided is true, no other node needs to be asked.
+// handleAnswer acts on another node's answer to this node's join request. It returns a text that tells the operator what this
+// node is waiting for. If decided is true, no other node needs to be asked.
 func (s *discovery) handleAnswer(q joinRequest, a joinAnswer) (reason string, decided bool, err error) {
 	switch a.Verdict {
 	case verdictInvited:

@@ -49,7 +49,7 @@ type joinAnswer struct {
 	Verdict   verdict `json:"verdict"`
 	Detail    string  `json:"detail,omitempty"` // Detail explains the verdict to the operator.
 	ClusterID string  `json:"clusterId,omitempty"`
-	// Leader is the address of another node that can decide, if known.
+	// Leader is the Raft address of the leader, if the answering node knows it. The joining node should ask there instead.
 	Leader string `json:"leader,omitempty"`
 }
 

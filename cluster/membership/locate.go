@@ -71,10 +71,11 @@ func (p *peers) locate(ctx context.Context, m node.Member, listed string) {
 }
 
 // hasMoved decides whether member m has moved to address. found is the identity that the member returned at that address.
+// named is true if an operator has specified the address.
 //
-// The member must no longer answer at its old address. Otherwise copies of the data folders could form a second cluster
-// beside the original one. As an exception, one process that answers at both addresses has moved if it advertises the new
-// address and an operator has specified that address. The parameter named is true if an operator has done so.
+// The member must no longer answer at its old address. Otherwise copies of the data folders could form a second cluster beside
+// the original one. There is an exception if both addresses lead to the same process. The move is then accepted if named is
+// true and the process advertises the new address.
 func (p *peers) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (moved bool, problem string) {
 	old, err := p.identity(ctx, m.Address)
 	switch {

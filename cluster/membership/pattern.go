@@ -43,7 +43,7 @@ func PatternOf(founders []Peer) Pattern {
 		}
 	}
 	for _, p := range found {
-		// A host that begins with the node's name is preferred, because the DNS names of pods have that form.
+		// If several patterns fit, prefer the one whose host begins with the node's name, as the DNS names of pods do.
 		if p.before == base {
 			return p
 		}
@@ -54,7 +54,8 @@ func PatternOf(founders []Peer) Pattern {
 	return found[0]
 }
 
-// candidates returns one Pattern for each place where the ordinal of f occurs in the host name of f.
+// candidates returns the naming patterns that could have produced the host name of f. There is one for each occurrence of the
+// node's ordinal. For example, ks-1 at ks-1.zone1 gives ks-N.zone1 and ks-1.zoneN.
 func candidates(base string, f Peer) (list []Pattern) {
 	host, port, err := net.SplitHostPort(f.Raft)
 	if err != nil {

@@ -81,7 +81,7 @@ type peers struct {
 	unmoved sync.Map
 
 	mu sync.Mutex
-	// verdicts maps a node's name to the last verdict that was logged about it.
+	// verdicts has the last logged answer to each node's join request, by node name. A repeated answer is not logged again.
 	verdicts map[string]string
 }
 

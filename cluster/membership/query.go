@@ -51,9 +51,11 @@ func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {
 	}
 }
 
-// noteRestore records the latest restore from a backup that peer reports in its answer, id. The answer is trusted if it has
-// either the expected node ID or this cluster's ID. Requiring both would be too strict: a restore replaces the cluster ID
-// with the backup's, and a node that replaces a lost member has a new node ID.
+// noteRestore records the latest restore from a backup that another member knows of. The argument id is that member's answer
+// to a status query.
+//
+// The answer is trusted if it has either the expected node ID or this cluster's ID. Requiring both would be too strict: a
+// restore replaces the cluster ID with the backup's, and a node that replaces a lost member has a new node ID.
 func (p *peers) noteRestore(peer node.Peer, id Identity) {
 	if id.ID != peer.ID && (id.ClusterID == "" || id.ClusterID != p.node.ClusterID()) {
 		return

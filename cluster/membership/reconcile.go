@@ -152,8 +152,8 @@ func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 	}
 	n, err := t.scale.Confirmed(ctx)
 	at, _ = t.scale.Ordinal(excess.Name())
-	// Keep the member unless the uncached number of replicas confirms the scale-down. Its ordinal is read again too, because
-	// the StatefulSet's start ordinal can also change.
+	// The cached number of replicas may be stale, so remove the member only if the fresh number n confirms the scale-down. The
+	// member's ordinal was read again too, because the StatefulSet's start ordinal can also change.
 	if err != nil || at < n || n == 0 {
 		return err
 	}

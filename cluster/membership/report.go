@@ -15,9 +15,11 @@ type Report struct {
 	mu      sync.Mutex
 	checked bool
 	reason  string
-	// divergence lists the members' hashes if they differ and no hash has a majority.
+	// divergence lists the hash of each member's replicated state. It is set only if the states have diverged and no majority
+	// of the members agrees on one hash.
 	divergence string
-	// compared is the log index of the last checkpoint at which this node, as leader, found that a majority had the same hash.
+	// compared is the newest log index at which a majority of the members was found to have the same state hash. This node
+	// compares the hashes only while it is the leader.
 	compared atomic.Uint64
 }
 

@@ -76,7 +76,8 @@ type survey struct {
 	replicaCount replicaCount
 }
 
-// bootstrapDecision is the conclusion from a survey. Only the first field that is not empty applies.
+// bootstrapDecision says what a node without state does after it has probed the other nodes: join an existing cluster, wait,
+// or bootstrap. The fields are in order of priority, and the first one that is not empty decides.
 type bootstrapDecision struct {
 	// withState lists the nodes that already have state.
 	withState []Peer
@@ -93,7 +94,7 @@ func (v survey) decide() (f bootstrapDecision) {
 	}
 	known := describe(list)
 	note := func(n probeResult, problem string) {
-		// A node with state takes precedence over any reason to wait.
+		// If a node has state, a cluster already exists. Joining it takes precedence over any reason to wait.
 		if n.hasState() {
 			f.withState = append(f.withState, n.Peer)
 		}
@@ -170,7 +171,8 @@ func (s *discovery) survey(ctx context.Context) survey {
 	return v
 }
 
-// probeInterval limits how often the other nodes that match the pattern are queried, since most of them do not exist.
+// probeInterval limits how often this node probes for members that are not listed in --peers. Their addresses are guessed from
+// the naming [Pattern], so most of them do not exist.
 const probeInterval = time.Second
 
 func (s *discovery) probeOthers(ctx context.Context, w replicaCount) []probeResult {

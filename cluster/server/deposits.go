@@ -192,8 +192,8 @@ func (o *depositOptions) seedStarts() (starts []uint64) {
 // off reports whether deposits are disabled. Pods can then get only existing keys that no other pod holds.
 func (o *depositOptions) off() bool { return o.onOff == "off" }
 
-// checkUnused rejects the flags that would have no effect without deposits. --network is allowed, because it also determines
-// the minimum value of --rest-after-proof.
+// checkUnused is for nodes without an execution client. It rejects the deposit flags, because they would have no effect.
+// --network is allowed, because it also determines the minimum quarantine of released keys (--rest-after-proof).
 func (o *depositOptions) checkUnused(exits bool) (err error) {
 	used := []string{
 		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", "preset", flagDeposits,

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 )
 
-// addOverview prepares the exchange of reports with the other members.
+// addOverview configures the cluster overview, including the status reports that the members exchange for it.
 func (o *options) addOverview(c *components, d deposits.Config) {
 	c.members = c.link.Client(time.Minute).Transport
 	c.overview = overview.Config{

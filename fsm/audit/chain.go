@@ -28,7 +28,7 @@ type Chain struct {
 	head Head
 	// anchorUnknown is set while the hash of the previous record is unknown. The next record's hash cannot be verified then.
 	anchorUnknown bool
-	// waiting lists the heads that were passed to Expect and that the chain has not reached yet.
+	// waiting lists the saved record hashes from [Chain.Expect] that still have to be compared with their records.
 	waiting []Head
 }
 
@@ -44,7 +44,8 @@ func NewChain(anchor Head) *Chain {
 // record with such a number, that record must have the saved hash.
 func (c *Chain) Expect(heads ...Head) { c.waiting = append(c.waiting, heads...) }
 
-// Unseen returns the heads that were passed to [Chain.Expect] and that the chain has not reached yet.
+// Unseen returns the saved record hashes from [Chain.Expect] that are still unchecked, because verification has not reached
+// their records.
 func (c *Chain) Unseen() []Head { return slices.Clone(c.waiting) }
 
 // Next verifies one record. The error is a [BrokenError].
@@ -64,7 +65,8 @@ func (c *Chain) Next(r Record) error {
 	return c.compare()
 }
 
-// compare checks the current record's hash against any head that was passed to Expect for the same sequence number.
+// compare checks the current record's hash against the hashes that the caller saved for this record earlier, if there are any
+// (see [Chain.Expect]).
 func (c *Chain) compare() error {
 	if c.anchorUnknown {
 		return nil

@@ -20,7 +20,8 @@ type Gap struct {
 	First  uint64 `json:"first"`
 	Last   uint64 `json:"last"`
 	Reason string `json:"reason"`
-	// Anchor is the hash of record Last, if it is known.
+	// Anchor is the hash of the record with the sequence number Last, if it is known. The hash chain continues from it after
+	// the gap.
 	Anchor Hash `json:"anchor"`
 }
 

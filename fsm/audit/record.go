@@ -78,7 +78,7 @@ type Record struct {
 	Version uint32 `json:"version"`
 	// WallMs is the proposer's wall clock, in milliseconds since 1970. The order of records does not depend on it.
 	WallMs int64 `json:"wallMs"`
-	// Caller has the fields of the caller that have a value: name, role, remote and others.
+	// Caller describes who made the request, under keys such as [CallerName] and [CallerRole]. Empty values are omitted.
 	Caller    map[string]string `json:"caller"`
 	RequestID string            `json:"requestId"`
 	Action    string            `json:"action"`
@@ -89,14 +89,14 @@ type Record struct {
 	Hash Hash `json:"hash"`
 }
 
-// These are the fields of a caller that [VersionPlain] covers.
+// These keys of Record.Caller are the only ones that the hash of a [VersionPlain] record includes.
 const (
 	CallerName   = "name"
 	CallerRole   = "role"
 	CallerRemote = "remote"
 )
 
-// These further fields say how a caller authenticated, and with which credential.
+// These keys of Record.Caller say how the caller authenticated, and with which credential.
 const (
 	CallerMethod     = "method"
 	CallerCredential = "credential"
@@ -223,7 +223,7 @@ type Head struct {
 // String returns SEQ:HASH.
 func (h Head) String() string { return fmt.Sprintf("%d:%s", h.Seq, h.Hash) }
 
-// ParseHead reads what [Head.String] writes. Every head except 0 has a hash.
+// ParseHead parses the form SEQ:HASH that [Head.String] writes. HASH must be empty if SEQ is 0, and is required otherwise.
 func ParseHead(text string) (Head, error) {
 	h, err := ParseMark(text)
 	if err == nil && h.Seq == 0 != (len(h.Hash) == 0) {

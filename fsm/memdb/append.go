@@ -43,9 +43,9 @@ func (p *appendList) all() []entry {
 	return slices.Concat(append(p.full, p.list)...)
 }
 
-// Append adds a row to a table. It is faster than [Txn.Insert] for filling an empty table in the order of its IDs, because
-// the indexes are built later in one pass. That happens at the next other operation on the table. Rows that arrive out of
-// order are inserted one by one.
+// Append adds a row to a table. It is meant for bulk loading an empty table in the order of the rows' IDs. It is then faster
+// than [Txn.Insert], because it defers indexing: the indexes are built in one pass when the table is next used for anything
+// but Append. Rows that arrive out of order are inserted one by one.
 func (t *Txn) Append(tableName string, row any) error {
 	c, err := t.changeUnindexed(tableName)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 type entry struct {
 	// head is the first eight bytes of the key. Most comparisons need no more, which saves a memory access.
 	head uint64
-	// key shares the bytes that the [Indexer] returned, which never change. It is a string because a slice would make entries a
-	// fifth larger.
+	// key points to the bytes that the [Indexer] returned, without copying them. That is safe because they never change. It is
+	// a string because a slice also stores a capacity, which would make each entry a fifth larger.
 	key string
 	row any
 }

@@ -18,9 +18,10 @@ type Txn struct {
 // change collects a transaction's modifications to one table.
 type change struct {
 	table *table
-	// own says for each index whether the transaction has already copied it.
+	// own says for each index whether the transaction already has its private copy. Indexes are copied on the first write.
 	own []bool
-	// rows lists the hash buckets of the changed rows, without duplicates.
+	// rows tells Commit which row watchers to wake. Watchers are grouped into buckets by the hash of the row's ID, and rows
+	// lists each bucket with a changed row once.
 	rows []uint8
 	// pending has the appended rows that are not indexed yet. It is nil if there are none.
 	pending *pending
@@ -38,8 +39,8 @@ func (t *Txn) table(name string) (*table, int, error) {
 	return t.tables[n], n, nil
 }
 
-// index returns an index as the transaction sees it, and whether the transaction has copied
-// it.
+// index returns an index as the transaction sees it. The result own is true if that is the transaction's private, writable
+// copy.
 func (t *Txn) index(tableName, index string) (rows *tree, own bool, err error) {
 	tab, at, err := t.table(tableName)
 	if err != nil {
@@ -189,8 +190,7 @@ func (t *Txn) change(tableName string) (*change, error) {
 	return c, err
 }
 
-// changeUnindexed returns the transaction's pending changes to a table, and creates that record on first use. It leaves the
-// rows from [Txn.Append] unindexed.
+// changeUnindexed is like [Txn.change], but does not add the rows that [Txn.Append] has buffered to the indexes.
 func (t *Txn) changeUnindexed(tableName string) (*change, error) {
 	n := slices.Index(t.db.layout.names, tableName)
 	switch {

@@ -8,11 +8,13 @@ import (
 	"strings"
 )
 
-// Of returns the message for the detail of a refusal or of its audit record, such as:
+// Of turns the detail field of a refusal, or of its audit record, into a message for users. It expects a reason followed by
+// arguments, such as:
 //
 //	fence-outdated fence=3 pod=ns/a current=4
 //
-// Any other detail is returned unchanged. That includes the texts that records store below fsm.RefusalCodeLevel.
+// A detail in any other form is returned unchanged. For example, a cluster whose feature level is below fsm.RefusalCodeLevel
+// stores complete sentences.
 func Of(detail string) string {
 	reason := detail
 	earlier := ""

@@ -26,8 +26,8 @@ const (
 	hangsAfter = 10 * time.Second
 )
 
-// batchRecords is the maximum number of records in one sync. A busy cluster creates fewer records than this while one sync
-// runs.
+// batchRecords is the maximum number of audit records that are written with one fsync. It is high enough for the file to keep
+// up with a busy cluster, which creates fewer records than this during one fsync.
 const batchRecords = 4000
 
 // Config configures a [Shipper].

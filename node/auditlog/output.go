@@ -143,7 +143,8 @@ func repair(f *os.File, size int64) (*audit.Head, error) {
 			h := headOf(l)
 			last = &h
 		case bytes.IndexByte(whole[start:], 0) >= 0:
-			// A power failure leaves zeros in blocks that were not written yet.
+			// Discard a line with zero bytes as incomplete. After a power failure, disk blocks that were not written yet read
+			// as zeros.
 			whole = whole[:start]
 		default:
 			return nil, fmt.Errorf("%w: last line: %w", ErrForeignFile, err)

@@ -13,8 +13,8 @@ import (
 // Key authenticates one file. It prints as redacted.
 type Key struct{ inner *[sha256.Size]byte }
 
-// NewKey derives a file's key (HKDF-SHA256, RFC 5869) from the cluster's backup secret and
-// the ID in the file's manifest. The caller keeps the secret.
+// NewKey derives the key that authenticates one backup file (HKDF-SHA256, RFC 5869). secret is the cluster's backup secret,
+// and fileID is the ID in the file's manifest. NewKey neither retains nor clears secret.
 func NewKey(secret []byte, clusterID, fileID string) (Key, error) {
 	b, err := hkdf.Key(sha256.New, secret, []byte(clusterID), "keysteward backup file 1 "+fileID, sha256.Size)
 	if err != nil {
@@ -39,7 +39,8 @@ func (k Key) LogValue() slog.Value { return slog.StringValue(k.String()) }
 // MarshalJSON redacts the key.
 func (Key) MarshalJSON() ([]byte, error) { return []byte(`"[redacted]"`), nil }
 
-// chain computes each tag from the previous one.
+// chain computes the authentication tags (MACs) for the parts of a backup file. Each tag also covers the previous tag, which
+// fixes the order of the parts.
 type chain struct {
 	mac  hash.Hash
 	last [sha256.Size]byte
@@ -47,8 +48,8 @@ type chain struct {
 
 func newChain(key Key) *chain { return &chain{mac: hmac.New(sha256.New, key.inner[:])} }
 
-// next returns the authentication tag for the next part of the file. The tag also covers the argument before, which holds the
-// file's first line for the first part and is empty for all others.
+// next returns the authentication tag for the next part of the file. For the first part, pass the file's first line as before,
+// so that the line is authenticated too. For all other parts, before is empty.
 func (c *chain) next(before string, head uint32, part []byte) []byte {
 	c.mac.Reset()
 	_, _ = c.mac.Write(c.last[:])

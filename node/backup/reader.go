@@ -93,8 +93,9 @@ func checkFirst(line string) error {
 	}
 }
 
-// NewReader returns a reader for the stream that follows the header from [ReadHeader]. The error wraps [ErrDamaged] if the
-// key does not authenticate the manifest. With a nil key, the reader checks everything except the tags.
+// NewReader returns a reader for the content of a backup. The caller must already have read h from in with [ReadHeader]. The
+// error wraps [ErrDamaged] if the key does not authenticate the manifest. With a nil key, the reader skips the HMAC tags but
+// makes all other checks, so it detects accidental damage but not tampering.
 func NewReader(in io.Reader, h *Header, key *Key) (*Reader, error) {
 	r := &Reader{in: in, sum: sha256.New(), manifestSum: sha256.Sum256(h.raw)}
 	if key == nil {

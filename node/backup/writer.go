@@ -15,12 +15,12 @@ const (
 	// first is the first line of a file of this format.
 	first = magic + "1\n"
 
-	// maxChunk is the maximum number of bytes of the stream between two tags.
+	// maxChunk is the maximum size of a chunk in bytes. The snapshot is written in chunks, each followed by an HMAC tag.
 	maxChunk = 256 << 10
 	// maxManifest is the maximum size of the manifest in bytes. The keyring takes up most of a manifest.
 	maxManifest = 1 << 20
 	maxTrailer  = 1 << 10
-	// lastPart is the bit in a length field that marks the part as the trailer.
+	// lastPart is a flag in the length prefix that each part of the file has. It is set for the final part, the trailer.
 	lastPart = 1 << 31
 	tagBytes = sha256.Size
 )

@@ -58,8 +58,8 @@ func (t *task) applyAll(ctx context.Context, c *connection, list []policyObject,
 	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may still reach the cluster
 	// later. The drift check corrects whatever such a request changes.
 	defer t.worker.checkDriftSoon()
-	// A cloud that is instantiated for the first time has no access to withdraw. If a deleted cloud of the same name left
-	// objects behind, the drift check finds them.
+	// Skip the search for obsolete roles and bindings when a cloud is instantiated for the first time, because it has none
+	// yet. A deleted cloud of the same name may have left objects behind, but the drift check finds those.
 	if len(cloud.GetActions()) <= 1 {
 		return t.grant(ctx, c, list, cloud)
 	}

@@ -64,7 +64,7 @@ func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificat
 	return nil
 }
 
-// csrTask holds the state of a certificate task while it processes one recorded CSR.
+// csrTask holds the state of a task while it gets one CSR signed. The CSR's name is already in the replicated state.
 type csrTask struct {
 	*task
 	c       *connection // c is nil if the cluster is reached through rsync.
@@ -75,7 +75,7 @@ type csrTask struct {
 	// priorityTimer fires when other work in the cluster should stop waiting for this CSR.
 	priorityTimer    *time.Timer
 	approvalRecorded bool
-	silent           bool // silent is set once the signer is reported as silent.
+	silent           bool // silent is set once the task has reported that Kubernetes' certificate signer does not respond.
 }
 
 // obtain submits a CSR whose name is already in the replicated state. It then waits until the certificate is issued, or
@@ -223,8 +223,8 @@ func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigni
 			pause = approvedAfter - time.Since(began)
 		case !r.silent:
 			pause = r.worker.cfg.SilentAfter - time.Since(began)
-		// Only a user's first certificate can time out. A renewal keeps waiting, because a failed request stays failed until
-		// an operator intervenes.
+		// Give up after FailAfter only if the user has no certificate yet. A renewal waits without a limit: once marked as
+		// failed, it would not be retried until an operator intervenes.
 		case r.row.GetPem() == "":
 			pause = r.worker.cfg.FailAfter - time.Since(began)
 			if pause <= 0 {
@@ -257,7 +257,8 @@ func (r *csrTask) conclude(ctx context.Context, got *certificates.CertificateSig
 		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, reason{CodeFailed, why})
 	case certificate.StateForeign:
 		return true, r.fail(ctx, reason{CodeForeignRequest, why})
-	case certificate.StatePending, certificate.StateApproved: // The watch may lag behind the last read.
+	case certificate.StatePending, certificate.StateApproved:
+		// Keep waiting. An approved CSR can still appear as pending, because the watch may lag behind the last read.
 	}
 	return false, nil
 }

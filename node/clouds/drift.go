@@ -85,9 +85,9 @@ type driftCheck struct {
 	worker         *worker
 	c              *connection
 	before         *fsm.View // before is the state before the cluster was read.
-	upTo           uint64    // upTo is the highest generation that the state has assigned.
+	upTo           uint64    // upTo is the highest generation number given to any cloud so far.
 	policyObjects  map[objectID]policyObject
-	rows           map[objectID]*fsmpb.Certificate // rows maps each planned object to its cloud's record.
+	rows           map[objectID]*fsmpb.Certificate // rows maps each desired object to its cloud's progress record.
 	requests       map[string]bool                 // requests has the names of the CSRs that are still awaited.
 	live           map[string]bool                 // live has the generationID of each generation that is in use.
 	usedNamespaces map[string]bool                 // usedNamespaces are in use or being removed by a task.
@@ -162,7 +162,8 @@ func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inv
 		cloud := cloudOf(view, row)
 		n := have[cloud.GetNamespace()]
 		labeled := n != nil && len(differing(cloud.GetLabels(), n.Labels)) == 0
-		// Another cloud in the same namespace may set the same label to another value.
+		// A differing label is not always drift: another cloud in the same namespace may set the label to another value. So
+		// compare again with the merged labels of all clouds in the namespace.
 		if n != nil && !labeled {
 			merged, _ := s.worker.namespaceLabels(view, cloud.GetNamespace())
 			labeled = len(differing(merged, n.Labels)) == 0

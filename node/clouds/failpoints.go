@@ -5,7 +5,7 @@ import "github.com/keysteward/keysteward/node/failpoint"
 // Fault tests kill, pause or disconnect the leader at these points, each of which lies between two steps. The points have no
 // effect in release builds.
 const (
-	// PointKeyMade is reached when a key was generated, and InstallCloudKey is not proposed yet.
+	// PointKeyMade is reached after a cloud's private key was generated, and before InstallCloudKey is proposed to store it.
 	PointKeyMade failpoint.Name = "cloud-key-made"
 	// PointRequestRecorded is reached when the name of a CSR is recorded, and the CSR is not created yet.
 	PointRequestRecorded failpoint.Name = "request-recorded"
@@ -13,13 +13,16 @@ const (
 	PointRequestCreated failpoint.Name = "request-created"
 	// PointRequestApproved is reached when the CSR is approved, and this is not recorded yet.
 	PointRequestApproved failpoint.Name = "request-approved"
-	// PointCertificateSeen is reached when the certificate was checked, and KIND_ISSUED is not proposed yet.
+	// PointCertificateSeen is reached after the issued certificate was checked, and before it is proposed to Raft
+	// (KIND_ISSUED).
 	PointCertificateSeen failpoint.Name = "certificate-seen"
-	// PointCertificateStored is reached when KIND_ISSUED was applied.
+	// PointCertificateStored is reached after the certificate was stored in the replicated state (KIND_ISSUED).
 	PointCertificateStored failpoint.Name = "certificate-stored"
-	// PointObjectsApplied is reached when the objects are applied, and KIND_APPLIED is not proposed yet.
+	// PointObjectsApplied is reached after the cloud's objects were applied in Kubernetes, and before that result is proposed
+	// to Raft (KIND_APPLIED).
 	PointObjectsApplied failpoint.Name = "objects-applied"
-	// PointCloudRemoved is reached when everything is deleted, and KIND_REMOVED is not proposed yet.
+	// PointCloudRemoved is reached after the cloud's objects were deleted from Kubernetes, and before that result is proposed
+	// to Raft (KIND_REMOVED).
 	PointCloudRemoved failpoint.Name = "cloud-removed"
 )
 

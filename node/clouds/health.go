@@ -18,15 +18,16 @@ import (
 
 const (
 	healthEvery = 5 * time.Second
-	// loginsEvery is how often the stored certificates are tested by a login while the connection to the cluster stays
-	// healthy.
+	// loginsEvery is how often the worker logs in with the users' certificates, to check that Kubernetes still accepts them.
+	// The interval applies while the connection to the Kubernetes cluster stays healthy.
 	loginsEvery = time.Minute
 )
 
 // reportHealth probes the cluster and records its health when that changes. The watch of CSRs cannot replace the probe,
 // because a watch stays open after its credentials were revoked.
 func (w directRoute) reportHealth(ctx context.Context) {
-	// tested is the connection on which the logins were last tested. It is reset when a probe fails.
+	// tested is the connection on which checkLogins last tested the users' certificates. A failed probe resets it, so that
+	// they are tested again after an outage.
 	var tested *connection
 	var testedAt time.Time
 	for ctx.Err() == nil {

@@ -44,9 +44,9 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 	return r.issued(ctx, got, leaf)
 }
 
-// needsLogin reports whether a new certificate must be tested by logging in to the API server. checked is the result of
-// certificate.Check. That check is not always conclusive: the registered CA signs the server's certificate, and the cluster
-// may use a different CA for client certificates.
+// needsLogin reports whether a new client certificate must be tested by logging in to the API server. The argument checked is
+// the result of certificate.Check, which verifies the certificate offline against authority. That result can be inconclusive:
+// authority is the CA of the API server's own certificate, and Kubernetes may use a different CA for clients.
 func (r *csrTask) needsLogin(checked error, authority []byte) bool {
 	return errors.Is(checked, certificate.ErrOtherAuthority) || checked == nil && (len(authority) == 0 || r.row.GetRejectedSerial() != "")
 }

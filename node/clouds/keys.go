@@ -21,7 +21,8 @@ const (
 	slowKeys  = 1
 )
 
-// keyGenerator generates the keys of clouds, independently of their clusters.
+// keyGenerator generates the private keys for the user certificates of logical clouds. It needs no connection to the clouds'
+// Kubernetes clusters.
 type keyGenerator struct {
 	controller *Controller
 	session    Session
@@ -124,7 +125,7 @@ func (k *keyGenerator) generate(ctx context.Context, cloud *fsmpb.LogicalCloud) 
 	if algorithm != certificate.RSA4096 {
 		defer release()
 	} else {
-		release() // The next RSA key may be generated while this one is proposed.
+		release() // Release the semaphore early, so that the next RSA key can be generated while Raft commits this one.
 	}
 	defer key.Zero()
 	return k.install(ctx, cloud, key)
@@ -190,7 +191,8 @@ func sealKey(ring *seal.Keyring, command *fsmpb.InstallCloudKey, plain []byte) (
 	return err
 }
 
-// nextRequest prepares the next attempt ("round") to get the row's certificate. It gives the CSR an unpredictable name.
+// nextRequest prepares the next attempt ("round") to get a certificate for the progress record row. It gives the new CSR an
+// unpredictable name.
 func nextRequest(view *fsm.View, row *fsmpb.Certificate) *fsmpb.CertificateRequest {
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // crypto/rand.Read never fails.

@@ -18,9 +18,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/monitor"
 )
 
-// These field managers own the namespace labels that were set by EMCO. They keep co-owning those labels with Keysteward's
-// own field manager, so that terminating a cloud does not remove the labels. The labels may enforce the namespace's pod
-// security.
+// These are the server-side apply field managers of the namespace labels that EMCO had set. Keysteward leaves them as
+// co-owners when it applies the same labels, so Kubernetes keeps the labels when a cloud is terminated. That matters because
+// the labels may enforce the namespace's pod security.
 const (
 	managerRsync    = "rsync"
 	managerImported = certificate.FieldManager + "-imported"
@@ -68,9 +68,12 @@ func ownersOfLabels(n *core.Namespace) map[string]labelOwners {
 	return all
 }
 
-// takeOverLabels changes or removes namespace labels that were set by EMCO, so that they match what the clouds in the
-// namespace want. If an unwanted label cannot be removed, takeOverLabels adds it to the argument labels. Keysteward then
-// remains one of the label's field managers, which lets [worker.labelRemarks] find the label later.
+// takeOverLabels changes or removes the namespace labels that EMCO had set, so that they match the desired labels in the map
+// "labels".
+//
+// It can also add to that map: an unwanted label that cannot be removed is added with its current value. When the caller
+// applies the map, Keysteward stays one of the label's field managers. That lets [worker.labelRemarks] find the label and
+// report it to the operator.
 func (w *worker) takeOverLabels(ctx context.Context, c *connection, view *fsm.View, n *core.Namespace, labels map[string]string) error {
 	changes := make(map[string]any)
 	for name, owners := range ownersOfLabels(n) {
@@ -100,8 +103,9 @@ func (w *worker) takeOverLabels(ctx context.Context, c *connection, view *fsm.Vi
 	return nil
 }
 
-// isBeingLeft reports whether any cloud is being removed from the namespace. Such a cloud no longer wants its labels, but no
-// operator has asked to remove them. So the labels that were set by EMCO must stay.
+// isBeingLeft reports whether any logical cloud is being removed from the namespace. The caller must then keep the labels
+// that EMCO had set. They can be missing from the desired labels merely because their cloud is going away, and not because an
+// operator asked to remove them.
 func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) {
 		is = is || wantsRemoval(row) && view.Cloud(row.GetProject(), row.GetCloud()).GetNamespace() == namespace

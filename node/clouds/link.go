@@ -14,7 +14,7 @@ import (
 type link struct {
 	conn         *connection // conn is nil until the first connection is made.
 	sealed       []byte      // sealed is the encrypted kubeconfig of the latest attempt to connect.
-	tried        []byte      // tried is the encrypted kubeconfig whose outcome is in ready and unreachable.
+	tried        []byte      // tried is the encrypted kubeconfig that the fields "ready" and "unreachable" refer to.
 	unreachable  reason      // unreachable says why the cluster is unreachable. It is zero otherwise.
 	watchProblem reason      // watchProblem says why our CSRs cannot be watched.
 	ready        bool
@@ -200,8 +200,9 @@ func (w *worker) connected(ctx context.Context) (*connection, error) {
 	}
 }
 
-// connection implements route. After the kubeconfig was replaced, it returns neither the old connection nor the reason why
-// the old kubeconfig failed.
+// connection implements route. It returns the connection to the Kubernetes cluster, or the reason why the cluster is
+// unreachable. Both are zero until the currently registered kubeconfig has been tried, so callers never get a result for a
+// replaced kubeconfig.
 func (w directRoute) connection() (*connection, reason) {
 	sealed := w.registered().GetSealed()
 	w.mu.Lock()

@@ -14,8 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// policyObjects returns the objects of a cloud's plan: quotas first and bindings last, so that
-// limits apply before access is granted. withTokens are the users who need a service account.
+// policyObjects returns the Kubernetes objects that implement a logical cloud's limits and permissions. Quotas come first and
+// role bindings last, so that limits apply before access is granted. withTokens names the users who authenticate with tokens,
+// and therefore need a service account.
 func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens ...string) ([]policyObject, error) {
 	list, err := limitObjects(who, cloud)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 const (
 	// CodeUnreachable means that the API server returns no usable response.
 	CodeUnreachable = "cluster-unreachable"
-	// CodeAuthority means that the API server did not prove that it is the registered one.
+	// CodeAuthority means that TLS to the API server failed, for example because the registered CA did not sign its certificate.
 	CodeAuthority = "cluster-authority"
 	// CodeUnauthorized means that the API server rejects the registered credentials (401).
 	CodeUnauthorized = "cluster-unauthorized"
@@ -47,7 +47,8 @@ const (
 	CodeNamespaceTerminating = "namespace-terminating"
 	// CodeNamespaceMissing means that a permission requires a namespace that does not exist.
 	CodeNamespaceMissing = "namespace-missing"
-	// CodeLabelTaken means that another party manages a label of a namespace that we did not create.
+	// CodeLabelTaken means that the cloud cannot set its labels on an existing namespace. Either another party manages one of
+	// those labels, or another Keysteward cluster uses the namespace.
 	CodeLabelTaken = "label-taken"
 	// CodeApplyFailed means that Kubernetes rejects an object.
 	CodeApplyFailed = "apply-failed"

@@ -55,8 +55,9 @@ func (w *worker) removed(view *fsm.View, row *fsmpb.Certificate, kept string) *f
 	return o
 }
 
-// hasOtherReference reports whether the row's cloud still uses this cluster through another cluster reference. This happens,
-// for example, when a reference is renamed.
+// hasOtherReference reports whether a logical cloud still uses this Kubernetes cluster although one of its references to the
+// cluster (row) is being removed. For example, renaming a reference removes the old one and adds a new one to the same
+// cluster.
 func (w *worker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool {
 	matching := w.matchingClusters(view)
 	for other := range view.Certificates(row.GetProject(), row.GetCloud()) {

@@ -9,10 +9,11 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// rowKey identifies a row, which is an fsmpb.Certificate record in the replicated state (see the package documentation).
+// rowKey identifies a row: an fsmpb.Certificate record that tracks a logical cloud's progress in one Kubernetes cluster.
+// Besides its main row there, a cloud can have rows that track only one user's credential (see the package documentation).
 type rowKey struct {
 	project, cloud, reference string
-	user                      uint64 // user is the user's generation if the row tracks a single user. It is 0 for the main row.
+	user                      uint64 // user is 0 for the main row. In a user's row, it is the generation of the user's key.
 }
 
 func keyOf(row *fsmpb.Certificate) rowKey {
@@ -23,15 +24,16 @@ func keyOf(row *fsmpb.Certificate) rowKey {
 	return key
 }
 
-// cloudOf returns the cloud that a certificate record (row) belongs to. A cloud can have several users. The result has the
-// user name, generation and key of this row's user.
+// cloudOf returns the logical cloud that a certificate record (row) belongs to. A cloud can have several users, so the User,
+// Generation and Key fields of the result are set to those of the certificate's user.
 func cloudOf(view *fsm.View, row *fsmpb.Certificate) *fsmpb.LogicalCloud {
 	return view.CloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
 }
 
 func (k rowKey) String() string { return k.project + "/" + k.cloud + "/" + k.reference }
 
-// owner returns the identity from which the names and labels of a row's objects are derived.
+// owner identifies the logical cloud and cluster reference that row tracks. The Kubernetes objects that are created for them
+// get their names and labels from this identity.
 func owner(view *fsm.View, row *fsmpb.Certificate) certificate.Owner {
 	return certificate.Owner{
 		ClusterID: view.Meta().GetClusterId(), Project: row.GetProject(), Cloud: row.GetCloud(),
@@ -48,7 +50,8 @@ func newObservation(row *fsmpb.Certificate, kind fsmpb.CertificateObservation_Ki
 	}
 }
 
-// wantsCertificate reports whether a row's certificate needs work now. No work is possible until the cloud has its key.
+// wantsCertificate reports whether a user's certificate must be requested, waited for or renewed now. It returns false until
+// the user's key pair has been generated.
 func wantsCertificate(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now time.Time) bool {
 	if row.GetRemoving() || cloud.GetKey() == nil || cloud.GetGeneration() != row.GetGeneration() || !fsm.IsUp(cloud) {
 		return false
@@ -70,7 +73,8 @@ func isRefused(row *fsmpb.Certificate) bool {
 		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 }
 
-// wantsObjects reports whether the cloud's latest plan still has to be applied to the row's cluster.
+// wantsObjects reports whether the latest revision of a logical cloud's objects, such as quotas and roles, still has to be
+// applied to the Kubernetes cluster that row tracks.
 func wantsObjects(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) bool {
 	return !row.GetRemoving() && row.GetApplied() < row.GetWanted() && cloud.GetGeneration() == row.GetGeneration() && fsm.IsUp(cloud)
 }

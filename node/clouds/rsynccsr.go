@@ -43,7 +43,8 @@ func (p *rsyncPass) certify(ctx context.Context, t *task) {
 func (p *rsyncPass) obtain(ctx context.Context, t *task, row *fsmpb.Certificate, c *rsync.Context) error {
 	cloud := cloudOf(p.view, row)
 	r := &csrTask{task: t, row: row, cloud: cloud, wanted: wantedRequest(p.view, row, cloud)}
-	r.wanted.UID = types.UID("appcontext-" + c.ID) // EMCO's monitor may not report the real UID.
+	// Identify the CSR by a UID made from its AppContext's ID, because EMCO's monitor may not report the real UID.
+	r.wanted.UID = types.UID("appcontext-" + c.ID)
 	if err := c.AddRequest(r.wanted); err != nil {
 		return r.fail(ctx, reason{CodeForeignRequest, err.Error()})
 	}

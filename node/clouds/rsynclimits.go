@@ -10,8 +10,8 @@ import (
 
 func isLimit(r *rsync.Record) bool { return r.Has(kindResourceQuota) || r.Has(kindLimitRange) }
 
-// installLimit installs a quota or the LimitRange with the defaults. It creates a new object, unless replaceBlocked has
-// chosen an old object to patch instead.
+// installLimit installs one of a cloud's ResourceQuotas, or the LimitRange that sets its default resources. It creates a new
+// object, unless replaceBlocked has chosen an old object to patch instead.
 func (p *rsyncPass) installLimit(ctx context.Context, c *rsync.Context, namespace stage) stage {
 	name := cloudName{c.Project, c.Cloud}
 	old, inPlace := p.replaced[c.ID]
@@ -50,9 +50,9 @@ func (p *rsyncPass) replaceBlocked(ctx context.Context) {
 	}
 }
 
-// isReplaceable reports whether the old AppContext r may be patched to hold the quota or limit range in c. r must be obsolete
-// and belong to the same cloud. It may be an earlier revision of the same limit. It may also hold a different limit, unless a
-// new revision of that limit is still waiting to be applied.
+// isReplaceable reports whether the old AppContext r may be overwritten with the new quota or limit range in c. It requires
+// that r is obsolete and belongs to the same cloud. If r is an earlier revision of c, that is enough. If r holds a different
+// limit, r must stay in force for as long as its own successor waits to be applied.
 func (p *rsyncPass) isReplaceable(r *rsync.Record, c *rsync.Context) bool {
 	return !p.wanted[r.ID] && r.Project == c.Project && r.Cloud == c.Cloud && r.Generation <= c.Generation &&
 		(r.Slot == c.Slot || !p.limiting[r.Slot])

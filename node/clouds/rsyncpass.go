@@ -10,11 +10,12 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/rsync"
 )
 
-// rsyncPass is one iteration of the loop that applies clouds through EMCO's rsync. It takes one view of the replicated
-// state, and moves each AppContext of the cluster one step closer to that view.
+// rsyncPass is one iteration of the loop that reconciles logical clouds through rsync, EMCO's deployment service. rsync works
+// on AppContexts ("contexts"): sets of Kubernetes objects that are passed to it through etcd. An iteration takes one view of
+// the replicated state, and moves each AppContext of the Kubernetes cluster one step closer to that view.
 //
-// An AppContext ("context") is a set of objects in etcd that rsync applies. A slot is the name of a planned object. The slot
-// stays the same when the plan changes, but each revision of the plan gets a new context for it.
+// Each revision of a cloud's plan gets new AppContexts. Record.Slot links the old and the new AppContext of the same planned
+// object, such as a quota: it is the object's name, which stays the same across revisions.
 type rsyncPass struct {
 	worker  rsyncRoute
 	cluster *rsync.Cluster
@@ -22,15 +23,16 @@ type rsyncPass struct {
 
 	// wanted has the IDs of the AppContexts that should exist according to the replicated state.
 	wanted map[string]bool
-	// replacing marks, by Record.Slot, the permissions whose new AppContext is still pending: it has neither been applied
-	// nor failed.
+	// replacing marks the permissions whose new AppContext rsync is still working on. Their old AppContext is kept until the
+	// new one is applied or fails. The key is Record.Slot.
 	replacing map[string]bool
-	// unlimited marks the clouds whose namespace, or one of whose limits, is not applied yet.
+	// unlimited marks the clouds that still wait for their namespace, a quota or a limit range to be applied. Their old
+	// quotas and limit ranges must not be removed yet.
 	unlimited map[cloudName]bool
 	// limiting marks, by Record.Slot, the quotas and limit ranges that are not applied yet.
 	limiting map[string]bool
-	// replaced has the old AppContexts that are patched because a new limit could not be created. The key is the ID of the
-	// new limit's AppContext.
+	// replaced tracks the new quotas and limit ranges that could not be created, and are patched into an old object instead.
+	// It maps the ID of the new AppContext to the old AppContext that is patched.
 	replaced map[string]rsync.Record
 	// blocked has the AppContexts of the quotas and limit ranges that rsync failed to create.
 	blocked []*rsync.Context
@@ -157,7 +159,9 @@ func (p *rsyncPass) removeObsolete(ctx context.Context) {
 		switch {
 		case p.err != nil, p.wanted[r.ID], p.replacing[r.Slot], isLimit(&r) && p.unlimited[name]:
 		case r.Created: // A namespace that we created stays, and may be used again.
-		case r.Generation > p.view.Meta().GetGeneration(): // An older backup was restored, and the context may be in use.
+		// A generation ahead of the state's counter means that an older backup was restored. The AppContext may be in use, so
+		// keep it.
+		case r.Generation > p.view.Meta().GetGeneration():
 		case r.Has(rsync.KindRequest):
 			p.requests[name] = p.requests[name].and(p.note(p.cluster.Remove(ctx, r.ID)))
 		default:
@@ -166,7 +170,7 @@ func (p *rsyncPass) removeObsolete(ctx context.Context) {
 	}
 }
 
-// report records applied plans and finished removals.
+// report records in the replicated state which clouds rsync has finished applying or removing.
 func (p *rsyncPass) report(ctx context.Context, tasks []*task) error {
 	var seen []*fsmpb.CertificateObservation
 	for _, t := range tasks {

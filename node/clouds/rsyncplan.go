@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// managedThroughRsync is the value of the managed-by label on objects that rsync applies. It differs from the usual
-	// value because the same Kubernetes cluster may also be registered for direct access. The drift check of that
-	// registration would otherwise delete these objects.
+	// managedThroughRsync is the value of the managed-by label on objects that EMCO's rsync applies for us. One Kubernetes
+	// cluster can be registered twice: through rsync and for direct access. If both used the same label value, the drift
+	// check for direct access would take rsync's objects for its own leftovers and delete them.
 	managedThroughRsync = certificate.ManagedBy + "-rsync"
 	kindResourceQuota   = "ResourceQuota"
 	kindLimitRange      = "LimitRange"
@@ -29,9 +29,11 @@ func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...a
 	}}
 }
 
-// installNamespace advances the installation of a namespace by one step. The argument rows has the records of the clouds that
-// share the namespace. The namespace's AppContext always keeps the same ID, because its record remembers whether we created
-// the namespace.
+// installNamespace takes the next step toward creating a namespace through EMCO's rsync. The argument rows has the records of
+// the logical clouds that share the namespace.
+//
+// The namespace's AppContext (the bundle of objects that rsync applies) keeps its ID across revisions. Whether we created the
+// namespace is stored under that ID, and a new ID would lose this fact.
 func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result stage) {
 	labels := make(map[string]string)
 	revision := uint64(0)

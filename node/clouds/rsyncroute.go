@@ -23,7 +23,8 @@ func rsyncOf(view *fsm.View, key clusterKey) *fsmpb.Rsync {
 	return view.ClusterProvider(key.provider).GetRsync()
 }
 
-// run serves all tasks in one loop. They need no goroutines, because rsync does the work concurrently.
+// run processes all tasks for a Kubernetes cluster that is reached through EMCO's rsync service, and reconnects after errors.
+// The tasks share one loop instead of having a goroutine each, because rsync itself does the work concurrently.
 func (w rsyncRoute) run(ctx context.Context) {
 	var owned sync.WaitGroup
 	defer owned.Wait()
@@ -124,8 +125,8 @@ func (w rsyncRoute) noteRsync(ctx context.Context, why reason) {
 	w.recordHealth(ctx, rsyncVersion, why)
 }
 
-// passiveTasks creates the missing tasks, drops the unnecessary ones and returns all that remain. Unlike
-// directRoute.assign, it starts no goroutines.
+// passiveTasks updates w.tasks to match the work that the replicated state requires in this Kubernetes cluster, and returns
+// the tasks. Unlike directRoute.assign, it starts no goroutine for a new task.
 func (w rsyncRoute) passiveTasks(view *fsm.View) []*task {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -25,17 +25,19 @@ type taskKey struct {
 	generation uint64
 }
 
-// task issues a certificate, applies objects or removes objects, for one generation of a cloud in one cluster. It retries
-// until it is done.
+// task does one job for a logical cloud in one Kubernetes cluster: it gets a certificate issued, applies objects or removes
+// objects. It retries until it is done. A task belongs to one generation of the cloud. Instantiating the cloud or rotating its
+// key begins a new generation.
 type task struct {
 	worker            *worker
 	key               taskKey
 	cancel            context.CancelFunc
 	began             time.Time
-	onlyNamespaceLeft bool            // onlyNamespaceLeft is set once a removal has deleted all other objects.
-	planChanged       chan struct{}   // planChanged cuts a backoff short, because the new plan may withdraw access.
-	namespace         *core.Namespace // namespace is the cloud's namespace as it was last applied.
-	request           rsyncRequest
+	onlyNamespaceLeft bool // onlyNamespaceLeft is set once a removal has deleted all other objects.
+	// planChanged ends a backoff when the desired objects change, so access is revoked promptly.
+	planChanged chan struct{}
+	namespace   *core.Namespace // namespace is the cloud's namespace as it was last applied.
+	request     rsyncRequest
 
 	// The worker's mutex guards the following fields.
 	reason    reason             // reason says why the task waits.
@@ -88,8 +90,8 @@ func (t *task) run(ctx context.Context) {
 
 func (t *task) pauseAfter(failures int) time.Duration {
 	pause := t.worker.cfg.pauseAfter(failures)
-	// Drift checks repair a cloud's objects only after its plan was fully applied. Until then, this task does the repairs,
-	// so it must retry at least as often as drift checks run.
+	// Retry at least as often as the periodic drift check runs. That check skips a logical cloud until all its objects have
+	// been applied. Until then, only this task's retries repair objects that another party has changed.
 	if t.key.kind == taskObjects {
 		return min(pause, t.worker.cfg.DriftCheckEvery)
 	}
@@ -110,8 +112,9 @@ func (t *task) pause(ctx context.Context, d time.Duration, wake <-chan struct{})
 	return false
 }
 
-// planChangedLocked tells a task which revision of the plan is now wanted. If the revision is new to the task, its backoff
-// ends, and any attempt to apply the previous revision is interrupted.
+// planChangedLocked tells a task the latest revision of its cloud's plan, which lists the objects that should exist in
+// Kubernetes. If the revision is new to the task, the task's backoff ends, and any attempt to apply the previous revision is
+// interrupted.
 func (t *task) planChangedLocked(wanted uint64) {
 	if wanted <= t.wanted {
 		return
@@ -149,8 +152,8 @@ func (t *task) recordResult(ctx context.Context, o *fsmpb.CertificateObservation
 	return t.worker.observer.observe(ctx, o)
 }
 
-// current reads the task's row and cloud from the latest state. ok is false if either was deleted, or if the row now belongs
-// to another generation.
+// current reads the task's logical cloud and its progress record (row) from the latest state. ok is false if the task is
+// obsolete: the cloud or the record was deleted, or the record has another generation, as after a key rotation.
 func (t *task) current() (view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, ok bool) {
 	view, row, cloud = t.worker.row(t.key.rowKey)
 	return view, row, cloud, row != nil && cloud != nil && row.GetGeneration() == t.key.generation

@@ -38,8 +38,9 @@ func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string,
 	return token, nil
 }
 
-// tokenUsers returns the users of a cloud who log in to the row's cluster with tokens instead of certificates. row must be a
-// main row (see the package documentation).
+// tokenUsers returns the users of a logical cloud who log in to one Kubernetes cluster with tokens instead of certificates.
+// row selects the cluster. It must be the record that tracks the cloud's objects there (the main row), and not the record of
+// an additional user.
 func tokenUsers(view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) []string {
 	var names []string
 	for _, u := range fsm.PlannedSettings(cloud).GetUsers() {

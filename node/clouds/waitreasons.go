@@ -11,8 +11,8 @@ import (
 
 const (
 	reportEvery = 500 * time.Millisecond // This is the time between two checks for changed reasons.
-	reportPause = 3 * time.Second        // This is the minimum time between two updates of a row's wait reason.
-	reportAfter = 300 * time.Millisecond // A task must have run this long before a row's reason is cleared.
+	reportPause = 3 * time.Second        // A cloud's wait reason in one cluster is updated at most this often.
+	reportAfter = 300 * time.Millisecond // A new task gets this long to fail before the old wait reason is cleared.
 )
 
 // reportReasons keeps the replicated state informed of why clouds cannot make progress in this cluster. It writes only the
@@ -27,7 +27,8 @@ func (w *worker) reportReasons(ctx context.Context) {
 	}
 }
 
-// unreportedReasons returns an observation for each row whose wait reason differs from the one in the replicated state.
+// unreportedReasons works out why each logical cloud is currently waiting in this Kubernetes cluster. It returns an update
+// (an observation) wherever the replicated state shows a different reason.
 func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 	view := w.session.View()
 	now := time.Now()
@@ -50,7 +51,7 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 			return
 		}
 		if isRefused(row) {
-			return // The reason of a denied or failed row stays until the cloud is updated.
+			return // Keep showing why the CSR was denied or failed, until the cloud is updated.
 		}
 		cloud := cloudOf(view, row)
 		kind, why, settled := w.waitReasonLocked(row, cloud, now)
@@ -75,9 +76,11 @@ func (w *worker) unreportedReasons() []*fsmpb.CertificateObservation {
 	return w.appendOutdatedLocked(list, view, done)
 }
 
-// appendOutdatedLocked finds the rows that still show a wait reason although they no longer wait. For each, it appends an
-// observation to list that clears the reason. Such stale reasons exist because a reason can reach the Raft log after the
-// task's result. The argument seen contains every row that may still be waiting, unless list is already full.
+// appendOutdatedLocked appends updates to list that clear stale wait reasons from certificate records. A task's wait reason
+// and its result are proposed independently. If the reason reaches the Raft log last, finished work appears to be waiting.
+//
+// The records in seen may really be waiting, and are skipped. seen can be incomplete if list is full, but then nothing is
+// appended.
 func (w *worker) appendOutdatedLocked(
 	list []*fsmpb.CertificateObservation, view *fsm.View, seen map[rowKey]bool,
 ) []*fsmpb.CertificateObservation {
@@ -95,8 +98,9 @@ func (w *worker) appendOutdatedLocked(
 	return list
 }
 
-// otherClusterRowsLocked calls add for each row on which the reason CodeOtherCluster must be set or cleared. Unlike other
-// reasons, this one is also reported for rows that have no work left.
+// otherClusterRowsLocked handles a registered address that now leads to a different Kubernetes cluster (CodeOtherCluster). It
+// calls add for each certificate record on which this wait reason must be set or cleared. Unlike other reasons, it is
+// reported even for logical clouds that have no work pending.
 func (w *worker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certificate)) {
 	if !w.otherClusterSeen {
 		return
@@ -111,8 +115,9 @@ func (w *worker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certific
 	}
 }
 
-// waitReasonLocked returns why a row cannot make progress. settled is false if it is too early to report the result, because
-// the row's tasks have only just begun.
+// waitReasonLocked returns why a logical cloud cannot make progress in this Kubernetes cluster. settled is false if the
+// cloud's tasks have no problem so far, but have only just begun and may still fail. The caller must not report such a
+// result.
 func (w *worker) waitReasonLocked(
 	row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now time.Time,
 ) (kind fsmpb.CertificateObservation_Kind, why reason, settled bool) {
@@ -130,8 +135,8 @@ func (w *worker) waitReasonLocked(
 	return kind, why, why.code != "" || now.Sub(began) > reportAfter || w.link.ready && row.GetCode() == CodeOtherCluster
 }
 
-// tasksOf returns why the tasks of a row are waiting, and when the oldest of them began. If several tasks have a wait reason,
-// it returns the first one that it finds.
+// tasksOf checks the running tasks for one certificate record (row): removal, issuing the certificate, and applying objects.
+// It returns the first wait reason in that order, and the start time of the oldest task.
 func (w *worker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, began time.Time) {
 	began = now
 	for _, kind := range []taskKind{taskRemoval, taskCertificate, taskObjects} {
@@ -152,7 +157,8 @@ func (w *worker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, beg
 // stuck returns the reason for a removal that has been failing for longer than StuckAfter.
 func stuck(why reason) reason { return reason{CodeStuck, why.code + ": " + why.detail} }
 
-// otherReason returns the wait reason of another task for the same row, or the zero value if no such task is waiting.
+// otherReason returns why t's sibling task is waiting, or the zero value if it is not. Issuing a cloud's certificate and
+// applying its objects are separate tasks, but they share one wait reason in the replicated state.
 func (t *task) otherReason() reason {
 	w := t.worker
 	w.mu.Lock()

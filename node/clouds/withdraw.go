@@ -16,9 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// withdraw takes away the access that the plan no longer grants. It deletes obsolete objects. It also updates the planned
-// objects that already exist, because their old content may allow too much. It returns the objects that remain to be
-// applied.
+// withdraw revokes the access that a logical cloud no longer grants. list has the objects that the Kubernetes cluster should
+// contain. Objects that grant access and are not in list are deleted. Those that are in list and already exist are updated,
+// because their old content may allow too much. withdraw returns the objects that remain to be applied.
 func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
 	release, err := acquire(ctx, t.worker.withdrawals)
 	if err != nil {
@@ -28,7 +28,8 @@ func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject,
 	existing := make(map[objectID]bool)
 	errs := []error{t.deleteObsolete(ctx, c, accessResources, list, existing)}
 	var missing []policyObject
-	// Bindings are updated before roles, so that a removed user never gets the rights of a widened role.
+	// Go backward, to update bindings before roles. If one change removes a user and adds rights to a role, the other order
+	// would briefly give that user the new rights.
 	for _, p := range slices.Backward(list) {
 		if !existing[p.objectID] {
 			missing = append(missing, p)
@@ -44,8 +45,8 @@ func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject,
 	return missing, joinErrors(errs)
 }
 
-// deleteIfDifferent deletes a role or binding that differs from the plan. It is called when the object could not be updated,
-// because the old content may allow more than the plan does.
+// deleteIfDifferent deletes a role or binding if it differs from p, its desired content. This is the fallback after a failed
+// update. The old object must not stay, because it may allow more than p does.
 func (c *connection) deleteIfDifferent(ctx context.Context, p *policyObject) error {
 	var found metav1.Object
 	var err error
@@ -83,8 +84,8 @@ func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []p
 	return t.deleteObsolete(ctx, c, limitResources, list, make(map[objectID]bool))
 }
 
-// deleteObsolete deletes the cloud's objects that are not in the plan, unless their generation is later than the task's. It
-// adds the objects that it does not delete to kept.
+// deleteObsolete deletes the cloud's Kubernetes objects that are not in plan, the list of desired objects. It spares objects
+// that belong to a newer generation of the cloud than this task does. Every object that stays is added to the map kept.
 func (t *task) deleteObsolete(
 	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool,
 ) error {

@@ -14,7 +14,7 @@ import (
 // These constants limit the concurrent work in one Kubernetes cluster.
 const (
 	requestSlots = 16 // This many CSRs are submitted at a time.
-	objectSlots  = 8  // This many clouds have their other objects applied at a time.
+	objectSlots  = 8  // This many logical clouds have their Roles, quotas and similar objects applied at a time.
 )
 
 // worker applies clouds to one Kubernetes cluster. Each cluster has its own worker, so that an unreachable cluster does not
@@ -34,19 +34,25 @@ type worker struct {
 	driftDue    chan struct{} // driftDue makes the next drift check run early.
 	requests    chan struct{} // requests is the semaphore for submitting CSRs.
 	objects     chan struct{} // objects is the semaphore for applying objects.
-	withdrawals chan struct{} // withdrawals is a separate semaphore, so that withdrawing access waits for no other work.
+	withdrawals chan struct{} // withdrawals is the semaphore for revoking access, which must not queue behind other work.
 
-	mu               sync.Mutex
-	renewing         []rowKey
-	tasks            map[taskKey]*task
-	link             link
-	expected         int           // expected counts the certificates that are about to be issued.
-	idle             chan struct{} // idle is closed while expected is 0.
-	namespaceLocks   map[string]*sync.Mutex
-	reportedAt       map[rowKey]time.Time
-	waited           map[rowKey]bool   // waited has the rows that may have a wait reason in the state.
-	otherClusterSeen bool              // otherClusterSeen is set while CodeOtherCluster may need setting or clearing.
-	drifted          map[rowKey]uint64 // drifted has the generation of each row whose plan must be applied again.
+	mu             sync.Mutex
+	renewing       []rowKey
+	tasks          map[taskKey]*task
+	link           link
+	expected       int           // expected counts the certificates that are about to be issued.
+	idle           chan struct{} // idle is closed while expected is 0.
+	namespaceLocks map[string]*sync.Mutex
+	reportedAt     map[rowKey]time.Time
+	// waited marks the progress records (rows) that may say why their work is waiting. The worker must clear that reason from
+	// the replicated state when the wait ends.
+	waited map[rowKey]bool
+	// otherClusterSeen makes the worker check all its progress records, to set or clear CodeOtherCluster. That code means that
+	// the registered address now leads to a different Kubernetes cluster.
+	otherClusterSeen bool
+	// drifted marks the progress records whose objects have drifted in Kubernetes and must be applied again. The value is the
+	// record's generation when the drift was found.
+	drifted map[rowKey]uint64
 }
 
 func newWorker(r *run, key clusterKey) *worker {
@@ -174,8 +180,8 @@ func (w *worker) ended(t *task) {
 	w.poke()
 }
 
-// prioritize marks a certificate as about to be issued, until done is called. Tasks wait for such certificates before they
-// create other objects (see task.waitForCertificates).
+// prioritize gives the caller's CSR priority over other work in the Kubernetes cluster, until done is called. In the meantime,
+// tasks put off creating other objects (see task.waitForCertificates).
 func (w *worker) prioritize() (done func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -207,8 +213,8 @@ func (w *worker) row(key rowKey) (*fsm.View, *fsmpb.Certificate, *fsmpb.LogicalC
 	return view, row, cloudOf(view, row)
 }
 
-// rowIn returns the row with this key. It returns nil if the row was deleted, or if its cluster reference now points to
-// another cluster than this worker's.
+// rowIn looks up a row, which records the progress of a logical cloud in one Kubernetes cluster. It returns nil if the row was
+// deleted, or if the row's cluster reference no longer points to this worker's cluster.
 func (w *worker) rowIn(view *fsm.View, key rowKey) *fsmpb.Certificate {
 	row := view.CertificateFor(key.project, key.cloud, key.reference, key.user)
 	if keyOf(row) != key || clusterOf(row) != w.key {

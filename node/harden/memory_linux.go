@@ -21,7 +21,7 @@ func hideMemory() error {
 
 func excludeFromDumps(pages []byte) { _ = unix.Madvise(pages, unix.MADV_DONTDUMP) }
 
-// MaySwap reports false only if the system is known to have no swap space.
+// MaySwap reports whether the system has swap space. If that cannot be determined, it returns true.
 func MaySwap() bool {
 	var info unix.Sysinfo_t
 	return unix.Sysinfo(&info) != nil || info.Totalswap > 0

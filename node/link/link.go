@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// helloTimeout bounds the TLS handshake and the hello. It also bounds the wait until the protocol's listener accepts the
-	// connection.
+	// helloTimeout bounds the TLS handshake and the hello, which is the first message on a connection and selects its
+	// protocol. It also bounds the wait until that protocol's listener accepts the connection.
 	helloTimeout = 5 * time.Second
 	// dialTimeout bounds name resolution and connecting. It is short because a restarted pod has a new IP address, and packets
 	// to the old address may be dropped silently.
@@ -27,8 +27,9 @@ const (
 	// AckTimeout is how long sent data may stay unacknowledged before the connection is
 	// closed. The next dial resolves the name again.
 	AckTimeout = 2 * time.Second
-	// maxPending limits the incoming connections that have not been passed to their protocol's listener yet. At the limit,
-	// each new connection closes the oldest of them. So clients that send no hello cannot lock members out.
+	// maxPending limits the incoming connections that are still being set up, and so have not reached a protocol's listener.
+	// At the limit, each new connection evicts the oldest pending one. So clients that connect and send nothing cannot lock
+	// members out.
 	maxPending = 128
 	// maxAccepted is the maximum number of open incoming connections. Each member needs about ten.
 	maxAccepted = 1024
@@ -226,7 +227,8 @@ func (k *Link) dispatch(c *linkConn) {
 	_ = c.Close()
 }
 
-// receiveHello completes the TLS handshake, if any, and reads the hello.
+// receiveHello completes the TLS handshake, if any, and reads the connection's first message, the hello. It returns the
+// requested protocol, and the ID of the node that the client wants to reach, if the hello has one.
 func (k *Link) receiveHello(c *linkConn) (protocol byte, target string, err error) {
 	secured, ok := c.Conn.(*tls.Conn)
 	if ok {
@@ -311,7 +313,7 @@ type linkConn struct {
 	target string
 }
 
-// sendHello completes the TLS handshake, if any, and sends the hello.
+// sendHello completes the TLS handshake, if any, and sends hello, the first message, which selects the connection's protocol.
 func (c *linkConn) sendHello(ctx context.Context, hello []byte) error {
 	if secured, ok := c.Conn.(*tls.Conn); ok {
 		ctx, cancel := context.WithTimeout(ctx, helloTimeout)

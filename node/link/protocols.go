@@ -34,7 +34,8 @@ func (k *Link) ServeTerms(nodeID string, log *slog.Logger, answer func(net.Conn)
 	})
 }
 
-// CloseTerms stops accepting queries for the Raft term, so that the node behaves like a release that does not support them.
+// CloseTerms stops accepting other members' queries for this node's Raft term. Tests use it to simulate an older version of
+// Keysteward, which does not support these queries.
 func (k *Link) CloseTerms() error { return k.terms.Close() }
 
 // DialTerms opens a connection on which to ask a member for its current Raft term.
@@ -47,7 +48,7 @@ type stream struct {
 	*protocolListener
 	nodeID string
 	log    *slog.Logger
-	ended  chan<- struct{} // ended may be nil.
+	ended  chan<- struct{} // ended is signaled when an accepted connection is closed. It may be nil.
 }
 
 // accepted wraps an incoming connection, so that closing the connection sends a signal on a channel. Raft closes a connection
@@ -66,7 +67,8 @@ func (a accepted) Close() error {
 	return a.linkConn.Close()
 }
 
-// Accept implements net.Listener. It closes connections whose hello is addressed to another node ID.
+// Accept implements net.Listener. When a peer connects, it names the node ID that it wants to reach. Accept closes the
+// connection if that is not this node's ID.
 func (s *stream) Accept() (net.Conn, error) {
 	for {
 		c, err := s.next()

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Expiry returns the earliest expiry time in the port's own certificate chain.
+// Expiry returns the earliest expiry time in the certificate chain that this node presents on the port that s serves.
 func (s *Source) Expiry() time.Time {
 	return slices.MinFunc(s.current.Load().chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }

@@ -30,7 +30,7 @@ type Files struct {
 	Cert string
 	// Key contains the certificate's private key. Only the owner and the group may have access to it.
 	Key string
-	// CA contains the certificate authorities that verify the other side. The path may be empty.
+	// CA contains the certificate authorities that are trusted to issue the certificates of TLS peers. The path may be empty.
 	CA string
 }
 
@@ -38,7 +38,7 @@ type Files struct {
 type Material struct {
 	// Certificate is the node's certificate. Its Leaf field is set.
 	Certificate tls.Certificate
-	// Authorities verifies the other side. It is nil if there is no CA file.
+	// Authorities is used to verify the certificates of TLS peers. It is nil if there is no CA file.
 	Authorities *x509.CertPool
 
 	// chain is the parsed chain of Certificate, with the leaf first.

@@ -147,7 +147,7 @@ func recovered(do func() error) (err error) {
 		case fatal:
 			err = p.err
 		case error:
-			// AsDamaged keeps errors of the operating system from counting as damage.
+			// Report the panic as a damaged store, unless AsDamaged finds that it is an operating system error.
 			err = AsDamaged(p)
 		default:
 			err = fmt.Errorf("%w: %v", ErrDamaged, p)

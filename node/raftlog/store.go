@@ -314,8 +314,9 @@ func (s *Store) DeleteRange(from, to uint64) error {
 	})
 }
 
-// lowerMark records in the MARK file where the log will end after a deletion. last is the index of the last remaining entry,
-// or 0 if the log will be empty.
+// lowerMark prepares for deleting entries from the end of the log. It lowers the high-water mark in the MARK file, so that
+// the shorter log is not mistaken for data loss. last is the index of the last remaining entry, or 0 if the log will be
+// empty.
 func (s *Store) lowerMark(last uint64) error {
 	m := s.marker.mark
 	m.last = last
@@ -374,7 +375,7 @@ func (s *Store) GetUint64(name []byte) (uint64, error) {
 	return Number(name, b)
 }
 
-// Values returns all values by name.
+// Values returns what the store holds besides log entries, such as the current term and the last vote, by name.
 func (s *Store) Values() (map[string][]byte, error) {
 	values := map[string][]byte{}
 	for _, name := range ValueNames {

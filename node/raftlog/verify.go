@@ -14,7 +14,8 @@ type Expected struct {
 	NodeID string
 	// SnapshotIndex and SnapshotTerm identify the newest snapshot. Both are 0 if there is none.
 	SnapshotIndex, SnapshotTerm uint64
-	// Covered is called for each damaged entry that the snapshot covers. If it is nil, such an entry is an error.
+	// Covered is called for each damaged log entry that is no longer needed, because the snapshot includes it. If Covered is
+	// nil, such an entry is an error.
 	Covered func(index uint64, err error)
 }
 
@@ -97,7 +98,8 @@ type verifier struct {
 
 	// run is the index of the first entry after the last gap in the log, or of the very first entry if there is no gap.
 	run uint64
-	// markTerm is the term of the log entry at index mark.last, or 0 if that entry was not found.
+	// markTerm is the term that the log has at index mark.last, the high-water mark from the MARK file. It is 0 if the log has
+	// no such entry.
 	markTerm uint64
 	voted    bool
 	owner    string

@@ -43,8 +43,8 @@ func (s *Sealer) BackupKey(view *fsm.View, fileID string) (backup.Key, error) {
 	same := ring == s.ring && bytes.Equal(s.ringRecord, view.Secret(fsm.SecretKeyring).GetSealed())
 	s.mu.Unlock()
 	if !same {
-		// Refuse until the view's own keyring is open, because the backup will contain that keyring. A key that was derived
-		// from a different keyring might fail to authenticate the backup.
+		// The keyring that this node has decrypted is not the one in view. The backup will contain view's keyring, and a
+		// restore derives the authentication key from that keyring. A key derived now might not match, so refuse.
 		return backup.Key{}, errChanged
 	}
 	return ring.backupKey(fileID)

@@ -26,7 +26,8 @@ const (
 	KindKubeconfig = "kubeconfig"
 	// KindCloudKey is the kind of a logical cloud's key, whose ID is a [CloudKeyID].
 	KindCloudKey = "cloud-key"
-	// KindRsync is the kind of a cluster provider's rsync secret, whose ID is the name of the provider.
+	// KindRsync is the kind of the connection settings for EMCO's rsync service, through which a provider's Kubernetes
+	// clusters can be reached. The secret's ID is the name of the provider.
 	KindRsync = "rsync"
 )
 

@@ -119,8 +119,8 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 	return box.encode()
 }
 
-// Unwrap implements KEK. If the plugin refuses the call, the error wraps [ErrKEK], because the refusal may be temporary.
-// [ErrOpen] means that the wrapped key or the additional data is wrong.
+// Unwrap implements KEK. The error is [ErrOpen] if the wrapped key or the additional data is wrong. A refusal by the plugin
+// may be temporary and does not prove that, so its error wraps [ErrKEK] (the key-encryption key is unusable) instead.
 func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte) ([]byte, error) {
 	box, err := decodeEnvelope(wrapped)
 	if err != nil {

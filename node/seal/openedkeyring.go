@@ -80,9 +80,9 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 	return nil, fmt.Errorf("open keyring: %w", joined(failures))
 }
 
-// spelling returns the variant of a passphrase key that this keyring record knows. One passphrase has several byte encodings,
-// and each gives a different key ID; see spelledAs. An ID that wraps the root key is preferred to an ID that was removed.
-// Other kinds of keys are returned unchanged.
+// spelling picks the byte encoding of a passphrase that this keyring was written with, and returns the key-encryption key for
+// it. The same passphrase can be encoded in several ways, and each gives a different key ID (see spelledAs). A key that is
+// still in the keyring is preferred to one that was removed from it. If kek is not a passphrase, it is returned unchanged.
 func (r record) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
 	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID, slices.Collect(maps.Keys(r.Wraps))...)
 }
@@ -160,8 +160,8 @@ func (r *openedKeyring) wrapFor(to Identity) error {
 	return nil
 }
 
-// wrapEither wraps the root key for the given key-encryption key. It uses the public key if there is one, because that needs
-// no device. Otherwise the key must be one of keks.
+// wrapEither wraps the root key for the key-encryption key that to identifies. If that key has a public part, wrapEither uses
+// it, and needs no access to the device that holds the private part. Otherwise this node must have the key itself, in keks.
 func (r *openedKeyring) wrapEither(ctx context.Context, to Identity, keks []KEK) error {
 	if len(to.Public) > 0 {
 		return r.wrapFor(to)

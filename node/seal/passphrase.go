@@ -95,11 +95,12 @@ func (p passphraseKEK) load(ctx context.Context) (spellings [][]byte, saved int,
 	return spellings, max(0, saved), nil
 }
 
-// spelledAs tries each spelling (byte encoding) of a passphrase, and returns the key whose ID is in ids. If no spelling
-// matches, or if kek is not a passphrase, it returns kek unchanged.
+// spelledAs returns the variant of a passphrase key whose ID is in ids. The same passphrase can have several byte encodings
+// (spellings), such as Unicode NFC and NFD, and each gives a different key and ID. If no spelling matches, or if kek is not a
+// passphrase, spelledAs returns kek unchanged.
 //
-// Earlier versions derived the key from the bytes of the file without normalizing them. Such a key keeps its ID, so that
-// members that run those versions can open every later keyring.
+// This is needed because earlier versions derived the key from the file's bytes without normalizing them. Such a key stays in
+// use under its old ID, so that members that run those versions can open every later keyring.
 func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KEK {
 	p, is := kek.(passphraseKEK)
 	if !is || !slices.ContainsFunc(ids, func(id string) bool { return Identity{ID: id}.Kind() == "passphrase" }) {

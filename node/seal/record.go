@@ -34,7 +34,8 @@ func (w wrap) identity(id string) Identity {
 	return Identity{ID: id, Public: w.Public, Version: w.Version}
 }
 
-// These are the versions of the record's format. The first version has no public parts, key versions or removed IDs.
+// These are the format versions of the stored keyring. The first version lacks the fields wrap.Public, wrap.Version and
+// record.Removed.
 const (
 	firstKeyring   = 1
 	keyringVersion = 2
@@ -85,9 +86,12 @@ func decodeFirst(b []byte) (record, error) {
 	return r, nil
 }
 
-// additionalData returns the additional data with which the data keys are encrypted. It covers the cluster ID, the removed
-// IDs, and the ID, public part and version of each key-encryption key. So a party that can write the record but lacks the
-// root key cannot insert its own public key. If it could, the next root key would be encrypted for that party.
+// additionalData returns the additional authenticated data for encrypting the data keys. It protects the record's unencrypted
+// fields against tampering. It covers the cluster ID, r.Removed, and the ID, public key and version of each key-encryption
+// key.
+//
+// Without this protection, an attacker who can write the record but lacks the root key could add their own public key. The
+// next root key would then be encrypted for the attacker too.
 func (r record) additionalData(clusterID string) []byte {
 	if r.Version == firstKeyring {
 		return additional("data-keys", clusterID)

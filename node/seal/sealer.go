@@ -63,7 +63,8 @@ type Sealer struct {
 	// unusable says why no KEK is available to create the first keyring. It is meaningful only if checked is true.
 	unusable error
 	checked  bool
-	// prepared is the last change that this node proposed, or nil.
+	// prepared is the last keyring that this node proposed, or nil. Once it is committed, it can be used without decrypting
+	// it.
 	prepared *prepared
 	// identities has one entry for each key in keks: its last known identity. An entry is empty if the key was never
 	// identified.
@@ -126,11 +127,11 @@ func (s *Sealer) Usable(view *fsm.View) (string, bool) {
 	return "", true
 }
 
-// Keyring returns the opened keyring of this state. The error wraps [node.ErrSealed] and says why the keyring is not open.
+// Keyring returns the decrypted keyring of this state. The error wraps [node.ErrSealed] and says why it is not available.
 //
-// While a changed keyring is being opened, Keyring returns the previous keyring, provided that it contains every data key
-// that the stored secrets use. A secret that is encrypted with an older data key is either refused by the state machine or
-// re-encrypted later.
+// After the keyring changes, decrypting the new one takes a moment. Meanwhile Keyring returns the previous keyring, provided
+// that it can decrypt all stored secrets. The caller may then encrypt a new secret with an outdated data key. That is safe:
+// either the state machine refuses the secret, or it is re-encrypted later.
 func (s *Sealer) Keyring(view *fsm.View) (*Keyring, error) {
 	record := view.Secret(fsm.SecretKeyring).GetSealed()
 	s.mu.Lock()
@@ -272,7 +273,8 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 		}
 		loggedUnavailable = s.logUnavailable(ctx, err, loggedUnavailable)
 		if view.Meta().GetClusterId() == "" {
-			// The keys cannot be identified without the cluster ID. WatchSecrets does not fire when that ID is set, so poll for it.
+			// identify needs the cluster ID, which is not set yet. Setting it does not trigger the watch on secrets that
+			// wakes this loop, so poll at a short interval.
 			pause = min(pause, retryFirst)
 		}
 		timer, cancel := context.WithTimeout(ctx, pause)

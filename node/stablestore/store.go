@@ -123,7 +123,7 @@ func (s *Store) GetUint64(name []byte) (uint64, error) {
 	return raftlog.Number(name, value)
 }
 
-// Close closes the file. It does not close the store that keeps the copy.
+// Close closes the file. The second store, which was passed to [Open] to hold a copy of the values, stays open.
 func (s *Store) Close() error {
 	if s.db == nil {
 		return nil

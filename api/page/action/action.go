@@ -51,7 +51,8 @@ type Choice struct {
 // Danger is a warning about a risky action. To proceed, the person must type the text in Name.
 type Danger struct {
 	Title, Text, Name, Button string
-	// Optional means that the danger applies only if the person picks the choice "confirmed".
+	// Optional means that only one of the dialog's choices is risky: the radio button with the value "confirmed". For the
+	// other choices, the person need not type Name.
 	Optional bool
 }
 

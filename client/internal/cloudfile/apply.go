@@ -32,9 +32,9 @@ func (p *Plan) Apply(ctx context.Context) error {
 		}
 	}
 	if len(failures) > 0 && len(Differences(p.old.object(), p.wanted.object())) > 0 {
-		// After a rejected change, restore the cloud's old settings, keeping only the removals of users, groups and
-		// ClusterRoles. The rejected change may have been meant to restrict a permission, and a newly added user must not get
-		// the unrestricted one.
+		// A change was rejected, so roll the cloud's settings back, but keep the removals of users, groups and ClusterRoles.
+		// A partial update could grant too much. For example, if the file adds a user and narrows a permission, and the
+		// narrowing is rejected, the new user would get the old, wider permission.
 		_, err := p.client.LogicalClouds(p.Project).Put(ctx, onlyRemovals(p.old.object(), p.wanted.Spec.LogicalCloudSpec))
 		failures = append(failures, err)
 	}

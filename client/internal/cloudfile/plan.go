@@ -14,7 +14,7 @@ const (
 	Add    = "add"
 	Modify = "change"
 	Remove = "remove"
-	// Keep marks a difference that is left alone, because applying it requires pruning.
+	// Keep marks something that the document no longer lists, but that stays because the caller did not ask to prune.
 	Keep = "keep"
 )
 
@@ -126,8 +126,8 @@ func (p *Plan) checkRegistered(ctx context.Context) error {
 	return nil
 }
 
-// addPending adds the changes that other commands have stored but not applied yet. The plan shows them because its update
-// will apply them too.
+// addPending adds edits to the plan that do not come from the document: other commands have stored them in Keysteward, but
+// they have not reached the Kubernetes clusters yet. Applying the plan rolls them out too, so the user should see them.
 func (p *Plan) addPending(pending []wire.CloudChange) {
 	var details []string
 	for _, c := range pending {

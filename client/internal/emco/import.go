@@ -83,8 +83,9 @@ type parent struct {
 	closed string
 }
 
-// copyObject creates an object unless it exists. It returns the entry and the object that Keysteward already had, if any.
-// Unless the entry's result is Failed, the name has been checked and is safe to use in a URL path.
+// copyObject creates an EMCO object in Keysteward, unless it already exists there. The result e is the object's entry in the
+// import report, and had is the existing object, if any. An invalid name sets e.Result to Failed. With any other result, the
+// caller can safely use the name in a URL path.
 func copyObject[T any](ctx context.Context, im *importer, to store[T], kind string, in parent, name string, wanted T) (e *Entry, had T) {
 	e = im.add(kind, in.prefix+name)
 	if err := client.CheckObject(kind, name); err != nil {

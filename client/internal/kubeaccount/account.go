@@ -92,7 +92,8 @@ func applyAll(ctx context.Context, api *rest.RESTClient) (string, error) {
 		return "", err
 	}
 	var token string
-	// Kubernetes deletes a Secret that belongs to an earlier account of this name, so each poll applies the Secret again.
+	// Apply the Secret again in each poll, because it may disappear. If it is left over from an earlier service account with
+	// the same name, Kubernetes deletes it.
 	err := wait.PollUntilContextTimeout(ctx, pause, timeout, true, func(ctx context.Context) (bool, error) {
 		var secret core.Secret
 		err := apply(ctx, api, system, "secrets", documents[3], &secret)

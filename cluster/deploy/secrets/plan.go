@@ -31,8 +31,8 @@ type Plan struct {
 	// Admin is the name of the first admin. That admin's certificate is stored in the Secret PREFIX-admin.
 	Admin         string
 	AdminLifetime time.Duration
-	// Given names the Secrets that the operator provides, which must already exist. Each name must equal KEK, APITLS or
-	// RaftTLS.
+	// Given lists the Secrets that the operator provides. They must already exist. Each entry must be one of the Secret names
+	// in the fields KEK, APITLS and RaftTLS.
 	Given []string
 }
 
@@ -79,9 +79,9 @@ func (p Plan) admin() (pki.Caller, error) {
 type certificate struct {
 	// secret is the name of the Secret with the certificate.
 	secret string
-	// caSecret is the name of the Secret with the CA that issues it.
+	// caSecret is the name of the Secret with the CA that issues the certificate.
 	caSecret string
-	// caName is the common name of that CA.
+	// caName is the common name of the issuing CA.
 	caName  string
 	request pki.Request
 }

@@ -87,8 +87,8 @@ type gate struct {
 	failed error
 }
 
-// seal calls do, and delays all responses until do returns. If do fails, every later response is an error, because the state
-// of the disk is unknown.
+// seal runs the function do, which seals a block and writes it to disk. All RPC responses are held back in the meantime. If
+// the function fails, every later response is an error, because the state of the disk is unknown.
 func (g *gate) seal(do func() error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

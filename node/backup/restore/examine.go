@@ -24,8 +24,9 @@ var ErrInvalidState = errors.New("state in the backup is invalid")
 // ErrNoMemory says that a restore would exceed this process's memory limit.
 var ErrNoMemory = errors.New("not enough memory for a restore")
 
-// memoryFactor estimates the additional memory that a restore needs, as a multiple of the stream's size. The staged parts
-// are both in memory and in the log, and the decoded state takes two to three times the size of the stream.
+// memoryFactor estimates the additional memory that a restore needs, as a multiple of the size of the snapshot in the backup.
+// The uploaded snapshot is held twice: in the state machine and in the Raft log. The decoded state takes another two to three
+// times its size.
 const memoryFactor = 5
 
 // Examine checks that the state in the backup can be restored, and must be called before [File.Restore]. It rejects a state

@@ -50,7 +50,7 @@ var (
 	ErrOtherCluster = errors.New("backup is from another cluster")
 	// ErrOlder says that the restore would discard newer changes.
 	ErrOlder = errors.New("changes made after the backup would be lost")
-	// ErrStaging says that the backup could not be staged in time. The state is unchanged.
+	// ErrStaging says that the parts of the backup could not be written to the Raft log in time. The state is unchanged.
 	ErrStaging = errors.New("backup could not be staged")
 	// ErrNewerState says that the state is from a newer version of the program.
 	ErrNewerState = errors.New("backup is from a newer version of Keysteward")
@@ -150,8 +150,8 @@ func (f *File) receive(ctx context.Context, keySource KeySource, in io.Reader) e
 	if err := f.of.checkSpace(uint64(n) * (copies - 1)); err != nil { //nolint:gosec // not negative
 		return err
 	}
-	// Verify the file without a key first, so that accidental damage is reported as such and not as a keyring that this node
-	// cannot decrypt.
+	// Check the file for accidental damage first, which needs no key. Otherwise a damaged file could cause the misleading
+	// error that this node cannot decrypt the backup's keyring.
 	if _, _, err := f.verify(nil); err != nil {
 		return err
 	}

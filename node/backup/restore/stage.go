@@ -171,7 +171,8 @@ func (f *File) finish(ctx context.Context, p Proposer, command func() *fsmpb.Com
 	return f.await(ctx, p, id, before, err)
 }
 
-// errStagingDropped says that the staged parts were dropped when their leadership session ended, so the restore will not happen.
+// errStagingDropped means that the restore failed because of a leader change. A backup is uploaded (staged) to the Raft log in
+// parts, and a leader change discards the parts uploaded so far.
 var errStagingDropped = errors.New("the leader changed before the restore was complete")
 
 // await polls the state to find out whether the command that completes the restore was applied. The argument before is the

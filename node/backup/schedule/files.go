@@ -13,7 +13,7 @@ import (
 // concurrentReads is how many manifests are read at a time, to hide the latency of a bucket.
 const concurrentReads = 8
 
-// File is a backup with its manifest, which is not authenticated.
+// File is a stored backup with its manifest. The manifest's authenticity has not been verified.
 type File struct {
 	Entry
 	Manifest backup.Manifest

@@ -126,8 +126,8 @@ func (s *Schedule) Status() Status {
 	return s.status
 }
 
-// Controller returns the controller that tells [Schedule.Run] when this node leads. It does no work itself, because a
-// network folder that hangs must not delay the end of a leadership session.
+// Controller returns the controller that tells [Schedule.Run] when this node leads. The controller writes no backups itself,
+// because a leadership session cannot end until its controllers return, and a write to a network folder can hang.
 func (s *Schedule) Controller() node.Controller {
 	return node.ControllerFunc("backups", func(ctx context.Context, session *node.Session) error {
 		return s.lead(ctx, session.View)
@@ -224,8 +224,8 @@ func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err
 	return now.Add(s.cfg.Every), nil
 }
 
-// newest returns the first entry of a list that is sorted newest first. It skips times in the future, because a wrong clock
-// must not stop backups until that time.
+// newest returns the most recent backup in list, which must be sorted newest first. It ignores backups that a wrong clock has
+// dated in the future. Otherwise no further backup would be due until that date.
 func newest(list []Entry, now time.Time) (Entry, bool) {
 	for _, e := range list {
 		if !e.MadeAt.After(now.Add(maxClockSkew)) {
@@ -279,8 +279,8 @@ func (s *Schedule) readBack(ctx context.Context, name string, b *create.Backup) 
 	return counted.n, nil
 }
 
-// prune deletes the oldest backups of the lineage, so that only Config.Keep remain. If a deletion fails, it is retried after
-// the next backup.
+// prune deletes the oldest backups, so that only Config.Keep remain. It considers only the given [backup.Lineage], which means
+// this cluster's backups since its last restore. If a deletion fails, it is retried after the next backup.
 func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, made string, now time.Time) {
 	// Backups with a time in the future come from a wrong clock. They are neither counted nor deleted.
 	list := slices.DeleteFunc(ofLineage(all, lineage), func(e Entry) bool { return e.MadeAt.After(now.Add(maxClockSkew)) })

@@ -16,7 +16,8 @@ type Mismatch struct {
 	Permanent bool
 }
 
-// onlyInRules lists the resources that authorizers check although the API server does not serve them.
+// onlyInRules lists resource names that are valid in RBAC rules although the API server does not serve them. For example,
+// Kubernetes checks "users" to authorize impersonation.
 var onlyInRules = []string{"*", "users", "groups", "uids", "userextras", "signers", "podsecuritypolicies"}
 
 // checkedInNamespace lists the cluster-wide resources for which a Role can have an effect.
@@ -61,7 +62,8 @@ func (c *Catalog) match(groups []string, name string, namespaced bool) (text str
 
 func (r served) mismatch(sub string, namespaced bool) string {
 	if isExtensible(r.group) && !strings.HasSuffix(r.group, ".k8s.io") {
-		return "" // The webhooks of an extension may check any subresource, in any namespace.
+		// Accept every rule for a custom resource. Its webhooks may check permissions for any subresource, in any namespace.
+		return ""
 	}
 	if namespaced && r.Scope == "Cluster" && !slices.Contains(checkedInNamespace, r.Resource) {
 		return fmt.Sprintf("resource %q is cluster-wide, so it matches nothing in a namespace", r.Resource)

@@ -68,7 +68,7 @@ func IsCount(name string) bool {
 	return !slices.ContainsFunc(amounts, func(part string) bool { return strings.Contains(name, part) })
 }
 
-// CheckQuota returns an error if a quota with this name would limit nothing in any cluster.
+// CheckQuota validates a resource name for a ResourceQuota. It rejects names that no Kubernetes cluster would enforce.
 func CheckQuota(name string) error {
 	prefix, _, qualified := strings.Cut(name, "/")
 	switch {

@@ -41,8 +41,9 @@ func Usages() []certificates.KeyUsage {
 	return []certificates.KeyUsage{certificates.UsageDigitalSignature, certificates.UsageClientAuth}
 }
 
-// Approval returns a copy of the CSR with an added Approved condition, to be passed to UpdateApproval. Call [Approve] first.
-// Kubernetes rejects a second approval.
+// Approval returns a copy of the CSR with an added Approved condition, to be passed to UpdateApproval. The caller must first
+// check with [Approve] that the CSR may be approved. The CSR must not be approved already, because Kubernetes rejects a
+// second approval.
 func Approval(got *certificates.CertificateSigningRequest, now time.Time) *certificates.CertificateSigningRequest {
 	approved := got.DeepCopy()
 	approved.Status.Conditions = append(approved.Status.Conditions, certificates.CertificateSigningRequestCondition{

@@ -23,7 +23,7 @@ const (
 	StateFailed State = "failed"
 	// StateIssued means that the CSR has a certificate, which the caller must verify with [Check].
 	StateIssued State = "issued"
-	// StateForeign means that the object is not the recorded CSR.
+	// StateForeign means that the CSR in Kubernetes differs from the one that Keysteward recorded in its state (see [Ours]).
 	StateForeign State = "foreign"
 )
 

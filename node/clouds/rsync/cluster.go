@@ -19,8 +19,9 @@ var (
 	errChanged = errors.New("the context changed")
 )
 
-// Cluster manages the AppContexts that one Keysteward cluster has written for one Kubernetes cluster. It is not safe for
-// concurrent use, and must not be used after an error.
+// Cluster manages the AppContexts that one Keysteward cluster has written for one Kubernetes cluster. An AppContext is a set
+// of Kubernetes objects that is stored in etcd for EMCO's rsync to apply. A Cluster is not safe for concurrent use, and must
+// not be used after an error.
 type Cluster struct {
 	// Pause returns the backoff before a call is repeated after this many attempts.
 	Pause func(attempts int) time.Duration
@@ -29,8 +30,8 @@ type Cluster struct {
 
 	client   *Client
 	name     string // name is the cluster's name in EMCO.
-	prefix   string // prefix is the key of the claim, and the prefix of the records' keys.
-	claim    int64  // claim is the etcd revision at which the claim was written.
+	prefix   string // prefix is the etcd key that [Client.Claim] writes. Each [Record] is stored under prefix + ID.
+	claim    int64  // claim is the etcd revision of the write by [Client.Claim]. It fences off former leaders.
 	contexts map[string]*tracked
 }
 
@@ -40,7 +41,7 @@ type tracked struct {
 
 	appliedAt                   time.Time // appliedAt is when the context was last seen applied.
 	problem                     string    // problem describes the last failure. It is kept during retries.
-	again                       bool      // again is set by RetryNamespace.
+	again                       bool      // again requests another attempt to create the namespace; see RetryNamespace.
 	install, uninstall, rewrite attempts
 }
 

@@ -19,7 +19,8 @@ const (
 	maxPEM       = 64 << 10
 )
 
-// Config says how to reach an rsync and its etcd. It contains secrets; its JSON is stored encrypted.
+// Config says how to reach rsync, EMCO's resource synchronizer, and the etcd that rsync reads from. A Config contains secrets,
+// so its JSON is stored encrypted.
 type Config struct {
 	Address       string   `json:"address"`
 	TLS           *TLS     `json:"tls,omitempty"`

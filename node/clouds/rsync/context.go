@@ -22,15 +22,17 @@ const (
 	KindRequest   = "CertificateSigningRequest"
 )
 
-// Record is our own metadata about an AppContext. It is written to etcd together with the AppContext.
+// Record is Keysteward's own metadata about an AppContext. An AppContext is a set of Kubernetes objects in etcd, which EMCO's
+// resource synchronizer (rsync) applies to a cluster. The Record is written to etcd together with the AppContext.
 type Record struct {
 	// ID is the AppContext's ID, from [ID]. Two AppContexts must never contain the same object.
 	ID string `json:"id"`
 	// Version changes when the AppContext must be written and applied again under the same ID. It is set only for the
 	// AppContexts of namespaces and for the results of [Context.InPlaceOf].
 	Version string `json:"version,omitempty"`
-	// Project, Cloud and Generation identify the logical cloud that the AppContext belongs to. Slot is the caller's name for
-	// the planned object that the AppContext contains.
+	// Project, Cloud and Generation identify the logical cloud that the AppContext belongs to. Slot names the part of that
+	// cloud that the AppContext applies, such as one permission or quota. The caller uses Slot to match an AppContext with its
+	// replacement.
 	Project    string `json:"project,omitempty"`
 	Cloud      string `json:"cloud,omitempty"`
 	Generation uint64 `json:"generation,omitempty"`
@@ -42,12 +44,13 @@ type Record struct {
 	// last object of the AppContext by then.
 	Retired    bool `json:"retired,omitempty"`
 	Incomplete bool `json:"incomplete,omitempty"`
-	// Emptied means that the objects were stripped of their content. They grant nothing, and are applied only so that rsync
-	// can delete them.
+	// Emptied is set after rsync has failed to delete the objects. rsync does not uninstall twice, so the objects must be
+	// applied again before the next attempt. They are applied with empty content, so that they grant no access.
 	Emptied bool `json:"emptied,omitempty"`
 
-	// Step is stepCreate or stepLabel. Created means that we created the namespace. Labels are the labels that we last gave
-	// the namespace. These three fields are used only for the AppContext of a namespace.
+	// These three fields are used only for the AppContext of a namespace. Step says whether it creates the namespace
+	// (stepCreate) or sets its labels (stepLabel). Created means that Keysteward created the namespace. Labels are the labels
+	// that Keysteward last set.
 	Step    string            `json:"step,omitempty"`
 	Created bool              `json:"created,omitempty"`
 	Labels  map[string]string `json:"labels,omitempty"`

@@ -25,7 +25,8 @@ type Progress struct {
 	Problem string
 	// Reported has the status of the AppContext's CSRs, as EMCO's monitor reported it.
 	Reported monitor.Status
-	// Labels are the labels that we have set on the namespace, if the AppContext belongs to one.
+	// Labels is set only for an AppContext that applies a namespace. It has the labels that Keysteward has set on that
+	// namespace.
 	Labels map[string]string
 }
 
@@ -111,7 +112,8 @@ func (c *Cluster) installAgain(ctx context.Context, s *state, t *tracked) error 
 			t.problem = fmt.Sprintf("rsync cannot apply %s to cluster %s: its log has the reason", cmp.Or(t.Slot, t.Resources[0]), c.name)
 		}
 		if t.Has(KindRequest) {
-			return nil // A retry would fail, because Kubernetes rejects a second approval.
+			// Do not retry a CSR. rsync would approve it again, and Kubernetes rejects a second approval.
+			return nil
 		}
 	}
 	return c.callIfDue(ctx, &t.install, methodInstall, t.ID)

@@ -11,22 +11,24 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// We must not patch a namespace that we did not create, because rsync's patch removes whatever kubectl applied earlier. But
-// rsync cannot read objects for us, so we cannot simply check who created a namespace. Instead, the AppContext of a
-// namespace takes one of these two forms, and every change begins with stepCreate.
+// These are the steps in which rsync installs a namespace. They ensure that we patch only a namespace that we created,
+// because rsync's patch removes whatever kubectl applied earlier. We cannot look up who created a namespace, since rsync
+// cannot read objects for us. So every change first tries stepCreate, and goes on to stepLabel only if we created the
+// namespace earlier.
 const (
 	// stepCreate creates the namespace, and then a marker object in it. The marker is a RoleBinding without subjects. If the
 	// namespace already exists, this step fails and leaves the namespace untouched.
 	stepCreate = "create"
-	// stepLabel sets the labels of a namespace that we created earlier. Before that, it applies the marker without a role
-	// reference. Kubernetes accepts this only as a patch of an existing marker. So if another party has deleted and
-	// recreated the namespace, the marker is missing, and rsync stops before it changes the labels.
+	// stepLabel updates the labels of a namespace that we created earlier. Another party may have deleted and recreated the
+	// namespace since then, so the step first tests whether our marker RoleBinding still exists. It applies the marker
+	// without the required roleRef, which is valid as a patch but not as a new object. If the marker is missing, this fails,
+	// and rsync stops before it changes the labels.
 	stepLabel = "label"
 )
 
-// InstallNamespace takes the next step toward creating a namespace with these labels. If we created the namespace earlier,
-// it updates the labels instead. If it can do neither, it still reports Done. [Progress.Labels] says which labels were
-// actually set.
+// InstallNamespace takes the next step toward creating a namespace with these labels. If we created the namespace earlier, it
+// updates the labels instead. Done does not imply success: for example, another party's namespace is left as it is.
+// [Progress.Labels] says which labels were actually set.
 func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string, labels map[string]string) (Progress, error) {
 	t := c.contexts[want.ID]
 	if t == nil {
@@ -72,9 +74,12 @@ func (c *Cluster) RetryNamespace(id string) {
 	}
 }
 
-// namespaceResult works out whether we created the namespace and which labels we set, from the record and from rsync's last
-// run. It relies on the status of the marker object (see stepCreate). A repeated run cannot overwrite that status, because it
-// fails at the existing namespace and never reaches the marker.
+// namespaceResult works out whether we created the namespace and which labels we set, from our stored record r and from
+// rsync's last run.
+//
+// rsync creates the marker RoleBinding only after it has created the namespace (see stepCreate), so an applied marker proves
+// that the namespace is ours. The proof survives if rsync repeats the run: that run fails at the existing namespace, and
+// never gets to overwrite the marker's status.
 func (s *state) namespaceResult(r *Record, namespace, marker string) (created bool, labels map[string]string) {
 	justCreated := r.Step == stepCreate && s.statusOf(marker) == applied
 	switch {
@@ -137,6 +142,7 @@ func markerObject(id, namespace string) *kubeclient.ApplyConfiguration {
 	return kubeclient.NewApplyConfiguration(rbac.SchemeGroupVersion, kindMarker, meta)
 }
 
-// isNamespace reports whether the AppContext belongs to a namespace. This includes AppContexts from earlier Keysteward
-// versions, which have no Step and patch the namespace no matter who created it.
+// isNamespace reports whether r describes an AppContext that installs a namespace. Such a record normally has a Step. Older
+// Keysteward versions set no Step and patch the namespace no matter who created it. Their records are recognized by the kind
+// of their objects.
 func (r *Record) isNamespace() bool { return r.Step != "" || r.Has(KindNamespace) }

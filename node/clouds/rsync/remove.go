@@ -33,8 +33,8 @@ func (t *tracked) finished(s *state) bool {
 	return !s.busy() && (t.isNamespace() || !s.started() && !t.patches() || s.uninstalled() && s.removed(&t.Record))
 }
 
-// patches reports whether the AppContext may modify objects that were created earlier. Such objects can exist even if rsync
-// has not applied this AppContext.
+// patches reports whether the AppContext (EMCO's bundle of objects for rsync to apply) may update existing objects instead of
+// creating new ones. If so, there can be objects to delete even if rsync has never applied this AppContext.
 func (r *Record) patches() bool { return r.Emptied || r.Version != "" }
 
 func (t *tracked) notDeleted() string {

@@ -56,8 +56,8 @@ func (s *state) firstNot(status string, r *Record) string {
 	return ""
 }
 
-// complete reports whether rsync may have applied the last object of the AppContext. The last object is the one that grants
-// access or sets a limit.
+// complete reports whether the AppContext may have taken effect in Kubernetes. Only its last object grants access or sets a
+// limit, so complete checks whether rsync has applied that object or still lists it as pending.
 func (s *state) complete(r *Record) bool {
 	status := s.statusOf(s.resource(r.Resources[len(r.Resources)-1]))
 	return status == applied || status == pending

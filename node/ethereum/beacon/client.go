@@ -30,7 +30,8 @@ type client struct {
 	url string
 	// host is used in logs.
 	host string
-	// lacksBlindedBlocks is set once the beacon node has served a block only in its full form.
+	// lacksBlindedBlocks is set once the beacon node has turned out not to serve blinded blocks (blocks without transactions).
+	// Later requests then ask for full blocks right away.
 	lacksBlindedBlocks atomic.Bool
 }
 
@@ -85,7 +86,7 @@ func rejectsKeys(err error) bool {
 	return false
 }
 
-// validators reads validators by their public keys. The response may omit requested validators, and may contain others.
+// validators reads validators by public key or index. The response may omit requested validators, and may contain others.
 func (c *client) validators(ctx context.Context, state string, ids []string) (validatorsAnswer, error) {
 	body, err := json.Marshal(struct {
 		IDs []string `json:"ids"`

@@ -20,10 +20,10 @@ type Mode string
 const (
 	// Warn allows every vote, and reports what Enforce would have refused.
 	Warn Mode = "warn"
-	// Enforce refuses the vote if a beacon node is against it. It allows a vote that lacks confirmation only because beacon
-	// nodes are silent.
+	// Enforce refuses an unconfirmed vote if at least one beacon node disagrees with it. If confirmations are missing only
+	// because beacon nodes do not answer, the vote is allowed.
 	Enforce Mode = "enforce"
-	// Strict refuses the vote.
+	// Strict refuses every vote that too few beacon nodes confirm, even if none of them disagrees.
 	Strict Mode = "strict"
 )
 
@@ -36,7 +36,8 @@ var (
 )
 
 const (
-	// maxWait is how long a vote waits for beacon nodes. It is below one second, after which a proxy tries another cluster node.
+	// maxWait is how long a signing request waits for the beacon nodes to confirm its vote. The value is below one second,
+	// because the pod's signer proxy tries another cluster node after waiting that long.
 	maxWait = 500 * time.Millisecond
 	// earlySlots is the number of slots at the start of an epoch in which a late block can make honest nodes see different targets.
 	earlySlots = 2
@@ -95,14 +96,16 @@ type Confirmer struct {
 	cfg     Config
 	clock   slotClock
 	metrics *confirmMetrics
-	// confirmed is replaced whenever it changes.
+	// confirmed caches the sources and targets on which enough beacon nodes agree. It is copied on write, so readers need no
+	// lock.
 	confirmed atomic.Pointer[[]confirmedVote]
 
 	mu        sync.Mutex
 	witnesses []*witness
-	// changed is closed and replaced whenever a witness changes.
+	// changed wakes the waiting requests: it is closed and replaced whenever the state of a beacon node in witnesses changes.
 	changed chan struct{}
-	// unconfirmed and disputed sum up the votes that were allowed without confirmation.
+	// unconfirmed and disputed summarize the votes that were allowed although too few beacon nodes confirmed them. A vote is
+	// counted in disputed if a beacon node disagreed with it, and in unconfirmed otherwise.
 	unconfirmed, disputed Doubt
 }
 
@@ -191,8 +194,9 @@ func (c *Confirmer) isConfirmed(v Vote) bool {
 		if known.epoch != v.Target.Epoch || known.source != v.Source {
 			continue
 		}
-		// In the early slots of an epoch, accept any target. Only a wrong source locks a validator into a chain, and the votes
-		// of two slots are too few to justify a target.
+		// In the first two slots of an epoch, accept any target, because a late block can make honest nodes disagree on it.
+		// That is safe: only a wrong source locks a validator into a chain, and two slots have too few votes to justify a
+		// wrong target.
 		if c.isEarly(v.Slot) || known.target != nil && *known.target == v.Target {
 			return true
 		}
@@ -243,7 +247,8 @@ func (c *Confirmer) stanceOf(w *witness, v Vote, present uint64) stance {
 	return against
 }
 
-// voteOf returns what the beacon node would vote for in the epoch of the slot, or nil if it has not said that.
+// voteOf returns the attestation data that the beacon node last reported, if that data is for the same epoch as slot.
+// Otherwise it returns nil.
 func (c *Confirmer) voteOf(w *witness, slot uint64) *Vote {
 	if w.vote == nil || w.vote.Slot/c.clock.perEpoch != slot/c.clock.perEpoch {
 		return nil
@@ -259,8 +264,9 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 		c.metrics.confirmed.Inc()
 		return nil
 	}
-	// hopeful counts the nodes that are in favor or are still waiting for the slot's block. unheard counts the waiting nodes
-	// that have no usable answer from this epoch.
+	// Find out whether a retry could change the result. hopeful counts the beacon nodes that confirm the vote, or may still do
+	// so once they get the slot's block. unheard counts the nodes that wait for that block and are neither for nor against the
+	// vote yet.
 	var opposed, hopeful, unheard int
 	for _, w := range c.witnesses {
 		s := c.stanceOf(w, v, present)
@@ -322,8 +328,8 @@ func (c *Confirmer) explain(v Vote, present uint64) string {
 		v.Source, v.Target, c.Needed, len(views), strings.Join(views, ", "))
 }
 
-// compare runs after a beacon node has answered for the slot. It updates the confirmed votes and each beacon node's dissents
-// flag. The caller holds the lock.
+// compare compares the beacon nodes' answers, after one of them has answered for the slot. It confirms the votes on which
+// enough nodes agree, and marks the nodes that dissent. The caller holds the lock.
 func (c *Confirmer) compare(slot uint64) {
 	var seen []Vote
 	for _, w := range c.witnesses {
@@ -338,8 +344,8 @@ func (c *Confirmer) compare(slot uint64) {
 		if v := c.voteOf(w, slot); v != nil {
 			w.dissents = !c.isConfirmed(*v) && slices.ContainsFunc(seen, func(other Vote) bool { return c.disagree(*v, other) })
 		} else if w.syncing && len(seen) > 0 {
-			// Count a syncing node as dissenting: when most clients follow an invalid chain, correct nodes can fall back to
-			// syncing.
+			// Treat a syncing node as if it disagreed with the others. If most of the network follows an invalid chain, a
+			// correct node rejects that chain and may only report that it is syncing.
 			w.dissents = true
 		}
 	}

@@ -11,13 +11,15 @@ import (
 
 // These are the states of a beacon node in a [View].
 const (
-	// ViewAgrees means that the node's last answer is not in dispute.
+	// ViewAgrees means that the beacon node has reported source and target checkpoints, and they are not in dispute.
 	ViewAgrees = "agrees"
-	// ViewDiffers means that the node's last answer disagreed with that of another node, and was not confirmed.
+	// ViewDiffers means that the checkpoints that the beacon node last reported differ from another beacon node's, and that
+	// too few beacon nodes confirmed them.
 	ViewDiffers = "differs"
 	ViewSyncing = "syncing"
 	ViewSilent  = "silent"
-	// ViewNotAsked means that the node was not asked since this process started, which is less than an epoch ago.
+	// ViewNotAsked means that the beacon node has not been queried yet. This occurs only within an epoch of this process's
+	// start.
 	ViewNotAsked = "not-asked"
 )
 
@@ -25,13 +27,15 @@ const (
 type View struct {
 	Host  string `json:"host"`
 	State string `json:"state"`
-	// Source and Target are set if the node agrees or differs, and Detail if it is syncing or silent.
+	// Source and Target are the checkpoints that the beacon node reported, in the states [ViewAgrees] and [ViewDiffers].
+	// Detail describes the failure in the states [ViewSyncing] and [ViewSilent].
 	Source string `json:"source,omitempty"`
 	Target string `json:"target,omitempty"`
 	Detail string `json:"detail,omitempty"`
 }
 
-// Doubt sums up votes that were signed without confirmation. Detail describes the last one.
+// Doubt summarizes the attestations that were signed although too few beacon nodes confirmed their checkpoints. Detail
+// describes the last of these attestations.
 type Doubt struct {
 	First  time.Time `json:"first"`
 	Last   time.Time `json:"last"`
@@ -56,8 +60,8 @@ func (d *Doubt) unlessOlder(now time.Time, memory time.Duration) Doubt {
 	return *d
 }
 
-// doubtMemory returns how long a [Doubt] is kept after its last vote. That is two epochs, the longest time between two
-// attestations of a key.
+// doubtMemory returns how long unconfirmed attestations stay in the report after the last of them was signed. That is two
+// epochs, the longest time between two attestations of a key.
 func (c *Confirmer) doubtMemory() time.Duration { return c.clock.startOf(2).Sub(c.clock.genesis) }
 
 // ConfirmReport is the state of a node's [Confirmer]. Members of different versions exchange it.
@@ -65,9 +69,10 @@ type ConfirmReport struct {
 	Needed int    `json:"needed"`
 	Mode   Mode   `json:"mode"`
 	Views  []View `json:"views"`
-	// Unconfirmed sums up the votes that were signed although beacon nodes were silent. It is reset when a vote is confirmed.
+	// Unconfirmed summarizes the attestations that were signed although too few beacon nodes responded to confirm them. It is
+	// reset when an attestation is confirmed.
 	Unconfirmed Doubt `json:"unconfirmed,omitzero"`
-	// Disputed has the votes that were signed only because the mode is Warn.
+	// Disputed summarizes the attestations that a beacon node contradicted. They were signed only because the mode is [Warn].
 	Disputed Doubt `json:"disputed,omitzero"`
 }
 

@@ -18,7 +18,8 @@ type Controller struct {
 	log     *slog.Logger
 	metrics *metrics
 	health  health
-	// from is the public key at which the next sweep starts.
+	// from is the cursor of the sweep, the periodic scan of all keys. It is the public key at which the scan continues, or nil
+	// to start at the first key.
 	from []byte
 	// problem is the error that was logged last.
 	problem string
@@ -100,10 +101,10 @@ func errorCode(err error) string {
 	}
 }
 
-// maxInvalidLogged is the maximum number of invalid keys that a sweep logs.
+// maxInvalidLogged limits how many rejected keys and invalid responses logInvalid logs during one scan of all keys.
 const maxInvalidLogged = 10
 
-// logInvalid logs an invalid key.
+// logInvalid warns that the beacon node rejected a key or returned invalid data for it, up to the limit maxInvalidLogged.
 func (c *Controller) logInvalid(what string, reason error) {
 	c.left--
 	if c.left >= 0 {
@@ -114,7 +115,7 @@ func (c *Controller) logInvalid(what string, reason error) {
 	}
 }
 
-// maxFailures is the number of consecutive failed batches that ends a sweep.
+// maxFailures is how many batches of keys must fail in a row before the scan of all keys is aborted.
 const maxFailures = 3
 
 // sweep checks all keys, beginning at c.from. An error means that some keys were not checked.

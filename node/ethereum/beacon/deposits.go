@@ -31,8 +31,9 @@ type Deposits struct {
 	nodes *nodes
 	// client is the beacon node that the last FinalBlock call has checked.
 	client *client
-	// queueRead is true after Pending has read the queue. The next FinalBlock call must then use the same beacon node. Only
-	// then is it certain that the queue was read at the returned block or an earlier one.
+	// queueRead is true after Pending has read the queue of pending deposits. It stops the next FinalBlock call from failing
+	// over to another beacon node. That node could lag behind, and return a block older than the one at which the queue was
+	// read.
 	queueRead bool
 }
 
@@ -142,7 +143,8 @@ func (d *Deposits) checkBridge(ctx context.Context, slot number) error {
 // status. The results have no signature.
 func (d *Deposits) Validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
 	var found []validator.DepositData
-	// A batch is never empty. An empty list of keys would request all validators.
+	// slices.Chunk never yields an empty batch. That matters, because the beacon node answers an empty list of keys with all
+	// validators.
 	for batch := range slices.Chunk(keys, d.client.cfg.Batch) {
 		more, err := d.validators(ctx, batch)
 		if err != nil {

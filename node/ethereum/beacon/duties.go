@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// fewDuties is the largest number of missed duties that is still put down to chance.
+// fewDuties is a noise threshold: up to this many missed duties in one epoch can be bad luck rather than a fault.
 const fewDuties = 3
 
 func holderOf(view *fsm.View, k *fsmpb.Key) Holder {
@@ -29,7 +29,8 @@ func (w *Watcher) proposal(k *fsmpb.Key, h Holder, slot uint64) Proposal {
 	}
 }
 
-// judge pauses the keys that signed elsewhere in an epoch, and publishes the epoch's duties.
+// judge evaluates a finished epoch. It pauses the keys that signed outside the cluster, counts the duties that each key
+// performed or missed, and publishes the counts.
 func (w *Watcher) judge(ctx context.Context, s Session, r *epochRecord) error {
 	view := s.View()
 	keys := inUse(view)
@@ -57,13 +58,14 @@ func (w *Watcher) judge(ctx context.Context, s Session, r *epochRecord) error {
 	return nil
 }
 
-// tally sums up one epoch.
+// tally counts the performed and missed duties of one epoch, by key and by pod.
 type tally struct {
 	*epochRecord
 	circumstances
 
 	w *Watcher
-	// before and keys hold each key's duties by validator index: before as last published, and keys with this epoch added.
+	// These maps hold each key's duty counts by validator index. The map before has the counts that were last published. The
+	// map keys has the new counts, which include this epoch.
 	before, keys    map[uint64]KeyDuties
 	pods            map[Holder]*podTally
 	missed, mispaid []Proposal
@@ -73,8 +75,8 @@ type podTally struct {
 	Group
 
 	reasons map[string]int
-	// unexcused counts the missed attestations that the cluster would have signed if asked. stopped counts the unexcused misses
-	// of keys that have attested before.
+	// unexcused counts the missed attestations that the cluster did not cause by an outage, a restore or a pause. stopped
+	// counts the same misses, but only for keys that are known to have attested in the past.
 	unexcused, stopped int64
 }
 
@@ -115,7 +117,7 @@ func (t *tally) podOf(k *fsmpb.Key) *podTally {
 	return t.pods[h]
 }
 
-// count adds duties to the key and to its pod, and returns the pod.
+// count adds counts to the totals of the key and of its pod. It returns the pod's tally.
 func (t *tally) count(k *fsmpb.Key, counts Counts) *podTally {
 	index := k.GetValidatorIndex()
 	d, known := t.keys[index]
@@ -166,9 +168,10 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 	}
 }
 
-// addSyncMessages counts one message for each seat and block. A block has the messages of the slot before it.
+// addSyncMessages counts the sync committee messages of the given keys. For every block, each committee seat of a key counts
+// as one message, either included or missed. A block contains the messages that were signed in the previous slot.
 func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
-	// unexcused leaves out the messages that the cluster would not have signed.
+	// unexcused counts only the slots in which no outage, restore or pause kept the key from signing.
 	unexcused := make(map[*fsmpb.Key]Counts)
 	for _, b := range t.blocks {
 		if 8*len(b.syncBits) != len(t.syncSeats) {
@@ -246,8 +249,9 @@ func (t *tally) groups() (pools, pods []Group) {
 	return pools, pods
 }
 
-// hasStopped reports whether the last summary marks the pool as stopped. A new leader relies on the summary, because it does not
-// know which keys that pods hold as keystores have attested before.
+// hasStopped reports whether the last summary says that the whole pool has stopped attesting. This preserves that status
+// across a leader change. A new leader cannot always tell by itself that the keys used to attest, because pods that sign with
+// local keystores add nothing to the signing history.
 func (w *Watcher) hasStopped(pool string) bool {
 	s := w.Summary()
 	return s != nil && slices.ContainsFunc(s.Pools, func(g Group) bool { return g.Pool == pool && g.Stopped })
@@ -263,7 +267,7 @@ func worstFirst(a, b Group) int {
 
 func (t *tally) publish(elsewhere map[string]int) {
 	w := t.w
-	keys := t.keys // A pointer into the tally would keep all of it in memory.
+	keys := t.keys // Storing &t.keys instead would keep the whole tally from being garbage collected.
 	w.keys.Store(&keys)
 	pools, pods := t.groups()
 	fresh := t.epoch > w.counted

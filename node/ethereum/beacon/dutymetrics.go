@@ -14,7 +14,7 @@ type dutyMetrics struct {
 	duties   *prometheus.CounterVec
 	payments *prometheus.CounterVec
 	epoch    *prometheus.GaugeVec
-	// pods has the holders that have series.
+	// pods is the set of pods for which Prometheus series currently exist.
 	pods map[Holder]bool
 }
 

@@ -14,12 +14,12 @@ import (
 
 const (
 	// maxPausedAtOnce is how many keys of one pool can be paused in one epoch for signing outside the cluster. If more are
-	// found, none is paused, because a faulty beacon node must not stop the fleet. The limit is per pool, so that one owner's
-	// keys cannot hide those of another.
+	// found, none of them is paused, because wrong data from a beacon node must not stop all validators. The limit is per
+	// pool, so that an owner who exceeds it does not disable the protection for other owners.
 	maxPausedAtOnce = 64
 	// clockMargin allows for clock skew, in slots: the timestamp of a proof of termination can lag a validator client's clock.
 	clockMargin = 2
-	// findingsAtOnce is the maximum number of findings in one command.
+	// findingsAtOnce is the maximum number of keys that one Raft command reports as active or inactive.
 	findingsAtOnce = 1000
 )
 
@@ -64,8 +64,9 @@ func (w *Watcher) pauseElsewhere(ctx context.Context, s Session, keys map[uint64
 	return tooMany, w.report(ctx, s, r.epoch, active, nil)
 }
 
-// signedElsewhere returns a finding if this cluster cannot have signed the key's attestation or block, and the key is not paused
-// for that yet. The argument blockSlot is 0 if the key has proposed no block.
+// signedElsewhere checks whether the key signed outside the cluster in an epoch. It returns a finding if the chain has an
+// attestation or a block of the key that this cluster cannot have signed. It returns nil if the key is already paused for that
+// reason. The argument blockSlot is the slot of the key's block, or 0 if it proposed none.
 func (w *Watcher) signedElsewhere(view *fsm.View, k *fsmpb.Key, epoch uint64, voted bool, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
 	var f *fsmpb.ObserveActivity_Finding
 	switch {

@@ -23,8 +23,8 @@ type health struct {
 	mu sync.Mutex
 	// probed has the result of each node's last probe.
 	probed map[*client]error
-	// refused has the error of each beacon node that rejected requests during its last sweep over the validators. Such a
-	// node can still pass the probes.
+	// refused has the error of each beacon node that rejected requests when it was last used for the periodic check of all
+	// validators. Such a node can still pass the health probes.
 	refused map[*client]error
 }
 

@@ -64,8 +64,8 @@ func (m *metrics) count(status string) {
 	}
 }
 
-// swept records a sweep. whole is true if the sweep reached the last key. If it did not, the validator counts are kept, and
-// the next sweep adds to them.
+// swept updates the metrics after a sweep, which is one scan of all keys. whole is true if the sweep reached the last key.
+// Otherwise the next sweep continues where this one stopped, so the partial validator counts are kept for it.
 func (m *metrics) swept(err error, took time.Duration, whole bool) {
 	result := "done"
 	up := 1.0

@@ -48,8 +48,9 @@ func feeRecipientOf(view *fsm.View, k *fsmpb.Key) *address {
 	return new(address(recipient))
 }
 
-// paymentOf checks who was paid for a block. A builder makes itself the fee recipient, and pays the proposer with the block's
-// last transaction. If that transaction calls another contract, the contract may have passed the payment on.
+// paymentOf checks whether the expected fee recipient (b.owedTo) was paid for a block. Either the block names that address as
+// its fee recipient, or an MEV builder names itself and pays with the block's last transaction. If that transaction goes to
+// some other contract, the result is paymentUnknown, because the contract may have forwarded the payment.
 func (w *Watcher) paymentOf(ctx context.Context, b *block) payment {
 	if b.owedTo == nil || b.payload != nil && b.payload.FeeRecipient == *b.owedTo {
 		return paidAsOwed

@@ -99,7 +99,8 @@ func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (st
 	return obstacle, err
 }
 
-// maxSummed is the number of validators that fit in one response.
+// maxSummed is the maximum number of validators whose balances churnObstacle adds up. That many fit in one response of the
+// beacon node.
 const maxSummed = 10_000
 
 // churnObstacle returns a reason if the chain has too little stake to allow consolidations. The Beacon API does not report

@@ -117,7 +117,8 @@ func (h *pauseHistory) read(view *fsm.View, since time.Time) {
 		case a.GetAction() == "signing.pause" && !paused:
 			h.began[target] = time.UnixMilli(a.GetWallMs())
 		case a.GetAction() == "signing.resume":
-			// A pause that is older than the oldest record begins at the zero time.
+			// If the audit log no longer has the start of this pause, h.began has no entry, and the span starts at the zero
+			// time.
 			h.ended[target] = append(h.ended[target], Span{h.began[target], time.UnixMilli(a.GetWallMs())})
 			delete(h.began, target)
 		}

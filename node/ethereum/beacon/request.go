@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// answer has the validators of the requested keys.
+// answer holds what the beacon node has reported about the validators of one batch of keys.
 type answer struct {
 	final bool
 	of    map[validator.PublicKey]beaconValidator
@@ -17,12 +17,13 @@ type answer struct {
 	unknown map[validator.PublicKey]bool
 }
 
-// maxRequests is the maximum number of requests per batch. It is enough to isolate several rejected keys among 500.
+// maxRequests limits the HTTP requests for one batch of keys. If the beacon node rejects a batch, the batch is bisected to
+// find the keys that caused the rejection. The limit is enough to find several such keys in a batch of 500.
 const maxRequests = 64
 
 var errRefused = errors.New("the beacon node rejects too many keys")
 
-// batchRequest is the state of the requests for one batch.
+// batchRequest tracks the lookup of the validators for one batch of keys, which can take several HTTP requests.
 type batchRequest struct {
 	controller *Controller
 	state      string

@@ -15,13 +15,15 @@ import (
 var (
 	// ErrRunning means that validators may still run elsewhere.
 	ErrRunning = errors.New("validators of the lost cluster may still run")
-	// ErrActive means that the chain shows activity of the lost cluster's validators. It wraps [ErrRunning].
+	// ErrActive means that the chain shows restored keys signing after the restore, so they still run elsewhere, for example
+	// in the cluster that made the backup. It wraps [ErrRunning].
 	ErrActive = fmt.Errorf("%w", ErrRunning)
 )
 
 const (
-	// restoreSlots is how many slots of the next epoch must be read before an epoch is checked for activity after a restore. It
-	// is small, because waiting for late votes would cost the restored cluster another epoch of duties.
+	// restoreSlots delays the check for validator activity after a restore. Attestations are included in later blocks, so an
+	// epoch is checked only once this many slots of the next epoch have been read. The delay is short, because waiting for all
+	// late attestations would make the restored cluster miss another epoch of duties.
 	restoreSlots = 2
 	// maxNamed is how many keys an error lists.
 	maxNamed = 5
@@ -31,7 +33,8 @@ const (
 type restoreEvidence struct {
 	epoch  uint64
 	active bits
-	// doubt says why validators that are missing from active may still be running. It is nil if the evidence is conclusive.
+	// doubt is nil if a validator's absence from active proves that it was not running. Otherwise it says why that is
+	// uncertain, for example because the beacon node did not serve all blocks of the epoch.
 	doubt error
 }
 
@@ -40,7 +43,8 @@ func (w *Watcher) firstAfterRestore(view *fsm.View) uint64 {
 	return w.clock.epochAt(time.UnixMilli(view.Meta().GetRestore().GetWallMs()-1)) + 1
 }
 
-// checkRestore collects the evidence for [Watcher.CheckRestored], once in each epoch while a restore is open.
+// checkRestore records which validators were active in the last full epoch, for use by [Watcher.CheckRestored]. It does so
+// once per epoch while a restore awaits the operator's confirmation.
 func (w *Watcher) checkRestore(ctx context.Context, c *client, view *fsm.View) error {
 	if !view.RestoreOpen() {
 		w.sinceRestore.Store(nil)
@@ -74,10 +78,12 @@ func (w *Watcher) checkRestore(ctx context.Context, c *client, view *fsm.View) e
 	return nil
 }
 
-// CheckRestored checks that the lost cluster has stopped signing. It looks at the keys that this cluster would sign with or
-// assign once the restore is confirmed. Unless the latest whole epoch since the restore shows them inactive, it returns an error
-// that wraps [ErrRunning]. A cluster that never used the remote signer always passes, because quarantines protect its keys. Only
-// the leader's watcher has the evidence.
+// CheckRestored guards against double signing after a restore, by checking that the original cluster has stopped signing. It
+// examines the keys that this cluster would sign with or assign once the restore is confirmed. All of them must have been
+// inactive on the chain in the latest full epoch since the restore. If that is not proven, the error wraps [ErrRunning].
+//
+// A cluster that never used the remote signer always passes, because quarantines protect its keys. Call CheckRestored on the
+// leader, because only the leader's watcher collects the chain data.
 func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) error {
 	keys := unusedKeys(view)
 	if len(keys) == 0 {
@@ -122,7 +128,9 @@ func unusedKeys(view *fsm.View) (list []*fsmpb.Key) {
 			continue
 		}
 		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
-			continue // An imported key may still run in its previous setup, and confirming the restore does not release it.
+			// Skip a key that is still quarantined from its import. It may legitimately run in its previous setup, and it
+			// stays in quarantine when the restore is confirmed.
+			continue
 		}
 		if h := k.GetHolder(); h == nil || view.Allocation(h.GetNamespace(), h.GetName()).GetRemote() {
 			list = append(list, k)

@@ -21,7 +21,8 @@ type Counts struct {
 	MissedAttestations int64 `json:"missedAttestations,omitempty"`
 	MissedProposals    int64 `json:"missedProposals,omitempty"`
 	MissedSyncMessages int64 `json:"missedSyncMessages,omitempty"`
-	// PaidElsewhere and PaymentUnknown count blocks that are also in Proposed.
+	// PaidElsewhere counts the blocks that paid an address other than the pool's fee recipient. PaymentUnknown counts the
+	// blocks whose payment could not be determined. Proposed includes both kinds.
 	PaidElsewhere  int64 `json:"paidElsewhere,omitempty"`
 	PaymentUnknown int64 `json:"paymentUnknown,omitempty"`
 	Proposed       int64 `json:"proposed,omitempty"`
@@ -54,15 +55,18 @@ type Group struct {
 	Holder
 	Counts
 
-	// Failing counts the keys that missed their attestation in both this epoch and the previous one. One miss is enough if the
-	// pod attested with no key and chance cannot explain that. Misses due to a pause, a restore or a cluster outage do not
-	// count.
+	// Failing counts the keys that missed their attestation in both this epoch and the previous one. Misses due to a pause, a
+	// restore or a cluster outage do not count.
+	//
+	// If a whole pod seems to be down, its keys count after a single miss. A pod seems down if none of its keys attested, and
+	// either it has more than fewDuties misses or their most frequent reason is WhyNotSigned.
 	Failing int64 `json:"failing,omitempty"`
 	// FailingSync counts the keys that missed most of their sync messages, apart from pauses, restores and outages.
 	FailingSync int64 `json:"failingSync,omitempty"`
 	// Why is the most frequent reason for missed attestations.
 	Why string `json:"why,omitempty"`
-	// Stopped is true if none of a pool's keys attested, although several have attested before and were allowed to sign.
+	// Stopped is true if a whole pool has stopped attesting. None of its keys attested in this epoch, although several of
+	// them had attested earlier and were still allowed to sign.
 	Stopped bool `json:"stopped,omitempty"`
 }
 
@@ -147,8 +151,9 @@ type Summary struct {
 	Pools []Group   `json:"pools,omitempty"`
 	// Pods is sorted so that the pods with the most failing keys come first.
 	Pods []Group `json:"pods,omitempty"`
-	// ElsewhereByPool counts the keys that signed outside the cluster but were not paused, because their pool had too many such
-	// keys. Elsewhere is the total over all pools. Members of older versions know only Elsewhere.
+	// ElsewhereByPool counts, for each pool, the keys that signed outside the cluster and were left unpaused. Such a key is
+	// normally paused automatically, but not if its pool has too many of them. Elsewhere is the total over all pools. Members
+	// of older versions know only Elsewhere.
 	ElsewhereByPool map[string]int `json:"elsewhereByPool,omitempty"`
 	Elsewhere       int            `json:"elsewhere,omitempty"`
 	// Hours, Missed and Mispaid cover a day, and have the oldest first.

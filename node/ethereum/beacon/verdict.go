@@ -16,8 +16,8 @@ type Request struct {
 
 	// Included is the time of the transaction's block.
 	Included time.Time
-	// Passed is a block's time. The request left the system contract's queue for the beacon chain at or before it. Passed is zero
-	// while the request may still be queued.
+	// Passed is a block time by which the request had reached the beacon chain. A request first waits in the queue of a system
+	// contract on the execution layer. Passed is zero while the request may still be in that queue.
 	Passed time.Time
 }
 
@@ -63,7 +63,7 @@ func (c *client) effectOf(ctx context.Context, r Request, clock slotClock, head 
 	if err != nil || v == nil {
 		return verdict(ignored, "it has no such validator"), err
 	}
-	// The state that was just read can be up to readSlots newer than head.
+	// The chain may have advanced between reading head and reading the validator. Allow for up to readSlots slots.
 	const readSlots = 2
 	epoch := (head + readSlots) / clock.perEpoch
 	switch {

@@ -19,7 +19,7 @@ import (
 // Watcher is a controller that follows the blocks of the canonical chain, and finds in them what the cluster's validators did.
 // It keeps duties in memory. It replicates only slashings, and findings about keys that may run outside the cluster.
 //
-// Once in each slot it moves its [window] to the head. Then it does what has become possible:
+// Once in each slot it extends its cache of recent blocks ([window]) to the chain's head. Then it runs the tasks that are due:
 //
 //   - With each block, it records slashings (slashings.go).
 //   - With the first block of an epoch, it reads the epoch's committees and proposers. It judges the epoch before the last, whose
@@ -50,14 +50,16 @@ type progress struct {
 	// ours has the keys by validator index, as they were in the epoch oursIn.
 	ours   map[uint64]*fsmpb.Key
 	oursIn uint64
-	// next is the oldest epoch that is not judged yet, and attempts counts the failures since the last epoch without any.
+	// next is the oldest epoch whose duties have not been evaluated yet. attempts counts consecutive failures to read an
+	// epoch. Only a success resets it; skipping an epoch does not.
 	next     uint64
 	attempts int
 	// counted is the last epoch that was added to the summary's totals, by this leader or an earlier one.
 	counted uint64
 	// checked is the epoch of the last quarantine check. planned is the epoch in which the proposers were last read.
 	checked, planned uint64
-	// quiet has, for each quarantined key that must be seen inactive on the chain, the last epoch without activity.
+	// quiet holds the last epoch in which a quarantined key was seen inactive on the chain. It covers the keys whose
+	// quarantine cannot end until they have been inactive for two epochs in a row.
 	quiet map[proofOf]uint64
 	// slashed has the keys whose slashing is in a block, but not yet in the state.
 	slashed []*fsmpb.Key
@@ -76,13 +78,14 @@ func NewWatcher(cfg Config, genesis time.Time, slot time.Duration, slotsPerEpoch
 	return w, err
 }
 
-// Run watches until ctx ends, and returns nil. It continues an earlier leader's summary, which may be nil. The argument
-// withoutLeader is the time before this session in which the cluster had no leader. It is zero if that is unknown.
+// Run follows the chain until ctx ends, and then returns nil. The argument earlier is a previous leader's summary of duties,
+// which Run continues. It may be nil. The argument withoutLeader is the period without a leader that preceded this leadership
+// session, or zero if that is unknown.
 func (w *Watcher) Run(ctx context.Context, s Session, earlier *Summary, withoutLeader Span) error {
 	w.begin(earlier, withoutLeader, time.Now())
 	defer w.end()
-	// Record the unsigned attestations at the end of each epoch. A separate goroutine keeps a slow beacon node from delaying
-	// that.
+	// At the end of each epoch, record the validators for which the remote signer has signed no attestation. That cannot be
+	// found out later, so it runs in its own goroutine, where a slow beacon node cannot delay it.
 	var noting sync.WaitGroup
 	defer noting.Wait()
 	noting.Go(func() {
@@ -115,7 +118,8 @@ func (w *Watcher) begin(earlier *Summary, withoutLeader Span, now time.Time) {
 		stopped = withoutLeader.From
 		w.update(func(s *Summary) { s.addOutage(withoutLeader) })
 	}
-	// Start with an epoch that was already judged, because a key counts as failing only after two missed epochs in a row.
+	// Start by repeating the last epoch that was evaluated. A key counts as failing only after two missed epochs in a row, so
+	// the first new epoch needs the results of the epoch before it.
 	w.next = max(w.clock.epochAt(stopped), inclusionEpochs+1) - inclusionEpochs - 1
 	if s := w.Summary(); s != nil && s.Epoch > 0 {
 		w.counted = s.Epoch
@@ -208,7 +212,8 @@ func (w *Watcher) read(ctx context.Context, c *client, s Session, head header) e
 	)
 }
 
-// follow moves the window to a block, and notes what the new blocks say about the cluster's keys.
+// follow extends the cache of recent blocks up to the given block. For each new block that one of the cluster's keys proposed,
+// it stores the expected fee recipient. It also adds the keys that the new blocks slash to w.slashed.
 func (w *Watcher) follow(ctx context.Context, c *client, view *fsm.View, to header) error {
 	added, err := w.chain.moveTo(ctx, c, to.root, w.next)
 	for _, b := range added {

@@ -18,7 +18,7 @@ type window struct {
 	// blocks has the oldest first.
 	blocks []*block
 	epochs map[uint64]*epochFacts
-	// syncCommittees is by period, and syncPeriod is the length of a period in epochs.
+	// syncCommittees caches the members of the sync committee for each period. syncPeriod is the length of a period in epochs.
 	syncCommittees map[uint64][]number
 	syncPeriod     uint64
 }
@@ -56,9 +56,11 @@ func (w *window) lengthUpTo(root bytes32) int {
 	return 1 + slices.IndexFunc(w.blocks, func(b *block) bool { return b.root == root })
 }
 
-// moveTo makes the block with this root the tip, and returns the added blocks. It fetches ancestors until it reaches a block in
-// the window. It stops early at a block that the beacon node lacks, or at the start of the epoch given by the argument from. The
-// fetched blocks then replace the whole window. After an error the window is unchanged.
+// moveTo makes the block with this root the newest block of the window, and returns the added blocks. It fetches the block and
+// its ancestors until they connect to a block that the window already has.
+//
+// It stops earlier if the beacon node lacks an ancestor, or on reaching the start of the epoch given by the argument from. If
+// the fetched blocks do not connect to the window, they replace it. After an error the window is unchanged.
 func (w *window) moveTo(ctx context.Context, c *client, root bytes32, from uint64) (added []*block, err error) {
 	kept := w.lengthUpTo(root)
 	for kept == 0 {
@@ -126,7 +128,8 @@ func (w *window) rememberDropped(b *block) {
 	facts.droppedBlocks = append(facts.droppedBlocks, &block{header: b.header, proposer: b.proposer})
 }
 
-// forgetBefore removes earlier epochs. It keeps the block that shows where the given epoch begins.
+// forgetBefore removes the data of all epochs before the given one. It keeps the last block at or before the epoch's first
+// slot, because that block proves that the window covers the epoch from its start.
 func (w *window) forgetBefore(epoch uint64) {
 	for len(w.blocks) > 1 && w.blocks[1].slot <= epoch*w.perEpoch {
 		w.blocks = slices.Delete(w.blocks, 0, 1)
@@ -142,7 +145,8 @@ func (w *window) blocksOf(epoch uint64) []*block {
 
 var errReorg = errors.New("the chain changed while its committees were read")
 
-// committeesOf returns the committees of an epoch that is not after the tip's. It reads them once.
+// committeesOf returns the attestation committees of an epoch, and caches them. The epoch must not be later than that of the
+// window's newest block.
 func (w *window) committeesOf(ctx context.Context, c *client, epoch uint64) (*committees, error) {
 	facts := w.facts(epoch)
 	if facts.committees != nil {
@@ -201,7 +205,8 @@ type votes struct {
 	epoch      uint64
 	committees *committees
 	included   bits
-	// voted is included plus the voters in blocks that a reorg has dropped. active is voted plus the proposers of all blocks.
+	// voted is the set of validators with an attestation in any block, even in one that a reorg has dropped. active also
+	// contains the validators that proposed a block in the epoch, whether it was dropped or not.
 	voted, active bits
 	// whole is true if the window reaches back to the start of the epoch.
 	whole bool

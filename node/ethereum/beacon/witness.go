@@ -19,20 +19,24 @@ type witness struct {
 	name      string
 	questions chan question
 
-	// asking is true while a question is open. The last question began at askedAt, and was for the slot before nextSlot.
+	// asking is true while a query to the beacon node is in flight. askedAt is when the latest query began, and nextSlot is
+	// that query's slot plus 1.
 	asking   bool
 	askedAt  time.Time
 	nextSlot uint64
-	// lackedBlockAt is when the node last said, during the open question, that it does not have the slot's block.
+	// lackedBlockAt is when the beacon node last reported that it lacks the block of the queried slot. Each new query resets
+	// it.
 	lackedBlockAt time.Time
 	// vote is the node's last answer. It is nil if there was none, or if the node has said since that it is syncing.
 	vote    *Vote
 	syncing bool
-	// silent is true from a failed or overdue question until the next answer. No vote waits for a silent node.
+	// silent is set when a query fails or takes too long, and cleared by the next answer. [Confirmer.Confirm] does not wait
+	// for a silent beacon node.
 	silent bool
-	// failure is the error of the last question.
+	// failure is the error of the latest query to the beacon node, or nil.
 	failure error
-	// dissents is true if the node's last answer disagreed with that of another node, and was not confirmed.
+	// dissents is true if this beacon node's last vote differed from another node's, and too few nodes agreed with it. It is
+	// also set if this node is syncing while others return votes.
 	dissents bool
 }
 
@@ -47,14 +51,16 @@ func (w *witness) awaitsBlock() bool {
 	return w.asking && !w.silent && time.Since(w.lackedBlockAt) < maxWait
 }
 
-// askAll opens a question to each beacon node that has none open, and was not asked in this slot.
+// askAll asks each beacon node, in the background, what it would vote for in the current slot. It skips nodes that have a
+// query in flight or were already asked in this slot.
 func (c *Confirmer) askAll(now time.Time) {
 	slot := c.clock.slotAt(now)
 	due := c.clock.timeOf(slot).Add(c.clock.slot / 3)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range c.witnesses {
-		// The slot is compared for equality, because the cluster's clock can be set back.
+		// Compare nextSlot with == and not >=. Otherwise, if the cluster's clock were set back, no beacon node would be asked
+		// until the clock had caught up.
 		if w.asking || w.nextSlot == slot+1 {
 			continue
 		}
@@ -66,8 +72,8 @@ func (c *Confirmer) askAll(now time.Time) {
 	}
 }
 
-// giveUpWaiting marks as silent the beacon nodes that have not answered within maxWait, so that later votes do not wait for
-// them.
+// giveUpWaiting marks the beacon nodes that have not answered within maxWait as silent, so that later calls of
+// [Confirmer.Confirm] do not wait for them.
 func (c *Confirmer) giveUpWaiting() {
 	c.change(func() {
 		for _, w := range c.witnesses {
@@ -78,7 +84,7 @@ func (c *Confirmer) giveUpWaiting() {
 	})
 }
 
-// change runs a function under the lock, and wakes the votes that wait.
+// change runs do under the lock, and then wakes all calls of [Confirmer.Confirm] that are waiting for beacon nodes.
 func (c *Confirmer) change(do func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,11 +130,12 @@ func (c *Confirmer) ask(ctx context.Context, w *witness, q question) (*Vote, err
 	}
 }
 
-// record stores the beacon node's answer or error, and closes the open question.
+// record stores the beacon node's answer or error, and marks the query as finished.
 func (w *witness) record(vote *Vote, err error) {
 	w.asking = false
 	w.failure = err
-	// A node whose execution client is offline counts as silent rather than syncing, so that it is not taken to dispute a vote.
+	// A syncing beacon node counts against a vote, because it may have rejected the chain that the others follow. An offline
+	// execution client implies no such disagreement, so that case counts as silent (not answering) instead.
 	w.syncing = errors.Is(err, errSyncing) && !errors.Is(err, errExecutionOffline)
 	w.silent = err != nil && !w.syncing
 	if !w.silent {

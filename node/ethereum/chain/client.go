@@ -57,8 +57,8 @@ func Dial(ctx context.Context, address string) (*Client, error) {
 // Close closes idle connections.
 func (c *Client) Close() { c.rpc.Close() }
 
-// Batch makes the calls and stores each result or error in its call. If an HTTP request fails or leaves a call unanswered,
-// Batch returns a reason to wait.
+// Batch sends JSON-RPC calls in batches, and stores each result or error in its element of calls. Batch itself fails only if
+// an HTTP request fails or leaves a call unanswered. Its error is then a [waiting.Reason].
 func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 	if err := c.batch(ctx, calls); err != nil {
 		return waiting.For(waiting.ChainUnreachable,

@@ -74,9 +74,9 @@ func (s *Clients) Close() {
 	}
 }
 
-// Choose returns the client for a pass. It keeps the current client while that is usable, and otherwise takes the first
-// usable one. It fails if the clients are on different chains. If only one client is configured, it is returned without a
-// request.
+// Choose selects the execution client for one pass (loop iteration) of the deposit controller. It keeps the current client
+// while that is usable, and otherwise takes the first usable one. It fails if the clients are on different chains. If only one
+// client is configured, Choose returns it without a health check.
 func (s *Clients) Choose(ctx context.Context, contract [20]byte) (*Client, error) {
 	if len(s.list) == 1 {
 		s.use(s.list[0])
@@ -164,7 +164,9 @@ func (s *Clients) skipLagging() {
 	for _, e := range s.list {
 		if e.usable() && highest-e.head > maxLag {
 			e.problem = fmt.Sprintf("%d blocks behind, at block %d", highest-e.head, e.head)
-			e.facts.code = common.Hash{} // The contract may have been created after this client's head block.
+			// Leave this client out when the clients' code hashes of the deposit contract are compared. A lagging client may
+			// not have reached the block that created the contract.
+			e.facts.code = common.Hash{}
 		}
 	}
 }
@@ -214,8 +216,8 @@ func (s *Clients) noneUsable() *waiting.Reason {
 		len(s.list), strings.Join(reasons, "; "))
 }
 
-// others returns the clients that responded in this pass, except the one in use. Lagging clients are included, because they
-// can still contradict the client in use.
+// others returns the clients against which the current client's answers can be cross-checked: all others that responded to the
+// latest health check. Lagging clients are included, because they can still reveal a contradiction.
 func (s *Clients) others() []*endpoint {
 	var list []*endpoint
 	for _, e := range s.list {

@@ -19,8 +19,8 @@ import (
 // History is the result of comparing a chain with the replicated state.
 type History struct {
 	Known bool // Known is set if the state has a funding account on this chain.
-	// Confirmed is the number of the newest block that the state records as final and that was found on the chain. It is 0 if
-	// there is no such block.
+	// Confirmed is the number of the newest finalized block on which the chain and the replicated state agree. It is 0 if no
+	// block could be compared.
 	Confirmed uint64
 }
 
@@ -35,13 +35,17 @@ type finalizedBlock struct {
 // HistoryChecker detects that a chain was reset. After a reset, the chain can have the same genesis block as before, but it
 // lacks the blocks that were final.
 type HistoryChecker struct {
-	finalDeposits uint64 // finalDeposits is the number of final deposits when newest was determined.
+	// newest caches the result of newestFinal. The cache is valid while the number of final deposits equals finalDeposits.
+	finalDeposits uint64
 	newest        *fsmpb.Deposit
 }
 
-// Check verifies that the chain has the expected genesis block and the blocks that the state records as final. It also
-// verifies that the chain is long enough: it must reach every block that was final when an open (not yet final) deposit was
-// signed. If Check fails, the caller must not use any data from this chain.
+// Check verifies that the execution client serves the chain that the cluster has used so far. If Check fails, the caller must
+// not use any data from this chain. The chain must meet three conditions:
+//
+//   - It has the expected genesis block.
+//   - It contains the blocks that the replicated state records as final.
+//   - For each deposit that is signed but not final, it reaches the block that was final at the time of signing.
 func (m *HistoryChecker) Check(ctx context.Context, c *Client, network validator.Network, view *fsm.View, s Status) (History, error) {
 	h := History{}
 	chainID := network.ChainID
@@ -78,7 +82,8 @@ func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []fi
 		case b.now == nil && b.number > uint64(s.Head.Number):
 			return 0, MissingFinalBlock(c.URL, s, text)
 		case IsPruned(calls[i].Error), b.now == nil && public && s.MayBePruned(b.number):
-			// A pruned block cannot be compared. Public networks are never reset, and on other networks the nonces reveal a reset.
+			// The client has pruned this block, so skip the comparison. That is safe: public networks are never reset, and a
+			// reset of another network also shows in the funding account's nonces.
 			continue
 		case b.now == nil:
 			return 0, c.MissingBlock(b.number)
@@ -125,13 +130,15 @@ func MissingFinalBlock(url string, s Status, block string) *waiting.Reason {
 		url, uint64(s.Head.Number), block)
 }
 
-// MissingBlock returns the reason to wait for a client that fails to return a block although its chain is long enough.
+// MissingBlock returns the error for an execution client that does not return a block, although its head has reached that
+// block's number.
 func (c *Client) MissingBlock(number uint64) *waiting.Reason {
 	return waiting.For(waiting.ChainUnreachable, "execution client %s does not return block %d, although its chain is long enough",
 		c.URL, number)
 }
 
-// signedAfter returns the highest block number that was final when any transaction of an open deposit was signed.
+// signedAfter returns the block number that the chain must at least have reached. Each deposit transaction records which
+// block was final when it was signed. The result is the highest of these numbers among the deposits that are not final yet.
 func signedAfter(view *fsm.View, chainID uint64) (number uint64) {
 	for d := range OpenDeposits(view) {
 		if d.GetChainId() == chainID {
@@ -143,7 +150,8 @@ func signedAfter(view *fsm.View, chainID uint64) (number uint64) {
 	return number
 }
 
-// finalizedBlocks returns the recorded final block and the block of the newest final deposit.
+// finalizedBlocks returns up to two blocks that the chain must contain: the finalized block that a leader last recorded in
+// the replicated state, and the block that includes the newest final deposit.
 func (m *HistoryChecker) finalizedBlocks(chainID uint64, view *fsm.View, s Status) []finalizedBlock {
 	var blocks []finalizedBlock
 	if b := view.Meta().GetFinalBlock(); b.GetChainId() == chainID && bytes.Equal(b.GetGenesisHash(), s.Genesis.Hash[:]) {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// anchorRetry is the time between attempts to move the anchor (see Index.Anchor). It applies only while the index can work
-	// without a new anchor.
+	// anchorRetry is the time between attempts to skip old blocks by relying on the beacon state (see Index.Anchor). The
+	// delay applies only if the index can continue by reading events in the meantime.
 	anchorRetry = 5 * time.Minute
 	// lookBack is how many blocks countAt searches for the most recent event.
 	lookBack = 500
@@ -81,8 +81,9 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status)
 	}
 	at, err := x.countAt(ctx, c, state.block)
 	if err != nil {
-		// The number of deposits at the finalized block is unknown, so the head becomes the anchor instead. Lookups in the beacon
-		// state must wait until that block is finalized.
+		// The index must start from a block whose deposit count is known. That count is unavailable for the finalized block,
+		// so start from the chain's head instead. Lookups in the beacon state must then wait until this head block is
+		// finalized.
 		at, err = x.countAt(ctx, c, e.Head)
 		if err != nil {
 			return err

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// Beacon reads the finalized state of a beacon node. Its errors are reasons to wait. They wrap errors.ErrUnsupported if the
-// state does not have all deposits.
+// Beacon reads the finalized state of a beacon node. Its errors are of type [*waiting.Reason], which tells operators why
+// deposits are delayed. They wrap errors.ErrUnsupported if the state does not have all deposits.
 type Beacon interface {
 	// FinalBlock returns the execution block of the finalized state. number is 0 if only the hash is known.
 	FinalBlock(ctx context.Context) (number uint64, hash [32]byte, err error)
@@ -31,7 +31,7 @@ const maxAnswers = 200_000
 // deposit, even if the finalized state advances between the reads.
 type beaconState struct {
 	block   *chain.Block
-	newest  uint64 // newest is an upper bound: the queue was read at this block or an earlier one.
+	newest  uint64 // newest is the highest block that can have been finalized when the deposit queue was read.
 	pending map[validator.PublicKey]queued
 	answers map[validator.PublicKey]*Event // answers caches lookups. The value is nil for a key without a deposit.
 }
@@ -95,9 +95,11 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 	return block, nil
 }
 
-// Earlier returns the deposits that the beacon state has for the keys. Earlier and Seen together cover all deposits of a
-// key. The returned deposits are final. Their Place has no hashes, and its block number is only an upper bound. The result
-// is empty if the index does not use the beacon state (see Anchor).
+// Earlier looks up the keys' deposits in the finalized beacon state. It covers the blocks up to [Index.Anchor], and
+// [Index.Seen] covers the later ones. The result is empty if the index does not use the beacon state.
+//
+// The returned deposits are final. The beacon state does not say which transaction made a deposit, so each Place has no
+// hashes, and its block number is only an upper bound.
 func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
 	found := make(map[validator.PublicKey]*Event)
 	if len(keys) == 0 || x.Anchor() == 0 {
@@ -135,8 +137,8 @@ func (x *Index) CheckBeacon(ctx context.Context, c *chain.Client) error {
 	return err
 }
 
-// askValidators looks up the keys that are not cached yet. A cached result stays valid, because the index has an event for
-// every later deposit.
+// askValidators asks the beacon node about the keys that are not cached yet, and caches the results. Even the result "no
+// deposit" need not expire, because any later deposit appears as an event in the index.
 func (x *Index) askValidators(ctx context.Context, c *chain.Client, keys []validator.PublicKey) error {
 	s := x.beacon
 	if len(s.answers) > maxAnswers {

@@ -75,7 +75,8 @@ func (x *Index) compareCount(url string, q *eventQuery, next uint64) (gap *waiti
 	return nil, nil
 }
 
-// missingEvent returns the reason to wait for a missing event.
+// missingEvent builds the error for a DepositEvent that the execution client does not return, with advice for the operator.
+// evidence says how we know that the event exists.
 func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting.Reason {
 	start := x.start()
 	text := fmt.Sprintf("execution client %s does not return the DepositEvent with index %d from block %d on, although %s",
@@ -95,9 +96,12 @@ func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting
 	return &waiting.Reason{Code: waiting.EventsIncomplete, Detail: text}
 }
 
-// recordGap records that an event is missing. It normally returns w, and the next update repeats the request. But the event may
-// be in blocks that are already indexed. To have those blocks read again, recordGap drops the checkpoints since the previous
-// event and returns nil. It does that when a second client reports the gap, or after readAgainAfter.
+// recordGap handles a DepositEvent that is missing from an execution client's answer. At first it only returns w, which
+// describes the gap, and the next update retries the same request.
+//
+// A retry does not help if the event is in a block that is already indexed. So if a second client shows the gap too, or the
+// gap lasts for readAgainAfter, recordGap rewinds the index to the previous event and returns nil. The blocks since that
+// event are then read again.
 func (x *Index) recordGap(client string, w *waiting.Reason) error {
 	now := x.cfg.Now()
 	first := x.gap == nil

@@ -42,7 +42,7 @@ type Index struct {
 
 	beaconMu    sync.Mutex   // beaconMu is held during requests to the beacon node. Lock it before mu.
 	beacon      *beaconState // beacon is nil until the beacon state was read.
-	anchorAfter time.Time    // anchorAfter is the earliest time to move the anchor.
+	anchorAfter time.Time    // anchorAfter is the earliest time at which skipHistory may try again to skip old blocks.
 
 	mu       sync.Mutex
 	path     string
@@ -56,11 +56,11 @@ type Index struct {
 	final    *checkpoint  // final is the newest known final block.
 	anchor   uint64
 	spans    map[string]*span // spans has the number of blocks per request, by client URL.
-	gapAsked []string         // gapAsked has the clients that were asked for the missing event since gapSince.
+	gapAsked []string         // gapAsked lists the execution clients whose responses have lacked an event since gapSince.
 	version  uint64           // version grows with every change of the file.
 	head     uint64           // head is the number of the newest known block.
 	gap      *waiting.Reason  // gap says which event is missing. It is nil if none is.
-	gapSince time.Time        // gapSince is when the gap was found, or last retried after readAgainAfter.
+	gapSince time.Time        // gapSince is when an event was found missing. It is reset for a retry every readAgainAfter.
 	failure  *waiting.Reason  // failure says why the last update failed.
 	closed   bool
 	added    []validator.PublicKey // added has the keys with new events since the last Drain.

@@ -57,8 +57,9 @@ func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (
 	x.mu.Lock()
 	last := x.last()
 	if !last.counted && len(x.read) > 0 {
-		// This checkpoint was not the head when it was read, so it was never compared with the contract's deposit count. Dropping
-		// the checkpoint makes the next update read its blocks again.
+		// Nothing proves that the newest checkpoint has all events. Only a checkpoint at the head of the chain is compared
+		// with the contract's deposit count, and this one was not at the head when it was written. Drop it, so that the next
+		// update reads its blocks again.
 		err := x.keepCheckpoints(len(x.read) - 1)
 		x.mu.Unlock()
 		return false, x.toReason(err)
@@ -172,8 +173,8 @@ func (x *Index) shorten(client string, q *eventQuery) bool {
 	return q.to > q.from
 }
 
-// storeResponse stores a response, with a checkpoint if no event is missing. It ignores the
-// response if the index has changed since the request.
+// storeResponse stores the events that an execution client returned for a range of blocks. If no event is missing, it also
+// stores a checkpoint, which marks the range as indexed. It ignores the response if the index has changed since the request.
 func (x *Index) storeResponse(url string, q *eventQuery) error {
 	if q.before == nil || q.after == nil || q.before.Hash != q.after.Hash {
 		return waiting.For(waiting.IndexingEvents, "block %d was reorganized during indexing", q.to)

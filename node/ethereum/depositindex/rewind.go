@@ -56,8 +56,9 @@ func (x *Index) newestBelow(head uint64) *checkpoint {
 	return nil
 }
 
-// dropAfter drops all checkpoints after the given one. It also drops the given checkpoint if a reorg has replaced its block. It
-// returns true if there was nothing to drop.
+// dropAfter performs one step of rewinding the index after a reorg. It drops all checkpoints that are newer than last. It
+// also drops last itself if last does not match now, which is the chain's current block at that height. done is true if there
+// was nothing to drop.
 func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, url string, e chain.Status) (done bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -94,10 +95,11 @@ func (x *Index) keepCheckpoints(kept int) error {
 	}, func() { x.read = x.read[:kept:kept] })
 }
 
-// handleOtherChain decides whether the index or the execution client is wrong when the client lacks a block that the index has
-// as final. The index is wrong if the replicated state has no record of the chain, or confirms one of the client's final blocks
-// at that height or above. All blocks are then read again. Otherwise the client's chain was reset, and the result is a reason to
-// wait.
+// handleOtherChain resolves a conflict: the index has recorded a block (known) as final, but the execution client's chain
+// does not contain that block. The replicated state decides which side is wrong.
+//
+// The index is rebuilt from scratch if the state has no record of the chain, or if the state and the client agree on a final
+// block at the same height or above. Otherwise the client's chain was reset, and the returned error tells the caller to wait.
 func (x *Index) handleOtherChain(
 	c *chain.Client, version uint64, known checkpoint, now *chain.Block, e chain.Status, h chain.History,
 ) error {

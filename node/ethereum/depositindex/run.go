@@ -15,9 +15,11 @@ import (
 // progressInterval is the minimum time between log lines about progress.
 const progressInterval = 10 * time.Second
 
-// Run updates the index until ctx ends, and then returns nil. It runs on leaders and followers. view returns the node's
-// applied state; Run does not index a chain that contradicts this state. If no execution client is configured, Run returns
-// at once.
+// Run updates the index until ctx ends, and then returns nil. It runs on leaders and followers. If no execution client is
+// configured, it returns at once.
+//
+// The function view returns the node's applied state. Run indexes a chain only if it has the genesis block and the finalized
+// blocks that this state records.
 func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 	if !x.cfg.Configured() {
 		return nil
@@ -50,7 +52,8 @@ type updater struct {
 	complete   bool
 }
 
-// requestsPerUpdate is the number of requests between two reads of the chain's status.
+// requestsPerUpdate limits the requests for deposit logs in one update. The next update reads the chain's status again before
+// it continues.
 const requestsPerUpdate = 10
 
 func (k *updater) update(ctx context.Context) (complete bool, err error) {

@@ -11,12 +11,17 @@ const (
 	holdRequests = 100
 )
 
-// span is the number of blocks per request for one client. Most providers limit it.
+// span adapts the number of blocks in one log request to what an execution client accepts. Most RPC providers limit that
+// number.
 type span struct {
 	blocks uint64
-	before uint64 // before is the value of blocks before the current series of refusals, or 0.
-	failed bool   // failed is set if even a single block was refused, so the range was not the cause.
-	hold   int    // hold is how many more requests must succeed before the span may grow again.
+	// before saves the value that blocks had before failed requests began to halve it. It is 0 after a success.
+	before uint64
+	// failed is set if a request for just one block has failed. The size of the range was then not the problem, so the next
+	// success restores the saved value.
+	failed bool
+	// hold is how many more requests must succeed before the span may grow again.
+	hold int
 }
 
 func (x *Index) spanOf(client string) *span {

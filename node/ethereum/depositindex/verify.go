@@ -63,7 +63,7 @@ type verifier struct {
 	visited  []uint64 // visited has one bit per page.
 	sum      rowsSum
 	events   uint64
-	written  []byte // written is the value of rowSum.
+	written  []byte // written is the checksum and event count that the file stores under the key rowSum.
 	last     []byte // last is the previous key in the same bucket.
 	floor    []byte // floor is the lower bound for the next key. It comes from the parent branch pages.
 }

@@ -89,8 +89,9 @@ func (p *pass) checkNonces() *waiting.Reason {
 			"or set an account that only Keysteward uses (--funding-keystore)",
 			address, p.chain.pending-1, next)
 	}
-	// Check that every nonce that is allocated but unused on the chain belongs to an unfinished transaction. Otherwise the state
-	// has that transaction as final, and the chain has lost it.
+	// Detect a chain that was reset. The cluster has signed transactions for the nonces from p.chain.latest up to next-1, but
+	// the chain has not used these nonces. So each of them must belong to a transaction that is not final yet. If one does
+	// not, the chain has lost a transaction that the cluster recorded as final.
 	open := make(map[uint64]bool)
 	for _, d := range openTransactions(p.view) {
 		if p.ours(d) {

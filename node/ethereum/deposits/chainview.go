@@ -122,16 +122,18 @@ func (p *pass) readChainView(ctx context.Context) (err error) {
 	return nil
 }
 
-// requestsPerPass is the maximum number of requests for DepositEvents per pass. More would delay the deposits in flight.
+// requestsPerPass limits the requests for DepositEvents in one pass of the controller's loop. Without the limit, indexing a
+// long range of blocks would delay the work on the deposits in flight.
 const requestsPerPass = 50
 
-// readEvents updates the index up to the head that this pass has read. It stops earlier after requestsPerPass requests.
+// readEvents brings the local deposit index up to the chain head that was read at the start of this pass. It makes at most
+// requestsPerPass requests, so catching up can take several passes.
 func (p *pass) readEvents(ctx context.Context) (err error) {
 	p.indexed, err = p.index.ReadTo(ctx, p.client, p.chain.Status, p.history, requestsPerPass)
 	return err
 }
 
-// finalInterval is the number of blocks between recorded final blocks.
+// finalInterval is how many blocks finality must advance before recordFinal stores a newer finalized block in the state.
 const finalInterval = 32
 
 // recordFinal records a final block in the state before anything is signed. Later leaders and each node's deposit index

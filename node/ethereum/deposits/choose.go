@@ -31,7 +31,8 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 		return nil, nil
 	}
 	if !p.searched(view, p.chain.Genesis) {
-		return nil, nil // searchSeed has added the reason to wait.
+		// The search for existing deposits of the seed's keys must finish first. searchSeed has already reported this wait.
+		return nil, nil
 	}
 	slots := p.freeSlots(view)
 	left, limitReached := p.dailyLimit(view)
@@ -68,8 +69,9 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 	return keys, nil
 }
 
-// checkTerms checks the withdrawal address and amount that the key's pool has set. It returns a reason to wait if this leader's
-// flags forbid either. The flags take precedence, so that an admin's credential alone cannot redirect the funding account's ETH.
+// checkTerms holds back a deposit if the key's pool has set a withdrawal address or an amount that this leader's command-line
+// flags forbid. It returns the reason, or nil. The flags override the pool's settings, so that an admin's API credential
+// alone is not enough to redirect the funding account's ETH.
 func (p *pass) checkTerms(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
 	t := view.TermsOf(k)
 	switch {

@@ -53,7 +53,7 @@ var ErrConfig = errors.New("invalid deposit configuration")
 type Config struct {
 	// Config selects the chain.
 	depositindex.Config
-	// Withdrawal is required with a funding account.
+	// Withdrawal determines the withdrawal credentials of new deposits. It is required if a funding account is configured.
 	Withdrawal Withdrawal
 	// AllowedOwners are the withdrawal addresses that pools and top-ups may use, in addition to the address in Withdrawal.
 	AllowedOwners []common.Address
@@ -65,8 +65,9 @@ type Config struct {
 	// InFlight is the maximum number of deposits that are signed and not yet included, 1 to
 	// MaxInFlight; 0 means DefaultInFlight.
 	InFlight int
-	// UnusedBefore is the operator's confirmation that no other party deposited for keys of the cluster's seed before
-	// StartBlock. Without this confirmation, nothing is signed if the contract has deposits before StartBlock.
+	// UnusedBefore is the operator's confirmation that no other party made a deposit for a key of the cluster's seed before
+	// StartBlock. The cluster cannot check that, because it reads deposits only from StartBlock on. If the contract has any
+	// earlier deposits, nothing is signed without this confirmation.
 	UnusedBefore bool
 	// StartIndexes are additional key indexes at which the search for existing deposits of the seed begins.
 	StartIndexes []uint64
@@ -87,13 +88,14 @@ type Config struct {
 	Funding funding.Signer
 	// Tracer is optional.
 	Tracer trace.Tracer
-	// Origins maps pods to the requests that caused their deposits. It may be nil.
+	// Origins remembers the API request with which each pod asked for keys, so that a deposit can be traced back to that
+	// request. It may be nil.
 	Origins *tracing.Origins
 	// Metrics is optional.
 	Metrics prometheus.Registerer
 
-	// shortSearch turns off the wide search for existing deposits (see needsWideSearch). It is set by tests that share one
-	// chain.
+	// shortSearch makes the search for the seed's existing deposits skip distant key indexes (see needsWideSearch). It is set
+	// by tests that share one chain.
 	shortSearch bool
 }
 

@@ -46,14 +46,15 @@ type Controller struct {
 	checked        bool          // checked is set once client is known to have the deposit contract.
 	index          *depositindex.Index
 	historyChecker chain.HistoryChecker
-	reported       time.Time    // reported is the time of the last status proposal.
+	reported       time.Time    // reported is when the deposit status was last proposed to the Raft log.
 	failures       int          // failures counts consecutive failed passes.
 	named          []indexRange // named has the ranges of key indexes that searchNamed still has to search.
 	head           headWatch
 	thirdParty     thirdPartySearch
-	// importsChecked is the block that was final when checkImports last completed.
+	// importsChecked is the number of the newest final block when checkImports last looked up the deposits of imported keys.
 	importsChecked uint64
-	// waivedFrom is the block that must be final before checkImports again looks up keys whose deposit check was waived.
+	// waivedFrom throttles the deposit lookups for imported keys that an operator has cleared for use without a known
+	// deposit. checkImports skips those keys until the block with this number is final.
 	waivedFrom uint64
 	// offersChecked lets checkOffered skip its lookup if nothing has changed. It has two values from the last lookup: the
 	// number of the final block, and the number of keys that were waiting for an external payer's deposit.
@@ -172,8 +173,9 @@ type pass struct {
 	blocks   map[common.Hash]chain.Logs
 }
 
-// pass runs the steps in order until one fails. A reason to wait goes into the deposit status at once. Any other error goes
-// there only after failuresToReport consecutive failures.
+// pass runs one iteration of the control loop, step by step, until a step returns an error. A *waiting.Reason is an expected
+// obstacle, and appears in the deposit status at once. Any other error appears there only after failuresToReport passes have
+// failed in a row.
 func (c *Controller) pass(ctx context.Context, s Session) error {
 	p := &pass{Controller: c, session: s, view: s.View(), skipSend: make(map[common.Hash]bool), blocks: make(map[common.Hash]chain.Logs)}
 	if w := p.disabled(p.view); w != nil {
@@ -205,10 +207,12 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 	return p.report(ctx)
 }
 
-// steps returns the steps that need an execution client. While a restore from a backup is open, no deposit is planned,
-// declared lost or attributed to a third party. The reason is that the backup lacks the cluster's latest actions, which may
-// explain what is on the chain. Signed deposits are still sent and replaced, because the nonces can be recovered only after
-// these deposits are final.
+// steps returns the steps of the control loop that need an execution client.
+//
+// After a restore from a backup, fewer steps run until an operator confirms the restore. The backup lacks the cluster's latest
+// actions, so an unexpected transaction on the chain may be the cluster's own. Therefore no deposit is planned, declared lost
+// or attributed to a third party. Deposits that are already signed are still sent and replaced, because the funding account's
+// next nonce can be determined only after they are final.
 func (p *pass) steps() []func(context.Context) error {
 	if p.view.RestoreOpen() {
 		return []func(context.Context) error{

@@ -43,7 +43,8 @@ func reachSent(found []*fsmpb.Observation) {
 	}
 }
 
-// reachObserving is called before observations are proposed.
+// reachObserving triggers the failpoints for deposits that were just seen included or finalized on the chain. Call it before
+// proposing these observations to Raft.
 func reachObserving(found []*fsmpb.Observation) {
 	if !failpoint.Enabled {
 		return
@@ -56,7 +57,8 @@ func reachObserving(found []*fsmpb.Observation) {
 	}
 }
 
-// reachObserved is called after observations were applied.
+// reachObserved triggers [PointLoggedMined] if a deposit was seen included in a block. Call it after the state machine has
+// applied the observations.
 func reachObserved(found []*fsmpb.Observation) {
 	if failpoint.Enabled && anyOf(found, fsmpb.Observation_KIND_MINED) {
 		failpoint.Reach(PointLoggedMined)

@@ -70,8 +70,9 @@ func (p *pass) firstValid(ctx context.Context, events []depositindex.Event) (*de
 	return nil, nil
 }
 
-// depositsOf reads the DepositEvents of a block from the execution client, because the index has no signatures. The result
-// is cached for the pass. For a block that a reorg has replaced, it returns no events.
+// depositsOf reads the DepositEvents of a block from the execution client, because the local deposit index does not store
+// their signatures. The result is cached until the end of this pass. For a block that a reorg has replaced, it returns no
+// events.
 func (p *pass) depositsOf(ctx context.Context, at depositindex.Place) (chain.Logs, error) {
 	if logs, known := p.blocks[at.BlockHash]; known {
 		return logs, nil

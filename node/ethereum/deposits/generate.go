@@ -16,7 +16,8 @@ import (
 const (
 	// generateChunk is the number of keys per command.
 	generateChunk = 256
-	// generatePass is the number of keys per pass. More would delay deposits.
+	// generatePass limits how many keys the deposit controller derives in one iteration of its loop. Deriving more would delay
+	// the deposits, which the same loop handles.
 	generatePass = 1024
 )
 
@@ -50,7 +51,7 @@ func (p *pass) generate(ctx context.Context) error {
 		return err
 	}
 	if p.cfg.Configured() && !p.searched(p.session.View(), nil) {
-		return nil // searchSeed calls generate when the search is complete.
+		return nil // Wait until searchSeed has found the seed's existing deposits. It then calls generate.
 	}
 	seed, err := p.seed(ctx)
 	if err != nil {

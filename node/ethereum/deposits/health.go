@@ -34,11 +34,11 @@ func (p *pass) watchHead() {
 	p.metrics.headAge.WithLabelValues().Set(p.chain.headAge.Seconds())
 }
 
-// checkHealth returns a reason to sign nothing new if the chain has stalled or the funding account has delegated its code.
-// Transactions that are already signed are still sent.
+// checkHealth returns why no new deposit may be signed, or nil. It checks for a stalled chain, and for a funding account that
+// has delegated its code (EIP-7702). Transactions that are already signed are still sent in both cases.
 func (p *pass) checkHealth() *waiting.Reason {
 	if p.chain.headAge >= stalledAfter {
-		// A stalled client may lack deposits that the network has.
+		// A stalled execution client may not have seen recent deposits, so a key could be paid for twice.
 		return waiting.For(waiting.ChainStalled,
 			"execution client %s has had no block after %d for %v: check its beacon node, its peers and this node's clock",
 			p.client.URL, uint64(p.chain.Head.Number), p.chain.headAge.Round(time.Second))

@@ -22,7 +22,8 @@ func (p *pass) checkImports(ctx context.Context) error {
 	if p.chain.Final != p.importsChecked {
 		keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING))
 		if p.chain.Final >= p.waivedFrom {
-			// Keys whose deposit check was waived are not urgent. Their lookups are throttled to about importChunk keys per block.
+			// An operator has allowed these keys to be used although no deposit was found, so nothing waits for their lookups.
+			// Throttle the lookups to about importChunk keys per block.
 			keys = slices.AppendSeq(keys, view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED))
 			p.waivedFrom = p.chain.Final + uint64(len(keys))/importChunk
 		}

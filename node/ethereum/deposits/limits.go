@@ -33,7 +33,8 @@ func (p *pass) dailyLimit(view *fsm.View) (left int, limitReached *waiting.Reaso
 		times = append(times, slices.Repeat([]uint64{s.GetPlannedAtMs()}, p.inDeposits(s.GetOperation().GetAmountGwei()))...)
 	}
 	slices.Sort(times)
-	// The next deposit is possible when enough of the oldest ones are a day old.
+	// The limit applies to a sliding window of one day. Find the deposit that must leave the window for the count to fall
+	// below the limit. The next deposit is possible one day after that one.
 	now := view.Meta().GetClusterTimeMs()
 	first := now
 	if len(times) > 0 {

@@ -39,7 +39,8 @@ func (p *pass) stakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.St
 		case earlier[key] != nil:
 			stakes[i] = stakeOf(*earlier[key])
 		case pending[i] != 0 && notFinal == nil:
-			// The key has a deposit that is not final yet. Block 0 can stand for "none", because the genesis block has no deposits.
+			// The key has a deposit that is not final yet. pending[i] is its block number, which cannot be 0, because the
+			// genesis block has no deposits.
 			notFinal = &pendingDeposit{at: i, block: pending[i]}
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// offerGap is how many consecutive key indexes without a deposit end the search for offered keys. A key is offered when an
-// external party is asked to pay its deposit. The gap is larger than one batch of offered keys, because a whole batch may be
-// unpaid.
+// offerGap is the gap limit of the search for offered keys, whose deposits an external party was asked to pay. The search
+// stops after this many consecutive seed indexes without a deposit. The limit exceeds the size of one offer, so that the
+// search gets past an offer that was never paid.
 const offerGap = fsm.MaxOffer + 240
 
 // watchOffers tracks the deposits for offered keys, which an external party pays instead of the funding account. If this
@@ -109,8 +109,8 @@ func (p *pass) unknownKeys(ctx context.Context, view *fsm.View, indexes []uint64
 	return unknown, err
 }
 
-// firstDeposits returns each key that has a valid deposit in a final block, together with its first such deposit. Some of
-// the remaining keys may have a deposit that is not final yet; notFinal is the first of those keys.
+// firstDeposits looks up the deposits of the keys in list. found has the keys with a valid deposit in a finalized block, each
+// with its first such deposit. Among the other keys, notFinal is the first that has a deposit waiting for finality, or nil.
 func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
 	keys := make([]validator.PublicKey, len(list))
 	for i, f := range list {
@@ -142,9 +142,10 @@ func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found
 	return found, notFinal, nil
 }
 
-// stakeInState returns the stake of a validator that was found in the beacon state. That state has only the current withdrawal
-// credentials, which the owner may have changed since the deposit, for example to compounding. So the result has the credentials
-// that the payer was asked to use, provided that these could have been changed into the current ones.
+// stakeInState reconstructs the deposit of a validator that is known only from the beacon state. That state has the current
+// withdrawal credentials, not those of the deposit, and the owner may have switched them since, for example to compounding.
+// Such a switch must not look like a wrong deposit. So if a valid switch explains the difference, the result has the
+// credentials that the payer was asked to use.
 func (p *pass) stakeInState(e depositindex.Event) *fsmpb.Stake {
 	view := p.session.View()
 	if t := view.TermsOf(view.Key(e.Key[:])); t != nil && validator.Credentials(t.GetCredentials()).CanBecome(e.Credentials) {

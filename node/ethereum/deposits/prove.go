@@ -34,8 +34,9 @@ type evidence struct {
 	events bool                               // events is set if the index is complete up to the head.
 }
 
-// prove checks the claims against the final chain, and returns an observation for each claim that is confirmed. The other
-// claims are left to a later pass.
+// prove checks suspected outcomes of deposits (claims) against the finalized chain. For each confirmed outcome, it returns an
+// observation for the caller to record in the replicated state. Unconfirmed outcomes are left to a later pass of the
+// controller.
 func (p *pass) prove(ctx context.Context, claims []claim) ([]*fsmpb.Observation, error) {
 	if len(claims) == 0 || !p.chain.HasFinal {
 		return nil, nil
@@ -139,8 +140,8 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 		if !e.events {
 			return false, nil, nil
 		}
-		// Retire a front-run key before KIND_FINAL is proposed, because that observation makes the key available to pods unless it
-		// is retired.
+		// Check whether the deposit was front-run, and retire the key if so. This must happen before the deposit is recorded
+		// as final (KIND_FINAL), because from then on pods can get the key.
 		err := p.retireFrontRun(ctx, c.deposit)
 		return err == nil, nil, p.addIfReason(err)
 	}
@@ -151,8 +152,8 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 	anchor := p.index.Anchor()
 	first := c.deposit.GetAttempts()[0]
 	if anchor > first.GetFinalBlock() {
-		// The index starts after the anchor block, and the deposit was signed before that. So the deposit may be in a block that
-		// the index does not cover.
+		// The index has only the events after the anchor block, but this deposit may have been included earlier. So look for
+		// it in the beacon state, which covers the earlier blocks.
 		switch exists, err := p.inBeaconState(ctx, c.deposit.GetPubkey()); {
 		case err != nil:
 			return false, nil, p.addIfReason(err)
@@ -170,10 +171,11 @@ func (p *pass) isProven(ctx context.Context, c claim, e evidence) (bool, *waitin
 	return p.neverIncluded(ctx, c.deposit)
 }
 
-// neverIncluded checks the key's DepositEvents to confirm that a deposit is lost, after another transaction seems to have used
-// its nonce. It ignores events in blocks that a reorg has replaced. An event from one of the deposit's own transactions shows
-// that the deposit is not lost. A third party's event delays the decision until its block is final; retireForeign then retires
-// the key.
+// neverIncluded confirms that a deposit never reached the chain. It is called when another transaction seems to have used the
+// deposit's nonce. It examines the key's DepositEvents:
+//   - An event in a block that a reorg has replaced is ignored.
+//   - An event from one of the deposit's own transactions shows that the deposit was included after all.
+//   - A third party's event delays the decision until its block is final. retireForeign then retires the key.
 func (p *pass) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *waiting.Reason, error) {
 	seen, err := p.index.Seen(validator.PublicKey(d.GetPubkey()))
 	if err != nil {
@@ -196,7 +198,8 @@ func (p *pass) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *wait
 	return true, nil, nil
 }
 
-// isAttempt reports whether the transaction was signed for this deposit. Lost transactions count too.
+// isAttempt reports whether the cluster signed the transaction tx for this deposit. That includes earlier transactions that
+// were given up as lost.
 func isAttempt(d *fsmpb.Deposit, tx common.Hash) bool {
 	return slices.ContainsFunc(d.GetAttempts(), func(a *fsmpb.Attempt) bool { return bytes.Equal(a.GetTxHash(), tx[:]) }) ||
 		slices.ContainsFunc(d.GetLosses(), func(l *fsmpb.Loss) bool { return bytes.Equal(l.GetTxHash(), tx[:]) })

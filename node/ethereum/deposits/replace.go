@@ -41,7 +41,7 @@ func (p *pass) replaceStuck(ctx context.Context) error {
 		}
 		reserved = more
 		if err := p.replaceOne(ctx, d, bumped); err != nil {
-			return p.addIfReason(err) // The pass continues, so that the transactions that are already signed are sent.
+			return p.addIfReason(err) // A reason to wait is only recorded, so that transactions signed earlier are still sent.
 		}
 	}
 	return nil

@@ -13,9 +13,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// noncesUncertain reports whether a restore had left the next nonce of an account unknown when this pass began. If so,
-// transactions that were signed after the backup may still be pending. The search for existing deposits must then wait,
-// because it needs events that were read after all those transactions became final.
+// noncesUncertain reports whether the next nonce of a funding account was unknown when this pass began. That happens after a
+// restore, because transactions that were signed after the backup may still be pending. [pass.searchSeed] could miss the
+// deposits in those transactions. So it waits for a pass that has read the deposit events after all of them became final.
 func (p *pass) noncesUncertain() bool {
 	if !p.view.RestoreOpen() {
 		return false
@@ -108,7 +108,8 @@ func (p *pass) recoverNonce(ctx context.Context, n *nonces) error {
 	return nil
 }
 
-// reportUnconfirmed adds a reason to wait if a restore needs nothing more than the operator's confirmation.
+// reportUnconfirmed tells the operator that deposits are waiting for a restore to be confirmed. It does so only when the
+// confirmation is the last missing step of the restore.
 func (p *pass) reportUnconfirmed(context.Context) error {
 	if view := p.session.View(); view.RestoreOpen() && len(view.RestoreMissing()) == 0 {
 		p.addReason(waiting.For(waiting.RestoreUnconfirmed, "the restore of a backup is not confirmed: compare the running validators with "+
@@ -117,8 +118,8 @@ func (p *pass) reportUnconfirmed(context.Context) error {
 	return nil
 }
 
-// dropLossClaims ensures that, during an open restore, no deposit is declared lost: it removes such claims from the list. A
-// deposit can seem lost merely because the backup lacks the cluster's later actions.
+// dropLossClaims filters out the claims that a deposit was lost, as long as a restore is unconfirmed. The restored state lacks
+// what the cluster did after the backup, and that alone can make a deposit look lost.
 func (p *pass) dropLossClaims(claims []claim) []claim {
 	if !p.view.RestoreOpen() {
 		return claims

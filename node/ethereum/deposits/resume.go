@@ -25,7 +25,7 @@ func (p *pass) handleForeignNonces(ctx context.Context) error {
 		return p.stopAccount(ctx, account)
 	}
 	if account.GetStop() != nil || !p.chain.HasFinal {
-		return nil // chooseKeys adds the reason to wait.
+		return nil // The nonces cannot be skipped yet. chooseKeys reports why deposits wait.
 	}
 	return p.skipForeignNonces(ctx, account)
 }

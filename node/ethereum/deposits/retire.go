@@ -11,9 +11,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// retireForeign retires keys whose deposit is only planned but that already have a final third-party deposit. If that
-// deposit was made before the search for existing deposits, the key is adopted instead: the cluster takes it over with that
-// deposit. In both cases, the request that reserved the key gets another one.
+// retireForeign keeps the cluster from paying for a key that another party has already paid for. It checks the keys whose
+// deposit is planned but not signed, and retires each key that has a final deposit on the chain.
+//
+// A deposit that predates the search for the seed's existing deposits (searchSeed) is treated as if that search had found it:
+// the cluster adopts the key, which means that it keeps the key and pays nothing. In both cases, the pod's request that had
+// reserved the key gets a different key.
 func (p *pass) retireForeign(ctx context.Context) error {
 	view := p.session.View()
 	if !p.searched(view, p.chain.Genesis) {
@@ -55,7 +58,8 @@ func (p *pass) retireForeign(ctx context.Context) error {
 func (p *pass) earlierDeposits(ctx context.Context, view *fsm.View) (map[validator.PublicKey]*depositindex.Event, error) {
 	var keys []validator.PublicKey
 	if p.indexed {
-		// The keys are looked up only if the index is up to date. Otherwise a recent deposit would be mistaken for an old one.
+		// Look up the keys only if the index of deposit events is up to date. The caller treats a deposit as old if the
+		// beacon state has it and the index does not. With a lagging index, a recent deposit would look the same.
 		for d := range view.ToSign() {
 			keys = append(keys, validator.PublicKey(d.GetPubkey()))
 		}
@@ -70,7 +74,8 @@ func (p *pass) finalDeposit(ctx context.Context, key validator.PublicKey) (*depo
 		return nil, err
 	}
 	for _, at := range events {
-		// Have findThirdParty look up this key, which may have been generated after the event was indexed.
+		// Tell findThirdParty to check this key. It may have missed the event, because the key may not have been generated
+		// yet when the event was indexed.
 		p.thirdParty.recheck(key)
 		if !p.chain.IsFinal(at.BlockNumber) {
 			continue

@@ -39,7 +39,7 @@ func (p *pass) searchSeed(ctx context.Context) error {
 		return nil
 	}
 	if p.noncesUncertain() {
-		return nil // recoverNonces adds the reason to wait.
+		return nil // The search must wait. recoverNonces reports why in the deposit status.
 	}
 	if !p.indexed {
 		p.addReason(waiting.For(waiting.IndexingEvents, "indexing deposits, before the search for existing deposits of this seed: block %d of %d",
@@ -88,7 +88,7 @@ func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []ind
 	for i, f := range found {
 		if len(c.GetFound()) > 0 && indexes[i] != s.GetNextIndex() {
 			notFinal = nil
-			break // Finding a key adds indexes to the plan. The next call must search those before it jumps ahead.
+			break // Do not skip ahead after finding a key: the next call must first search the indexes right after that key.
 		}
 		s.NextIndex = indexes[i] + 1
 		if f != nil {

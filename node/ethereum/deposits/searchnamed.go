@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// namedRanges returns the ranges of key indexes to search for Config.StartIndexes.
+// namedRanges returns the key indexes to search for existing deposits: a range of wideGap indexes from each start index that
+// the operator has named (Config.StartIndexes).
 func namedRanges(starts []uint64) []indexRange {
 	var ranges []indexRange
 	for _, start := range starts {

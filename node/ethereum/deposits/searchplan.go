@@ -10,13 +10,14 @@ import (
 )
 
 const (
-	// The search assumes that a range of used keys has ended after gapLimit consecutive indexes without a deposit (BIP-44). If
-	// the chain has deposits for keys that the cluster does not know, the search uses wideGap instead.
+	// The search for existing deposits derives keys from the seed, index by index. It assumes that the used keys have ended
+	// after gapLimit consecutive indexes without a deposit, as in BIP-44. If the chain has deposits for keys that the cluster
+	// does not know, the search uses wideGap instead.
 	gapLimit = 20
 	wideGap  = 1024
-	// skipGap is the gap limit when searching for keys that were generated after the backup that was restored. It is large
-	// because those keys can have long gaps: if a pod was deleted before its deposits were made, all the keys that it requested
-	// are left without a deposit.
+	// skipGap replaces gapLimit after a restore, in the search for keys that are newer than the backup. It is large because
+	// those keys can have long gaps: if a pod was deleted before its deposits were made, all the keys that it requested are
+	// left without a deposit.
 	skipGap = 2048
 	// lastUsualStart is the highest key index that usualStarts suggests as the start of a range.
 	lastUsualStart = 1_000_000
@@ -49,12 +50,13 @@ func searchPlan(meta *fsmpb.Meta, holes []indexRange, found uint64, wide bool) [
 	end := max(found+gapLimit, meta.GetNextIndex())
 	r := meta.GetRestore()
 	if r.GetOpen() {
-		// Search one chunk further. Another cluster, now also lost, may have been restored from the same backup, and would have
-		// generated keys from the same index on.
+		// Also search the next generateChunk indexes that this cluster would use. The same backup may have been restored
+		// before, into a cluster that was then lost too. That cluster would have generated its keys at exactly these indexes.
 		end = max(end, meta.GetNextIndex()+generateChunk)
 	}
-	// A restore skips the key indexes that the old cluster may have used after the backup. The old cluster used them in order,
-	// so the search in the skipped range can stop after skipGap indexes without a deposit.
+	// A restore skips the key indexes from r.FirstIndex to r.NextIndex, because the original cluster may have used them after
+	// the backup. That cluster used indexes in ascending order, so the search of this range can stop after skipGap consecutive
+	// indexes without a deposit.
 	plan := []indexRange{{0, min(end, max(r.GetFirstIndex(), found)+skipGap)}, {r.GetNextIndex(), end}}
 	for _, hole := range holes {
 		plan = without(plan, indexRange{max(hole.from, found) + skipGap, hole.to})
@@ -65,14 +67,16 @@ func searchPlan(meta *fsmpb.Meta, holes []indexRange, found uint64, wide bool) [
 	}
 	plan = append(append(plan, indexRange{found, found + wideGap}), usualStarts()...)
 	if found > 0 {
-		// If an earlier cluster with this seed was restored from a backup, its keys continue about IndexLeap indexes later.
+		// Also search about IndexLeap indexes beyond the last deposit found. An earlier cluster with this seed may have been
+		// restored from a backup, and a restore skips that many indexes.
 		plan = append(plan, indexRange{found + fsm.IndexLeap - generateChunk, found + fsm.IndexLeap + generateChunk})
 	}
 	return plan
 }
 
-// earlierRestores returns the ranges of key indexes that the old cluster would have used if it was itself restored after the
-// backup was taken. Each such restore skipped [fsm.IndexLeap] indexes beyond the last one in use.
+// earlierRestores returns extra ranges of key indexes to search, in case other restores happened between the backup and the
+// restore r. Every restore skips [fsm.IndexLeap] indexes. So the keys generated after the nth of those restores begin about
+// n*IndexLeap indexes beyond the keys in the backup.
 func earlierRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	first := r.GetFirstIndex()
 	used := (max(found, first) - first) % fsm.IndexLeap
@@ -83,8 +87,9 @@ func earlierRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	return ranges
 }
 
-// holesOf returns the long ranges of key indexes that the cluster skipped when it took over a key with an existing deposit at a
-// much higher index. The search leaves out most of each range, because searching it all could delay a restore for days.
+// holesOf returns the long gaps that adopted keys leave in the key indexes. For example, a cluster with the keys 0 to 99 may
+// find an existing deposit at index 500,000, adopt that key, and skip the indexes in between. The search for deposits leaves
+// out most of each gap, because searching it all could delay a restore for days.
 func holesOf(view *fsm.View) (holes []indexRange) {
 	keys := slices.SortedFunc(view.Keys(nil), func(a, b *fsmpb.Key) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
 	next := uint64(0)
@@ -132,7 +137,9 @@ func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
 func (p *pass) hasUnknownDeposits(view *fsm.View) (bool, error) {
 	unknown := p.index.Status().Events
 	if unknown > wideGap || p.index.Anchor() > 0 {
-		return true, nil // Assume unknown deposits if the events are too many to check, or if the index lacks the older ones.
+		// Assume that unknown deposits exist if checking is impractical: the chain has too many DepositEvents, or the local
+		// copy of the events lacks the oldest ones.
+		return true, nil
 	}
 	for k := range view.Keys(nil) {
 		events, err := p.index.Seen(validator.PublicKey(k.GetPubkey()))

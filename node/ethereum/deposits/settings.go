@@ -38,7 +38,8 @@ func (p *pass) checkSettings(view *fsm.View) *waiting.Reason {
 		return w
 	}
 	if !p.searched(view, p.chain.Genesis) {
-		return nil // searchSeed adds the reason to wait.
+		// The search for existing deposits of the seed's keys is not finished. searchSeed reports that wait itself.
+		return nil
 	}
 	return p.checkEarlierDeposits()
 }
@@ -74,9 +75,10 @@ func difference(a, b string) (onlyA, onlyB string) {
 	return without(a, b), without(b, a)
 }
 
-// checkEarlierDeposits returns a reason to wait if the contract has deposits before the start block. The index lacks these
-// deposits, so their keys could get a second one. Only an operator can know that none of them belongs to a key of this seed.
-// While the index is incomplete, the function returns nil, because nothing is signed then anyway.
+// checkEarlierDeposits holds back new deposits if the contract received any before --deposit-start-block. The deposit index
+// does not cover those earlier deposits. If one of them was for a key of our seed, the cluster would pay for that key again,
+// and only an operator can rule that out. While the index is incomplete, the function returns nil, because nothing is signed
+// then anyway.
 func (p *pass) checkEarlierDeposits() *waiting.Reason {
 	cfg := p.cfg
 	if !p.indexed || cfg.StartBlock == 0 || cfg.UnusedBefore {

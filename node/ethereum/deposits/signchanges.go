@@ -123,8 +123,8 @@ func (p *pass) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
 	if !p.ours(s) {
 		return fmt.Errorf("it was planned for funding account 0x%x on chain %d, which the leader does not use", s.GetAccount(), s.GetChainId())
 	}
-	// Check the validator that receives the stake. The change's withdrawal credentials also apply to the target of a
-	// consolidation, because source and target have the same owner.
+	// Check the validator that receives the stake. In a consolidation, that is the target validator. The withdrawal
+	// credentials stored in s can be used for the target too, because source and target have the same owner.
 	if _, err := p.StakePlanner().CheckReceiver(view, s.GetOperation(), validator.Credentials(s.GetCredentials())); err != nil {
 		return err
 	}

@@ -14,10 +14,11 @@ import (
 // numbers in the status text change all the time.
 const detailInterval = 30 * time.Second
 
-// report records the most important reason to wait and the funds in the deposit status, if they have changed.
+// report updates the deposit status in the replicated state if it has changed. The status shows the funding account's funds,
+// and the most important reason why deposits are waiting.
 func (p *pass) report(ctx context.Context) error {
 	if w := p.stopped(p.session.View()); w != nil {
-		// A stopped account needs an operator, so this reason comes first.
+		// Deposits stay stopped until an operator resumes them, so this reason takes priority over all others.
 		p.reasons = append([]*waiting.Reason{w}, p.reasons...)
 	}
 	var now waiting.Reason

@@ -77,7 +77,8 @@ func (p *pass) findThirdParty(ctx context.Context) error {
 	// has that deposit.
 	view := p.session.View()
 	if !p.searched(view, p.chain.Genesis) {
-		// Discard the findings and wait for searchSeed, because the events may come from an earlier use of this seed.
+		// Discard the findings until searchSeed has adopted the deposits from any earlier use of this seed. Before that, those
+		// deposits would be mistaken for third-party deposits.
 		p.thirdParty = thirdPartySearch{}
 		return nil
 	}
@@ -142,7 +143,9 @@ func (p *pass) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 // cluster's own deposit or top-up for the key, or if it is the existing deposit with which the key was adopted.
 func paidByUs(view *fsm.View, k *fsmpb.Key, at depositindex.Place) bool {
 	if s := k.GetAdopted(); common.BytesToHash(s.GetTxHash()) == (common.Hash{}) && at.BlockNumber <= s.GetBlockNumber() {
-		return true // The key was adopted from the beacon state, which has no transaction hashes.
+		// The key's existing deposit was found in the beacon state, which has no transaction hashes. So every event up to the
+		// recorded block counts as that deposit.
+		return true
 	}
 	tx := at.TxHash
 	return bytes.Equal(k.GetAdopted().GetTxHash(), tx[:]) || isAttempt(view.Deposit(k.GetPubkey()), tx) ||
@@ -195,8 +198,8 @@ func (p *pass) checkSignatures(ctx context.Context, unchecked []*finding) error 
 			continue // A reorg may have replaced the deposit's block.
 		}
 		f.secret = slices.ContainsFunc(logs[i], p.signedDeposit(f))
-		// Check for front-running here too, because earlier versions of Keysteward marked such a deposit as final without retiring
-		// the key.
+		// Retire the key if the third party front-ran the cluster's own deposit, although that deposit is already final.
+		// Earlier Keysteward versions marked a front-run deposit as final without retiring its key.
 		if d := p.session.View().Deposit(f.key[:]); f.secret && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			if err := p.retireFrontRun(ctx, d); err != nil {
 				return err
@@ -238,9 +241,10 @@ func (f *finding) meaning() string {
 		"(keysteward deposits verify lists all deposits)"
 }
 
-// checkSeedUse returns a reason to wait if a third-party deposit was signed with the secret key of one of the cluster's
-// validators and is not final yet. Once that deposit is final, waiting no longer helps: the key is either retired or already
-// has both deposits.
+// checkSeedUse holds back new deposits while another party appears to be depositing with the same seed. The evidence is a
+// third-party deposit that was signed with the secret of one of the cluster's keys. checkSeedUse returns a reason to wait
+// until that deposit is final. Waiting longer would not help: by then the key is either retired, or has received the cluster's
+// deposit too.
 func (p *pass) checkSeedUse() *waiting.Reason {
 	for _, f := range p.findings() {
 		if f.secret && !f.final {
@@ -266,9 +270,9 @@ func (p *pass) findings() []*finding {
 	return list
 }
 
-// reportThirdParty adds the third-party deposits that were found to the reasons for the deposit status. These reasons have
-// the lowest priority, because deposits for other keys continue. Third-party deposits for retired keys appear only in the
-// metrics.
+// reportThirdParty shows the third-party deposits to operators, in the metrics and as reasons in the deposit status. Any other
+// reason takes precedence, because deposits for unaffected keys continue. Third-party deposits for retired keys appear only in
+// the metrics.
 func (p *pass) reportThirdParty() {
 	view := p.session.View()
 	all := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}

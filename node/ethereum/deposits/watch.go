@@ -127,8 +127,9 @@ func (p *pass) readTxStatuses(ctx context.Context) ([]txStatus, error) {
 	return statuses, nil
 }
 
-// assess decides what follows from the status of a deposit's transactions. It can return an observation to record at once, a
-// claim that a final block must confirm before it is recorded, and a reason to wait. Each result may be nil.
+// assess decides what follows from the status of a deposit's transactions. Each of its three results may be nil. The
+// observation is progress that can be recorded at once. The claim is a suspected outcome (final or lost), which is recorded
+// only after a finalized block confirms it. The reason says why deposits have to wait.
 func (p *pass) assess(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
 	if s.deposit.GetState() == fsmpb.DepositState_DEPOSIT_STATE_MINED {
 		return p.assessIncluded(s)

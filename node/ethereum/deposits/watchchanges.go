@@ -32,7 +32,8 @@ func (p *pass) watchChanges(ctx context.Context) error {
 	return nil
 }
 
-// outcomeOf returns the outcome of a stake change whose nonce is used, or nil if the outcome is not final yet.
+// outcomeOf returns the outcome of a stake change, such as a top-up or a withdrawal, or nil if the outcome is not final yet.
+// It is called once the chain has included some transaction with the change's nonce.
 func (p *pass) outcomeOf(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {
 	receipts := make([]*chain.Receipt, len(s.GetAttempts()))
 	calls := make([]rpc.BatchElem, len(receipts))

@@ -57,7 +57,7 @@ type External struct {
 	mu           sync.Mutex
 	late         *signRequest // late is a request that has timed out but is still running.
 	refusal      error
-	refusedUntil time.Time // refusedUntil is the time until which refusal is returned without a new request.
+	refusedUntil time.Time // refusedUntil is when the cached refusal expires. Until then the signer is not asked again.
 }
 
 // signRequest is a request to sign a transaction.

@@ -27,7 +27,7 @@ var (
 	ErrSealed = errors.New("this node is sealed")
 )
 
-// Sealer provides the keyring for the secrets of a state.
+// Sealer provides the keyring that encrypts and decrypts the secrets in the replicated state.
 type Sealer interface {
 	// Keyring returns the keyring of this state.
 	Keyring(view *fsm.View) (*seal.Keyring, error)

@@ -17,12 +17,13 @@ const (
 	PodFailed  fsm.Code = "pod-failed"
 )
 
-// slotsAhead is how many slots in advance a pod of a shared pool may ask for a block or an attestation. If a later slot were
-// allowed, the other pods could not sign with the key until that slot.
+// slotsAhead is how many slots in advance a pod of a shared pool may have a block or an attestation signed. After a signature
+// for a future slot, slashing protection refuses earlier ones. Without this limit, one pod could thus keep all other pods from
+// using the key until a distant slot.
 const slotsAhead = 2
 
-// ErrAskLeader means that the request must be checked by the leader. The leader itself returns it while it is new and the pod
-// has not yet reported its keys.
+// ErrAskLeader means that this node lacks the information to check a signing request, so the caller must ask the leader. A
+// newly elected leader returns it too, until the pod has reported its keys to that leader.
 var ErrAskLeader = errors.New("the pod has not yet reported its keys to the leader")
 
 // Kind classifies a message to be signed. It distinguishes only the messages that this package treats specially.
@@ -66,8 +67,8 @@ func (s *Shares) Check(view *fsm.View, r *Request) error {
 	}
 	m := view.PoolPod(r.Pod)
 	inShare := s.isOrWasInShare(m, r.Key)
-	// Refuse a failed pod's block if another pod can propose. The failed pod could get its block signed first, and not publish
-	// it.
+	// If the pod is marked as failed and another pod can propose, refuse to sign its block. Only one block can be signed per
+	// slot, so the proposal would be missed if the failed pod got the signature and then did not publish the block.
 	doubtful := r.Kind == Block && hasFailed(m)
 	if inShare && !doubtful {
 		return nil

@@ -27,8 +27,8 @@ func isPaused(view *fsm.View, key []byte) bool { return view.RefusePaused(nil, k
 // canAttest reports whether the key is active and not paused, so that a working pod is expected to attest with it.
 func canAttest(view *fsm.View, key []byte) bool { return isActive(view, key) && !isPaused(view, key) }
 
-// attestedSince reports whether the key has signed an attestation for this epoch or a later one. A low watermark, which has no
-// signing root, does not count.
+// attestedSince reports whether the key has signed an attestation for this epoch or a later one. A history entry without a
+// signing root does not count: it is only a low watermark for slashing protection, and does not prove that the key signed.
 func attestedSince(view *fsm.View, key []byte, epoch uint64) bool {
 	a := view.SigningHistory(key).GetAttestation()
 	return len(a.GetSigningRoot()) > 0 && a.GetTarget() >= epoch
@@ -38,8 +38,8 @@ func attestedLately(view *fsm.View, key []byte, present uint64) bool {
 	return attestedSince(view, key, max(present, 1)-1)
 }
 
-// findLendable picks an active key that a pod can borrow to prove that it attests. It prefers a key that has attested recently
-// and is not paused. It returns nil if no key is active.
+// findLendable picks a key to lend to a pod, so that the pod can show that it works by attesting with that key. The key must
+// be active. A key that has attested recently and is not paused is preferred. The result is nil if no key is active.
 func findLendable(view *fsm.View, keys [][]byte, present uint64) (found []byte) {
 	for _, key := range keys {
 		if !isActive(view, key) {

@@ -35,12 +35,13 @@ type answer struct {
 
 	keys    []validator.PublicKey
 	version string
-	// covered is true if the pod has no key that it must keep until another pod takes over.
+	// covered is false while the pod must keep some key until another pod has taken that key over.
 	covered bool
 	// onlyOwn is true if the pod has only its regular keys: no extra copies for failed pods, no borrowed key and none to hand
 	// over.
 	onlyOwn bool
-	// loadedAt is the pod's loadedVersion at which its client was last found to have all keys of this answer.
+	// loadedAt caches a successful check that the validator client has loaded all of these keys. It holds the pod's
+	// loadedVersion at the time of the check, so the check is repeated only when that version changes.
 	loadedAt string
 }
 
@@ -117,7 +118,8 @@ func (t *tracker) answer(view *fsm.View, pool *fsmpb.Pool, r *Report) Share {
 	share := t.shareOf(pool)
 	share.LoadedVersion = p.loadedVersion
 	share.ShareVersion = r.ShareVersion
-	// Do not change the pod's keys while its client is down, or before the pod has reported them to a new leader.
+	// Leave the pod's keys unchanged while its validator client is down. After a leader change, also wait until the pod has
+	// reported which keys it has loaded.
 	if p.live && !p.inherited {
 		if t.mustDecide(view, table, m, p, now) {
 			p.answer = t.decide(view, table, m, p, now)
@@ -133,8 +135,9 @@ func (t *tracker) answer(view *fsm.View, pool *fsmpb.Pool, r *Report) Share {
 	return share
 }
 
-// mustDecide reports whether the pod's keys must be chosen again. That is the case if the table or the pod's record has changed.
-// While keys are handed over or borrowed, it is also the case once per slot.
+// mustDecide reports whether the cached choice of keys for a pod (p.answer) is stale. It is stale as soon as the pool's
+// assignment table or the pod's record changes. It also expires after one slot if the pod has keys beyond its regular ones,
+// or may need to borrow a key.
 func (t *tracker) mustDecide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod, now time.Time) bool {
 	a := &p.answer
 	if a.table != table || a.member != m {
@@ -180,7 +183,8 @@ func (t *tracker) decide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod,
 	return a
 }
 
-// keyToLend returns an active key that a pod can borrow to prove that it attests, or nil if the pool has no active key.
+// keyToLend returns the key of an active validator in the pool, or nil if there is none. A pod counts as working only after
+// it has attested, so a pod without an active key of its own borrows this key.
 func (t *tracker) keyToLend(view *fsm.View, pool uint32, table *table, now time.Time) []byte {
 	l := t.lendable[pool]
 	age := now.Sub(l.at)

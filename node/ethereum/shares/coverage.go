@@ -10,26 +10,30 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Coverage is the leader's view of how well working pods serve the keys of a shared pool. It leaves out keys that are paused, or
-// known to have no duties.
+// Coverage is the leader's view of whether each key of a shared pool is loaded by enough working pods. A pod is working if it
+// is healthy and attests. Keys that are paused or known to have no validator duties are left out.
 type Coverage struct {
 	Pool string `json:"pool"`
-	// Unserved counts the keys that no working pod has. Lacking counts the keys that fewer working pods have than the pool
-	// requires.
+	// Unserved counts the keys that are loaded by no working pod. Lacking counts the keys that have fewer copies on working
+	// pods than the pool requires.
 	Unserved int `json:"unserved,omitempty"`
 	Lacking  int `json:"lacking,omitempty"`
-	// OneGroup counts the keys whose working pods are all in one group. It is 0 for a pool without groups.
+	// OneGroup counts the keys that depend on a single group of pods, because all working pods with the key are in that group.
+	// It is 0 if the pool does not divide its pods into groups.
 	OneGroup int `json:"oneGroup,omitempty"`
-	// Loaded maps a pod's UID to the number of keys that its client has loaded. Working has the UIDs of the pods that work.
+	// Loaded maps a pod's UID to the number of keys that its validator client has loaded. Working has the UIDs of the pods
+	// that are healthy and attest.
 	Loaded  map[string]int  `json:"loaded,omitempty"`
 	Working map[string]bool `json:"working,omitempty"`
 }
 
-// restingPauses times scanPause is how long a large pool's [Coverage] stays cached while its pods and their keys are unchanged.
-// The counts then become outdated only if signing is suspended or a validator's status changes.
+// restingPauses extends the cache lifetime of a large pool's [Coverage] while its pods and their keys are unchanged. It
+// multiplies scanPause, the minimum time between two scans of the pool's keys. The longer lifetime is acceptable, because the
+// counts can then change only if signing is paused or a validator's status changes.
 const restingPauses = 16
 
-// countedCoverage is a cached [Coverage]. It is valid for at least one slot, unless the table or a pod changes.
+// countedCoverage is a cached [Coverage]. It is valid for at least one slot, unless a pod or the assignment of keys to pods
+// (table) changes.
 type countedCoverage struct {
 	Coverage
 
@@ -116,7 +120,8 @@ func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time
 	return c
 }
 
-// addPod counts the keys of one pod. A pod that does not attest serves only keys without duties.
+// addPod adds one pod's loaded keys to c and to the per-key counts in copies. The pod counts as a copy of a key only if it is
+// healthy. If the key's validator is active, the pod must also be attesting.
 func (c *Coverage) addPod(
 	view *fsm.View, m *fsmpb.PoolPod, p *pod, healthy bool, group string, copies map[validator.PublicKey]copiesOfKey,
 ) {

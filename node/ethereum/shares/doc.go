@@ -1,9 +1,9 @@
 // Package shares divides the keys of shared pools among their pods. A pod's share is the set of keys assigned to it. A pool's
 // setting "copies" is the number of pods that should have each key.
 //
-// Slashing protection does not depend on shares: the signing history decides between pods. Shares only save needless work, and
-// stop a compromised pod from blocking all keys. An extra copy of a key is therefore harmless. A pod that seems to have failed
-// keeps its keys, and other pods get them as well.
+// Slashing protection does not depend on shares: if two pods send conflicting requests for a key, the key's signing history
+// lets only one through. Shares only save needless work, and stop a compromised pod from blocking all keys. An extra copy of a
+// key is therefore harmless. A pod that seems to have failed keeps its keys, and other pods get them as well.
 //
 // Every node computes the same shares from the state (table.go, shares.go), decides who may ask for a signature (access.go), and
 // tells the leader what it has answered (journal.go). The leader tracks the pods (tracker.go, pod.go), tells each one which keys
@@ -29,8 +29,8 @@
 //	from     to       cause                                                         function
 //	any      working  A node answers an attestation of the pod.                     pod.attest
 //	any      failed   The pod is paused.                                            tracker.note
-//	any      failed   The pod has none in an epoch in which it had a key that was   pod.endEpoch
-//	                  due, while another pod of the pool had one.
+//	any      failed   The pod has a due key but does not attest for an epoch,       pod.endEpoch
+//	                  while another pod of the pool does attest.
 //	failed   new      The pool has no active keys, and the pod is not paused.       tracker.note
 //
 // A key is due once the pod has attested with it, or has had it for four epochs. Below feature level 6 the work is not in the
@@ -39,18 +39,20 @@
 //
 // # The keys of a pod
 //
+// A pod has each of its keys for one of four reasons:
+//
 //	own       The pod is among the N ready pods that rank highest for the key, where N is the pool's copies.
 //	extra     It is among the N highest if failed pods are left out, and it has room.
 //	borrowed  It has yet to show that it works, and has no active key otherwise.
 //	kept      It had the key in one of these ways, and the key is not covered.
 //
-// A key is covered if all pods that should have it, and have not failed, have lately attested with it. One such pod is enough
-// for a pod that is leaving.
+// A key is covered once its handover is complete: every pod that should have the key has recently attested with it. Failed
+// pods are not counted. If the key's former pod is leaving, an attestation by one of the new pods is enough.
 //
 // # Invariants
 //
-//   - A pod loses no key of its pool that is not covered, and may sign with every key that it is given. Its key limit bounds only
-//     the keys that it keeps across a change of the leader, and those that it keeps for sync messages alone.
+//   - A pod keeps a key of its pool until that key is covered, and may sign with every key that it is given. Kept keys may
+//     exceed the pod's key limit, except those kept across a leader change or only for sync committee messages.
 //   - A new leader restarts all timers, and counts only the attestations that were reported to it.
 //   - Once the faults end, every key is in exactly as many pods as the pool has copies, if the pods have room.
 //

@@ -55,8 +55,8 @@ func (h *handover) mustKeep(key validator.PublicKey, own *podKey) bool {
 	return h.syncRoom >= 0
 }
 
-// covered reports whether the pods to which the key is assigned perform its duties. One such pod is enough if the old pod is
-// leaving. Sync messages count as a duty only if withSync is set.
+// covered reports whether the pods to which a key is now assigned have taken over its duties. Normally all of them must have
+// done so. If the key's previous pod is leaving, one is enough. Sync messages count as a duty only if withSync is set.
 func (h *handover) covered(key validator.PublicKey, withSync bool) bool {
 	responsible := h.table.responsible(key)
 	covering := 0
@@ -68,9 +68,9 @@ func (h *handover) covered(key validator.PublicKey, withSync bool) bool {
 	return covering > 0 && (covering == len(responsible) || !isReady(h.member))
 }
 
-// covers reports whether another pod has taken over a key's duties. Normally that pod must have attested with the key, because
-// even a client with a wrong beacon node can load keys. Loading is enough in two cases: the key is inactive, or the key is
-// paused and the old pod is leaving.
+// covers reports whether another pod has taken over a key's duties. Normally that pod must have attested with the key. Having
+// loaded the key proves little, because a validator client can do that even with a wrong beacon node. Loading is enough in two
+// cases, in which no attestation can be expected: the key is inactive, or it is paused and its previous pod is leaving.
 func (h *handover) covers(other *podKey, key validator.PublicKey, withSync bool) bool {
 	if other.attestsIn(h.epoch) {
 		return other.syncsIn(h.epoch) || !withSync

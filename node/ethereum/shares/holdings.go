@@ -86,8 +86,8 @@ func (s *Shares) SharedByNamespace(view *fsm.View) map[string]int {
 			counts[namespace] += n
 		}
 	}
-	// Subtract the keys that are also allocated. That happens while a pool is converted to a shared one and its old pods still
-	// run.
+	// Subtract the keys that a pod of the same namespace also holds through a fixed allocation. A key can be assigned in both
+	// ways after its pool has become shared, while pods from before that change still run.
 	for a := range view.Allocations() {
 		t := tables[a.GetPool()]
 		if t == nil || !Allocated(a).Serves() {

@@ -13,8 +13,8 @@ import (
 // maxBlocks is how many signed blocks a node remembers. That is four epochs on a chain whose validators are all ours.
 const maxBlocks = 128
 
-// Answers lists the keys for which a node has answered a pod's messages of one kind and epoch. Members of different versions
-// exchange it.
+// Answers tells the leader for which keys a node has answered one pod's signing requests. It covers one kind of message in one
+// epoch. The JSON form must stay compatible, because the members may run different versions.
 type Answers struct {
 	Pod   *fsmpb.Pod            `json:"pod"`
 	Kind  Kind                  `json:"kind"`
@@ -22,7 +22,8 @@ type Answers struct {
 	Keys  []validator.PublicKey `json:"keys"`
 }
 
-// SignedBlock names the pod for which a node has signed a block. Members of different versions exchange it.
+// SignedBlock records which pod asked a node to sign the block of a slot. The JSON form must stay compatible, because it is
+// sent between members that may run different versions.
 type SignedBlock struct {
 	Slot      uint64 `json:"slot"`
 	Namespace string `json:"namespace"`
@@ -30,8 +31,9 @@ type SignedBlock struct {
 	UID       string `json:"uid"`
 }
 
-// journal records the signing requests that pods of shared pools sent to this node in the last two epochs. The replicated state
-// lacks some of them: a repeated request, or one that lost the race against another pod, causes no log entry.
+// journal records the signing requests that pods of shared pools sent to this node in the last two epochs. It is needed
+// because not every request leaves a trace in the replicated state. A retry adds no Raft log entry, and neither does a request
+// that loses to another pod's request for the same duty.
 type journal struct {
 	mu     sync.Mutex
 	duties map[dutyGroup]map[duty]entry
@@ -52,7 +54,7 @@ type duty struct {
 }
 
 type entry struct {
-	// root is the start of the signing root that the pod asked for first.
+	// root is the first 8 bytes of the signing root in the pod's first request for this duty.
 	root     uint64
 	answered bool
 }
@@ -72,9 +74,9 @@ func (s *Shares) locate(r *Request) (dutyGroup, duty, bool) {
 	return p, duty{r.Key, slot}, r.Kind != OtherMessage && p.epoch+1 >= s.epochOf(present)
 }
 
-// Asked records a request that [Shares.Check] has allowed for a pod of a shared pool. It returns true if the same pod has
-// already asked this node for a different message for the same duty. The pod then contradicts itself, rather than racing another
-// pod.
+// Asked records a signing request from a pod of a shared pool, after [Shares.Check] has allowed it. It returns true if this
+// pod has already sent this node a different message for the same duty. That lets the caller tell a pod that contradicts
+// itself from two pods that compete for one duty.
 func (s *Shares) Asked(r *Request) (contradicts bool) {
 	p, d, counts := s.locate(r)
 	if !counts {
@@ -94,7 +96,8 @@ func (s *Shares) Asked(r *Request) (contradicts bool) {
 	return false
 }
 
-// Answered records that a request was signed, or lost the race against another pod. [Shares.Asked] must have been called first.
+// Answered records the outcome of a signing request. The request was either signed, or refused because another pod was first
+// with the same duty. [Shares.Asked] must have been called before.
 func (s *Shares) Answered(r *Request, signed bool) {
 	p, d, _ := s.locate(r)
 	j := &s.journal

@@ -16,18 +16,19 @@ const (
 	graceEpochs = 3
 )
 
-// pod is what the leader knows of a pod. The package comment has its states.
+// pod is the leader's in-memory record of a pod in a shared pool. The package comment describes the states of a pod.
 type pod struct {
 	// live is true while the pod reports that its validator client responds. lastLive is the time of the last such report.
 	live     bool
 	lastLive time.Time
-	// inherited is true if the pod joined under another leader, and has not listed its keys since.
+	// inherited is true if the pod joined its pool under an earlier leader, and has not yet told this leader which keys it has
+	// loaded.
 	inherited bool
 
 	// work says whether the pod is new, working or failed. A change is replicated when the pod's next report arrives.
 	work fsmpb.PoolPod_Work
-	// signing is set when the pod attests. It is cleared after an epoch without an attestation, even if no other pod attested
-	// either.
+	// signing is set when the pod attests, and cleared when it misses a whole epoch. Unlike work, it also changes during an
+	// outage of the whole pool, when no other pod attests either.
 	signing bool
 	// attestedBefore is one more than the epoch of the pod's latest attestation.
 	attestedBefore uint64
@@ -44,7 +45,8 @@ type podKey struct {
 	// dueFrom is the first epoch in which the pod must attest with the key. After the key is taken away, allowedUntil is the
 	// first epoch in which the pod may no longer sign with it.
 	dueFrom, allowedUntil uint64
-	// The pod counts as attesting with the key before attestsUntil, and as signing sync messages before syncsUntil.
+	// attestsUntil is the epoch in which the pod's last attestation with the key stops counting as evidence that the pod uses
+	// the key. syncsUntil is the same for sync committee messages.
 	attestsUntil, syncsUntil uint64
 }
 
@@ -99,8 +101,8 @@ func (p *pod) load(listed map[validator.PublicKey]bool, version string) {
 }
 
 // adopt rebuilds a pod's key assignment after a leader change. It assumes that the previous leader assigned the keys that the
-// pod has loaded. Keys that the table does not assign to the pod are accepted only up to the pod's key limit, so that a
-// compromised pod cannot claim the whole pool.
+// pod reports as loaded. A compromised pod could abuse that to claim the whole pool. So beyond the keys that this leader's
+// assignment table gives to the pod, adopt accepts only as many as the pod's key limit.
 func (p *pod) adopt(view *fsm.View, table *table, m *fsmpb.PoolPod, epoch uint64) {
 	p.inherited = false
 	worked := p.work == fsmpb.PoolPod_WORK_WORKING || !recordsWork(view)
@@ -123,7 +125,8 @@ func (p *pod) adopt(view *fsm.View, table *table, m *fsmpb.PoolPod, epoch uint64
 			attested = attestedLately(view, key[:], epoch)
 		}
 	}
-	// Assume that a working pod still signs, unless the signing histories show an outage that began under the previous leader.
+	// A pod that worked under the previous leader is assumed to be signing still. The exception is a pod that has active keys,
+	// none of which attested in this epoch or the last: its outage began before the leader change.
 	p.signing = p.signing || worked && (attested || !due)
 }
 
@@ -161,7 +164,7 @@ func (p *pod) hasLoadedAnswer() bool {
 	return true
 }
 
-// attest records attestations that a node has answered.
+// attest records that the remote signer has answered the pod's requests to sign attestations with these keys.
 func (p *pod) attest(keys []validator.PublicKey, epoch uint64) {
 	p.work = fsmpb.PoolPod_WORK_WORKING
 	p.signing = true
@@ -174,7 +177,7 @@ func (p *pod) attest(keys []validator.PublicKey, epoch uint64) {
 	}
 }
 
-// sync records sync committee messages that a node has answered.
+// sync records that the remote signer has answered the pod's requests to sign sync committee messages with these keys.
 func (p *pod) sync(keys []validator.PublicKey, epoch uint64) {
 	for _, key := range keys {
 		if k := p.keys[key]; k != nil && k.given {
@@ -183,8 +186,8 @@ func (p *pod) sync(keys []validator.PublicKey, epoch uint64) {
 	}
 }
 
-// endEpoch checks that the pod attested in an epoch that has ended. A pod that should have attested but did not no longer counts
-// as signing. It is also marked as failed if other pods of its pool did attest.
+// endEpoch checks whether the pod missed all of its attestations in an epoch that has ended. If so, the pod stops counting as
+// signing. If other pods of its pool did attest in that epoch, the pod is also marked as failed.
 func (p *pod) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) {
 	if !p.live || p.attestedBefore > epoch || !p.hasDueKey(view, epoch) {
 		return

@@ -25,16 +25,20 @@ type Report struct {
 	ShareVersion  string                `json:"shareVersion"`
 	LoadedVersion string                `json:"loadedVersion"`
 	Loaded        []validator.PublicKey `json:"loaded"`
-	// Waiting and Attested matter only while some member has version 9b7ab5f5.
+	// Waiting has one bit for each loaded key, set until the validator client first requests an attestation with that key.
+	// Attested is true if the client has requested an attestation since the last report. Both fields matter only while some
+	// member still runs the older version 9b7ab5f5.
 	Waiting  []byte `json:"waiting"`
 	Attested bool   `json:"attested"`
 
 	Pod     *fsmpb.Pod    `json:"pod"`
 	Caller  *fsmpb.Caller `json:"caller"`
 	MaxKeys uint32        `json:"maxKeys"`
-	// MustNotJoin means that the receiving node has not checked the credential as a join requires. Older versions omit it.
+	// MustNotJoin forbids the leader to add the pod to a pool because of this report. The node that received the report sets
+	// it if it has skipped the credential check that joining requires. Older versions omit it.
 	MustNotJoin bool `json:"mustNotJoin,omitempty"`
-	// SendsAnswers means that the receiving node tells the leader which requests it answers. Older versions do not.
+	// SendsAnswers is set by the node that received the report. It means that this node tells the leader which signing
+	// requests it has answered, so the leader need not rely on the pod's own claims. Older versions do not set it.
 	SendsAnswers bool `json:"sendsAnswers,omitempty"`
 }
 
@@ -52,9 +56,12 @@ func (r *Report) loadedOfPool(view *fsm.View, pool uint32) map[validator.PublicK
 	return listed
 }
 
-// claimsAttestation reports whether, according to the pod's proxy, the client has just requested an attestation and has had one
-// signed. The leader has no better evidence for a pod that signs through a member of an older version. The claim keeps the pod
-// from counting as idle, but does not prove that it has taken over any key.
+// claimsAttestation reports whether the pod itself claims to be attesting: its validator client has just requested an
+// attestation, and at least one loaded key is no longer marked in r.Waiting.
+//
+// The leader falls back on this claim if the pod signs through a member of an older version, because such a member does not
+// report what it has signed. The claim keeps the pod from counting as idle, but does not prove that the pod has taken over
+// any key.
 func (r *Report) claimsAttestation(p *pod) bool {
 	if !r.Attested {
 		return false

@@ -42,8 +42,8 @@ type tables struct {
 	reusedUntil time.Time
 }
 
-// scannedPerSecond is the average number of keys that background work scans per second. So a large pool is scanned only every
-// few seconds.
+// scannedPerSecond rate-limits the background scans over a pool's keys, in keys per second. For example, a pool of 100,000
+// keys is scanned once every 5 seconds.
 const scannedPerSecond = 20_000
 
 func scanPause(keys int) time.Duration { return time.Duration(keys/scannedPerSecond) * time.Second }
@@ -61,8 +61,9 @@ func New(cfg Config) *Shares {
 	}
 }
 
-// Update recomputes the assignment of keys from this node's state. Call it after state changes, so that the node also knows
-// which keys each pod had recently. It returns how long the caller should wait before the next call.
+// Update recomputes which keys are assigned to which pods, from this node's state. It returns how long the caller should wait
+// before the next call. Call it after state changes: the node remembers a pod's former keys only from assignments that it has
+// computed.
 func (s *Shares) Update() time.Duration {
 	s.current()
 	return s.tables.Load().reusedUntil.Sub(s.cfg.Now())
@@ -134,8 +135,8 @@ func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod
 	return t
 }
 
-// sameSeat reports whether two records of a pod are equal in all that affects the assignment of keys. The change from new to
-// working does not affect it.
+// sameSeat reports whether two records of a pod lead to the same assignment of keys. Of the pod's status, it compares only
+// whether the pod has failed, because a new pod and a working pod get the same keys.
 func sameSeat(a, b *fsmpb.PoolPod) bool {
 	return idOf(a.GetPod()) == idOf(b.GetPod()) && a.GetNode() == b.GetNode() && a.GetGroup() == b.GetGroup() &&
 		a.GetMaxKeys() == b.GetMaxKeys() && hasFailed(a) == hasFailed(b)
@@ -144,8 +145,8 @@ func sameSeat(a, b *fsmpb.PoolPod) bool {
 // isRecent reports whether a key was reassigned so recently that its new pod may not be using it yet.
 func (s *Shares) isRecent(at, now time.Time) bool { return now.Sub(at) < startEpochs*s.epoch }
 
-// isOrWasInShare reports whether a key is or recently was assigned to the pod. Accepting recent keys saves a request to the
-// leader while a key moves to another pod.
+// isOrWasInShare reports whether the key is assigned to the pod, or was until recently. While a key moves to another pod, its
+// former pod can still ask for signatures. Counting the key for that pod too saves an access check with the leader.
 func (s *Shares) isOrWasInShare(m *fsmpb.PoolPod, key validator.PublicKey) bool {
 	id := idOf(m.GetPod())
 	allows := func(t *table) bool {

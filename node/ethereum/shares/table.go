@@ -83,8 +83,8 @@ func divide(keys [][]byte, ready []*fsmpb.PoolPod, copies int, groups []string) 
 	return t
 }
 
-// fill assigns keys to pods until each key has t.copies pods, not counting ignored seats. Every key gets its first pod before
-// any key gets a second.
+// fill assigns keys to pods until each key has t.copies pods. A pod whose seat is marked as ignored (a failed pod) gets no
+// further keys, and does not count toward that number. Every key gets its first pod before any key gets a second.
 func (t *table) fill(seats []seat, all []owners) {
 	taken := make([]*seat, 0, fsm.MaxCopies)
 	for round := range min(t.copies, len(seats)) {
@@ -111,8 +111,8 @@ func (t *table) fill(seats []seat, all []owners) {
 // seat is the working data that divide keeps for one ready pod.
 type seat struct {
 	hash uint64
-	// group and node identify the pod's group and Kubernetes node. Each is the index of the first ready pod in that group or
-	// node.
+	// group and node are numeric IDs for the pod's group and Kubernetes node. The ID of a group or node is the index of its
+	// first pod in table.ready.
 	group, node int
 	room        int
 	ignored     bool
@@ -143,22 +143,25 @@ func (t *table) groupOf(m *fsmpb.PoolPod) string {
 	return ""
 }
 
-// These weights add up to a pod's distance from the pods that already have a key. Being in another group counts more than being
-// on another Kubernetes node.
+// These weights spread the copies of a key across failure domains. A candidate pod scores otherNode if no pod on its
+// Kubernetes node has the key yet, and otherGroup if no pod in its group has it. The sum is called the pod's distance, and
+// the largest distance wins.
 const (
 	otherNode  = 1
 	otherGroup = 2
 )
 
-// choose returns the index of the seat that gets the next copy of a key, or -1 if none can take it. It prefers a group and a
-// Kubernetes node that do not have the key yet. The highest hash score breaks ties.
+// choose picks the pod that gets the next copy of a key. It returns an index into seats, or -1 if no pod can take the key.
+// taken lists the pods that already have the key, and choose prefers a pod in another group and on another Kubernetes node
+// than those. The highest rendezvous hash score breaks ties.
 func choose(seats []seat, key uint64, taken []*seat) int {
 	best := -1
 	bestDistance := -1
 	bestScore := uint64(0)
 	for i := range seats {
 		s := &seats[i]
-		score := mix(key^s.hash)&^(1<<63) | 1 // Feature level 5 ignores the highest and the lowest bit.
+		// All versions must compute the same score. Feature level 5 defines it without the hash's highest and lowest bit.
+		score := mix(key^s.hash)&^(1<<63) | 1
 		if bestDistance == otherGroup+otherNode && score <= bestScore || s.room == 0 || s.ignored || slices.Contains(taken, s) {
 			continue
 		}

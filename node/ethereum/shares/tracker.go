@@ -43,13 +43,14 @@ type tracker struct {
 
 	mu      sync.Mutex
 	checked time.Time
-	// judged is the last epoch in which the pods' attestations need no further check. It was either checked, or skipped because
-	// this node did not watch all of it.
+	// judged is the high-water mark of the check for pods that did not attest in an epoch. Each epoch up to it was either
+	// checked, or skipped because this node observed only part of that epoch.
 	judged uint64
 	pods   map[podID]*pod
 	// worked has the epochs in which some pod of a pool has attested.
 	worked map[poolEpoch]bool
-	// changes counts the changes of pods that make the coverage outdated.
+	// changes invalidates the cache in coverage. It is incremented whenever a pod changes in a way that can affect
+	// [Coverage].
 	changes  uint64
 	coverage map[uint32]countedCoverage
 	lendable map[uint32]lendable
@@ -91,7 +92,8 @@ func (t *tracker) pod(m *fsmpb.PoolPod, now time.Time) *pod {
 	return t.pods[id]
 }
 
-// healthy returns what is known of a pod whose client answers, and that is neither failed nor paused. It returns nil for other pods.
+// healthy returns the leader's in-memory record of a pod if the pod is healthy, and nil otherwise. A pod is healthy if its
+// validator client answers and the pod is neither failed nor paused.
 func (t *tracker) healthy(view *fsm.View, m *fsmpb.PoolPod) *pod {
 	p := t.pods[idOf(m.GetPod())]
 	if p == nil || !p.live || p.work == fsmpb.PoolPod_WORK_FAILED || isPodPaused(view, m) {
@@ -165,10 +167,11 @@ func (t *tracker) presence(view *fsm.View, m *fsmpb.PoolPod, p *pod, now time.Ti
 	}
 }
 
-// set records a pod in the log, or removes it if the record has no state.
+// set writes the pod's record m to the replicated state. If m.State is unspecified, it removes the pod from its pool instead.
 func (t *tracker) set(ctx context.Context, view *fsm.View, m *fsmpb.PoolPod, by *fsmpb.Caller) error {
 	body := &fsmpb.SetPoolPod{Pool: view.PoolName(m.GetPool()), Pod: m}
-	m.Pool = 0 // The command names the pool instead.
+	// The command identifies the pool by name, so the numeric ID is cleared.
+	m.Pool = 0
 	_, err := t.session.Propose(ctx, &fsmpb.Command{Caller: by, Body: &fsmpb.Command_SetPoolPod{SetPoolPod: body}})
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -176,7 +179,8 @@ func (t *tracker) set(ctx context.Context, view *fsm.View, m *fsmpb.PoolPod, by 
 	return err
 }
 
-// RecordAnswers records which requests a node has answered. They are the leader's evidence that a pod works.
+// RecordAnswers takes a node's report of the signing requests that it has answered for each pod. The leader uses these
+// reports as evidence that a pod's validator client works.
 func (s *Shares) RecordAnswers(list []Answers) error {
 	t := s.tracker.Load()
 	if t == nil {
@@ -234,7 +238,8 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	by := r.Caller
 	claimed := next.GetState() != m.GetState() || next.GetGroup() != m.GetGroup()
 	if !claimed {
-		by = nil // The leader itself decides a change of Work, so the command has no caller.
+		// At most the Work field has changed. The leader decides that field, so do not attribute the command to the pod.
+		by = nil
 	}
 	if claimed || next.GetWork() != m.GetWork() {
 		if err := t.set(ctx, view, next, by); err != nil {

@@ -41,15 +41,16 @@ func (s *Signer) checkAccess(ctx context.Context, r *shares.Request) error {
 		return err
 	}
 	checks := s.shareChecks
-	// Use blockChecks only for a failed pod. A leader of version 9b7ab5f5 lacks that endpoint, but never marks a pod as failed.
+	// The leader has a separate endpoint for block proposals. Use it only if the pod is marked as failed, to stay compatible
+	// with a leader of version 9b7ab5f5. That version lacks the endpoint, but it also never marks a pod as failed.
 	if r.Kind == shares.Block && s.node.View().PoolPod(r.Pod).GetWork() == fsmpb.PoolPod_WORK_FAILED {
 		checks = s.blockChecks
 	}
 	return s.retry(ctx, func(ctx context.Context) error { return checks.ask(ctx, r.Pod, r.Key) })
 }
 
-// refuseIfCurrent returns the refusal that check finds in this node's state. It catches up and checks again before it refuses,
-// because the state may be behind.
+// refuseIfCurrent runs check on this node's state and returns any refusal as an error. The local state may be stale, so after
+// a refusal the node catches up with the leader and runs check again. Only that second result counts.
 func (s *Signer) refuseIfCurrent(ctx context.Context, check func(*fsm.View) *fsm.Refusal) error {
 	if check(s.node.View()) == nil {
 		return nil

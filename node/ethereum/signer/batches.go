@@ -25,7 +25,8 @@ const (
 type question struct {
 	pod    *fsmpb.Pod
 	pubkey validator.PublicKey
-	// The Signers field of request is empty. All retries for the message use the same request, so it must not be changed.
+	// request describes the block or attestation to sign. Its Signers field is empty. It is read-only, because retries reuse
+	// it.
 	request *fsmpb.SigningRequest
 	// answer is buffered, because the caller may have stopped waiting.
 	answer chan error
@@ -189,7 +190,8 @@ func (b *batch) add(q *question) {
 	b.size += keyBytes
 }
 
-// inOrder returns the questions in the order of their keys in the command, which is also the order of the decisions.
+// inOrder flattens the batch into the order in which the command lists the keys. The leader answers in the same order, so its
+// i-th decision belongs to the i-th element of the result.
 func (b *batch) inOrder() (list []*question) {
 	for _, pods := range b.groups {
 		for _, questions := range pods {

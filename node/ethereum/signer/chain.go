@@ -20,9 +20,9 @@ func (c Chain) slot(now time.Time) uint64 {
 	return uint64(max(0, int64(now.Sub(c.GenesisTime)/time.Second)) / c.SecondsPerSlot) //nolint:gosec // not negative
 }
 
-// check rejects a message for another chain. It also rejects a block or an attestation that is later than the next epoch,
-// because the key could then sign no earlier message of that kind. In that case the error wraps ErrUnavailable rather than
-// ErrRefused, since this node may be the one that has the wrong time.
+// check rejects a message for another chain. It also rejects a block or an attestation for a slot beyond the next epoch. Once
+// such a message was signed, slashing protection would refuse all messages of that kind for earlier slots. The error for a
+// future slot wraps ErrUnavailable rather than ErrRefused, since this node may be the one that has the wrong time.
 func (c Chain) check(m *message.Message, now time.Time) error {
 	if m.HasFork && m.GenesisValidatorsRoot != c.GenesisValidatorsRoot {
 		return fmt.Errorf("%w: genesis_validators_root 0x%x is of another chain: expected 0x%x",
@@ -34,7 +34,8 @@ func (c Chain) check(m *message.Message, now time.Time) error {
 func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	length := uint64(c.SlotsPerEpoch) //nolint:gosec // positive
 	present := c.slot(now)
-	// If epochs are very short, a clock that still agrees with the others can be more than an epoch behind.
+	// The second condition allows for clock skew. It matters on chains with very short epochs, where the tolerated skew can be
+	// longer than an epoch.
 	if slot/length > present/length+1 && slot > c.slot(now.Add(clockTolerance+time.Second)) {
 		return fmt.Errorf("%w: slot %d is in epoch %d, but it is slot %d in epoch %d by the cluster's clocks: correct the clocks",
 			ErrUnavailable, slot, slot/length, present, present/length)

@@ -14,15 +14,18 @@ import (
 const (
 	// clockTolerance is how far two clocks may differ and still agree. Readings are only exact to a second.
 	clockTolerance = 3 * time.Second
-	// acceptJumpAfter is how long a node distrusts its own wall clock after a jump. Other voters can overrule it at any time.
+	// acceptJumpAfter is how long a node ignores a sudden jump of its own wall clock. If the majority's clocks confirm the new
+	// time, the node accepts it at once.
 	acceptJumpAfter = 5 * time.Minute
-	// The voters' clocks are read every readClocksEvery, and every readClocksAtStart until a majority has answered.
+	// readClocksEvery is the normal interval for polling the other voters' clocks. The shorter readClocksAtStart applies after
+	// startup, until a majority has answered.
 	readClocksEvery   = time.Second
 	readClocksAtStart = 50 * time.Millisecond
 )
 
-// clock gives the time from which slots are computed. One wrong wall clock must neither stop the signing, nor allow a slot in
-// the far future, after which the key could not sign until then.
+// clock gives the time from which slots are computed, and tolerates one wrong wall clock in the cluster. A wrong clock must
+// not stop the signing. Nor may it let a key sign for a slot in the far future, because slashing protection would then block
+// the key until that slot.
 //
 // The time is the median of the voters' wall clocks, and advances with this node's monotonic clock. These rules apply:
 //
@@ -33,18 +36,20 @@ const (
 //
 // A clock is stored as its origin: the time that it would have shown when this process started.
 type clock struct {
-	// wall reads this node's wall clock, and read those of the other voters.
+	// wall reads this node's wall clock. The function read fetches the wall clocks of the other voters.
 	wall    func() time.Time
 	read    func(context.Context) []reading
 	log     *slog.Logger
 	started time.Time
-	// origin is the agreed time at which this process started, in Unix nanoseconds.
+	// origin is the start time of this process according to the median of the voters' clocks, in Unix nanoseconds. The current
+	// time is origin plus the monotonic time since then.
 	origin atomic.Int64
-	// known is closed once a majority has been read.
+	// known is closed once the clocks of a majority of the voters have been read.
 	known chan struct{}
 
-	// Only run uses the following fields. steady is the origin that this node contributes to the median. steadyAt is when the
-	// wall clock last agreed with steady.
+	// steady is this node's own input to the median: its wall clock, with recent jumps ignored. Like origin, it is expressed
+	// as the start time of this process. steadyAt is when the wall clock last agreed with steady. Only the method run uses
+	// these and the following fields.
 	steady, steadyAt time.Time
 	others           map[string]time.Time
 	wrong            bool
@@ -73,8 +78,8 @@ func (c *clock) originOf(showed, at time.Time) time.Time {
 
 func (c *clock) now() time.Time { return time.Unix(0, c.origin.Load()).Add(time.Since(c.started)) }
 
-// offset returns how far this node's wall clock is ahead of the agreed time. The agreed time is read before and after the wall
-// clock, so that a pause of the process in between does not look like an offset.
+// offset returns how far this node's wall clock is ahead of [clock.now], the time on which the voters agree. It calls now both
+// before and after it reads the wall clock. Otherwise a pause of the process between two readings would look like an offset.
 func (c *clock) offset() time.Duration {
 	before := c.now()
 	wall := c.wall()
@@ -118,7 +123,7 @@ func (c *clock) run(ctx context.Context) {
 	}
 }
 
-// compare sets the agreed time from a reading for each of the other voters.
+// compare sets this clock to the median of all voters' wall clocks. readings has one element for each of the other voters.
 func (c *clock) compare(readings []reading) {
 	wall := c.wall()
 	now := time.Now()
@@ -176,6 +181,7 @@ func (c *clock) logChange() {
 	c.wrong = err != nil
 }
 
-// CheckClock returns an error while this node's wall clock differs from the time by which it computes slots. The node still signs,
-// but it cannot tell whether a credential has expired, and should not lead.
+// CheckClock returns an error while this node's wall clock differs from the median of the voters' clocks. Such a node can
+// still sign, because slots are computed from the median. But it cannot tell whether a credential has expired, so it should
+// not lead.
 func (s *Signer) CheckClock() error { return s.clock.check() }

@@ -11,8 +11,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
-// confirm returns an error if the beacon nodes do not allow an attestation. It must run before the leader is asked, so that a
-// refused vote neither enters the signing history nor wins the race against another pod.
+// confirm checks an attestation's source and target against the beacon nodes, and returns an error if it must not be signed.
+// It must run before the leader is asked to approve the signature. Otherwise a refused attestation would enter the key's
+// signing history, and could block the correct attestation of another pod that shares the key.
 func (s *Signer) confirm(ctx context.Context, a *message.Attestation, now time.Time) error {
 	if s.confirmer == nil || a == nil {
 		return nil

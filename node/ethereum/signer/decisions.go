@@ -11,23 +11,28 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// These constants limit how many attestations and blocks one credential may have in the queues for the leader. Further requests
-// wait before entering a queue, so other credentials can overtake them. A pod with 20,000 keys has 625 attestations in a slot.
+// These constants keep one caller from filling the queues of signing requests that wait for the leader's approval. They limit
+// the queued attestations (votes) and blocks for each credential that callers authenticate with. Further requests wait
+// outside the queue, so other callers can overtake them. For comparison, a pod with 20,000 keys has 625 attestations in a
+// slot.
 const (
 	votesPerCredential  = 1024
 	blocksPerCredential = 64
 )
 
-// decisions is a queue for the leader's decisions, in which each credential has a limited number of places.
+// decisions queues signing requests for the leader's approval. It limits how many requests each caller's credential may have
+// in the queue.
 type decisions struct {
 	*batches
 
 	places *ratelimit.Slots
 }
 
-// permit returns nil once a committed decision allows the block or attestation. Other messages need no decision. A request goes
-// into the Raft log in only two cases: it changes the key's signing history, or it must be audited as the pod's first refusal
-// with a given code.
+// permit enforces slashing protection. For a block or an attestation, it returns nil only once the committed state allows the
+// signature. Other messages cannot be slashed and always pass.
+//
+// A request goes into the Raft log only if it changes the key's signing history, or if its refusal needs an audit record. For
+// each pod, only the first refusal with a given code needs one.
 func (s *Signer) permit(ctx context.Context, by Requester, pubkey validator.PublicKey, m *message.Message) error {
 	request := requestOf(m)
 	if request == nil {

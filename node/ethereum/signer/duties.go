@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// refusalMemory is how long a refusal is remembered. It is longer than two epochs, so every validator attests within that
-	// time.
+	// refusalMemory is how long a refusal is remembered. It is longer than two epochs, and a validator attests in every epoch.
+	// A lasting problem therefore causes a new refusal before the previous one is forgotten.
 	refusalMemory = 15 * time.Minute
 	// maxRefusals limits the number of Refusals, and thus memory and metric series. Beyond the limit, the failures of
 	// further pods are added up in entries without a pod name.

@@ -61,7 +61,7 @@ type refused struct {
 type answer struct {
 	Keys    int             `json:"keys"`
 	Refused map[int]refused `json:"refused,omitempty"`
-	// Index is the last log entry that the leader had applied when it checked the holders.
+	// Index is the leader's applied log index at the time when it checked that the pod may use the keys.
 	Index uint64 `json:"index,omitempty"`
 }
 
@@ -75,7 +75,8 @@ func (l *leader) attempt(ctx context.Context) (context.Context, context.CancelFu
 	}
 }
 
-// decide asks the leader to commit the decisions for a command, and returns them.
+// decide asks the leader whether a batch of blocks and attestations may be signed. It returns one decision for each key, after
+// the leader has committed the batch through Raft.
 func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
 	ctx, cancel := l.attempt(ctx)
 	defer cancel()
@@ -96,10 +97,12 @@ func (l *leader) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Sig
 	return list, nil
 }
 
-// propose commits the decisions for a command. It runs on the leader. A message whose slot is later than the next epoch, by
-// the clocks of the majority, is refused without being proposed.
+// propose commits a batch of signing requests through Raft, and returns for each key whether it may sign. It runs on the
+// leader. A request for a slot beyond the next epoch is refused without being proposed. The current epoch comes from the
+// median of the voters' clocks.
 func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
-	// The member that sent the request may not know that a backup was restored, so the leader checks that too.
+	// Decide nothing if another member has reported a restore from backup that this node has not applied. The leader must
+	// check this itself, because the member that sent the request may not have heard of the restore.
 	if err := l.node.MissedRestore(); err != nil {
 		return nil, err
 	}
@@ -139,9 +142,9 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	return list, nil
 }
 
-// withoutEarly returns a copy of the command without the requests whose slot is later than the next epoch. It also returns
-// the number of keys in the original command. For each key that it removes, it stores a refusal in the map early, indexed by
-// the key's position in the original command.
+// withoutEarly filters out the requests that came too early, because their slot is beyond the next epoch. It returns a command
+// with the remaining requests, and the number of keys in the original command. Each removed key gets a refusal in the map
+// early, under its position in the original command.
 func (l *leader) withoutEarly(
 	c *fsmpb.DecideSignatures, now time.Time, early map[int]*fsm.Refusal,
 ) (rest *fsmpb.DecideSignatures, keys int) {
@@ -197,8 +200,9 @@ func (l *leader) update(ctx context.Context) error {
 	}
 }
 
-// holder returns a function that checks whether a pod may sign messages of a kind with its keys, based on a linearizable read. It
-// runs on the leader. The member that asks has checked the slot.
+// holder returns the function with which the leader answers the question "may this pod sign this kind of message with these
+// keys?". The answer is based on a linearizable read. The message's slot is not checked here, because the member that asks has
+// already done that.
 func (l *leader) holder(kind shares.Kind) func(context.Context, *fsmpb.KeysOfPod) (answer, error) {
 	return func(ctx context.Context, k *fsmpb.KeysOfPod) (answer, error) {
 		if err := l.node.MissedRestore(); err != nil {

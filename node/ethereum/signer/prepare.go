@@ -24,7 +24,7 @@ func (s *Signer) prepare(ctx context.Context) {
 		if !view.WatchSigner().Wait(ctx.Done()) {
 			return
 		}
-		// The delay combines many changes into one search.
+		// Wait before scanning the keys again, so that a burst of state changes causes only one scan.
 		if sleep.For(ctx, pause) != nil {
 			return
 		}
@@ -41,7 +41,8 @@ func (s *Signer) loadAll(ctx context.Context, view *fsm.View) {
 				return
 			}
 			if pubkey := validator.PublicKey(key); !s.secrets.has(pubkey) {
-				_ = s.secrets.load(ctx, view, pubkey) // A request that needs the secret reports the error.
+				// Ignore errors. A signing request for this key tries to load the secret again, and reports the failure.
+				_ = s.secrets.load(ctx, view, pubkey)
 			}
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// ClockPath is the HTTP path at which a member reads the wall clock of another. The time is in the header Date, which members
-// of older versions and members without a signer also send with their 404.
+// ClockPath is the HTTP path at which members read each other's wall clocks. The time is in the response's Date header.
+// Members that run an older version or have no signer answer with 404, but that response has a Date header too.
 const ClockPath = "/peer/v1/clock"
 
 func serveClock(w http.ResponseWriter, _ *http.Request) {

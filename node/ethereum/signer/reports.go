@@ -12,9 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// These constants limit how often a pod may join, leave or change its state. Even a client in a crash loop stays below the
-// limit. A credential that many pods share gets changingPods times the limit, so that all pods of the largest pool can start at
-// once.
+// These constants limit how often a pod may join a shared pool, leave it or change its state. Even a client in a crash loop
+// stays below the limit. Many pods can share one token or certificate, so the limit per credential is changingPods times as
+// high. That lets all pods of the largest pool start at once.
 const (
 	changesPerSecond = 0.2
 	changesBurst     = 20
@@ -60,8 +60,8 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 		return got, fmt.Errorf("waiting for an earlier report of pod %s: %w", nameOf(r.Pod), err)
 	}
 	defer leave()
-	// Verify the leadership before confirming that a pod has left. A deposed leader may not know the pod, and would wrongly
-	// confirm.
+	// Verify the leadership before telling a pod that it has left its pool. A deposed leader may have missed that the pod
+	// joined, and would report success while the pod is still in the pool.
 	if r.State == shares.Left {
 		if err := s.node.ReadBarrier(ctx); err != nil {
 			return got, err
@@ -85,8 +85,9 @@ func (s *Signer) TrackPods(ctx context.Context, session shares.Session) error {
 	return s.shares.Run(ctx, limitedSession{session, s.changes})
 }
 
-// limitedSession limits the commands that the reports of pods cause. Each one is a log entry and an audit record, and makes
-// every node divide the pool's keys again. The leader's own commands have no caller, and are not limited.
+// limitedSession rate-limits the Raft commands that result from pods' status reports. Such commands are expensive: each adds a
+// log entry and an audit record, and makes every node redistribute the pool's keys. Commands that the leader initiates itself
+// have no Caller, and are not limited.
 type limitedSession struct {
 	shares.Session
 

@@ -11,17 +11,19 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// gatherFor is how long a round collects questions. A flood of requests thus costs the leader at most 50 requests a second.
+// gatherFor is how long a pod's access checks are collected before they are sent to the leader as one batch. A flood of
+// checks for one pod thus costs the leader at most 50 requests a second.
 const gatherFor = 20 * time.Millisecond
 
-// rounds combines the questions about one pod into one request to the leader. A question only joins a round that has not been
-// sent yet, so its answer is never older than the question.
+// rounds batches the access checks that this node sends to the leader, such as whether a pod may sign with a key. A round is
+// one batch for one pod. A check never joins a batch that is already in flight, because the leader may have computed that
+// batch's answer before the check began.
 type rounds struct {
-	// send must limit its own time.
+	// send sends one batch to the leader. It must set its own timeout, because its context is never canceled.
 	send func(context.Context, *fsmpb.KeysOfPod) (answer, error)
 
 	mu sync.Mutex
-	// gathering maps a pod to its round that has not been sent yet.
+	// gathering maps each pod to the batch that is still collecting checks for it.
 	gathering map[string]*round
 }
 
@@ -37,7 +39,8 @@ func newRounds(send func(context.Context, *fsmpb.KeysOfPod) (answer, error)) *ro
 	return &rounds{send: send, gathering: make(map[string]*round)}
 }
 
-// ask returns nil if the leader has answered and has not refused the key. The pod can be nil.
+// ask asks the leader whether the pod may use the key, as part of the pod's next batch. It returns an error if the leader
+// refuses or does not answer. The pod can be nil.
 func (r *rounds) ask(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) error {
 	own, place := r.join(ctx, p, pubkey)
 	select {
@@ -51,7 +54,8 @@ func (r *rounds) ask(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicK
 	return own.err
 }
 
-// join adds the key to the pod's round, and returns its position there.
+// join adds the key to the pod's next batch for the leader, and starts a batch if there is none. It returns the batch and the
+// key's position in it.
 func (r *rounds) join(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) (own *round, place int) {
 	pod := nameOf(p) + "/" + p.GetUid()
 	r.mu.Lock()

@@ -32,7 +32,8 @@ type Config struct {
 	// Keys decrypts and derives secrets.
 	Keys  Keys
 	Chain Chain
-	// Confirmer is asked before an attestation is signed, unless it is nil.
+	// Confirmer checks an attestation's source and target with beacon nodes before it is signed. If it is nil, that check is
+	// skipped.
 	Confirmer *beacon.Confirmer
 	// MaxExitsPerDay limits how many validators of each pool may exit per day. It applies while this node is the leader. 0
 	// means no limit.
@@ -56,12 +57,15 @@ type Signer struct {
 	clock   *clock
 	// confirmer may be nil.
 	confirmer *beacon.Confirmer
-	// These combine the questions that this node asks the leader before it refuses a request.
+	// This node's state may be stale or incomplete, so it asks the leader before it refuses a signing request. These fields
+	// batch those queries. updates catches up with the leader's state. shareChecks asks whether a pod may use a key.
+	// blockChecks asks whether a pod that is marked as failed may propose a block.
 	updates, shareChecks, blockChecks *rounds
 	// reporting lets the leader handle one report at a time for each pod name. changes rate-limits the state changes of pods.
 	reporting *ratelimit.Slots
 	changes   *ratelimit.Pods
-	// Blocks have their own queue, so that a block does not wait for a command that is full of attestations.
+	// blocks and votes batch the slashing protection checks of blocks and of attestations into Raft commands. They are
+	// separate queues, so that a block does not wait behind a large batch of attestations.
 	blocks, votes decisions
 	turns         *turns
 	registered    registrations

@@ -48,10 +48,10 @@ type turns struct {
 	mu sync.Mutex
 	// free is the number of processors that are not in use.
 	free int
-	// bulk is the number of free bulk slots.
+	// bulk is the number of free bulk slots, the permits that limit how many high-volume requests are signed at once.
 	bulk   int
 	queues [urgencies]queue
-	// duties is the number of duties in progress.
+	// duties is the number of urgent requests in progress, that is, between beginDuty and endDuty.
 	duties int
 	// holdUntil is the time until which requests of the lowest urgency are held back. It is in the past if they are not.
 	// holdTimer grants turns at that time.
@@ -82,10 +82,11 @@ func newTurns() *turns {
 	return t
 }
 
-// enter waits for a turn for the pod with this name. slot is the current beacon chain slot. After a success, the caller must
-// call leave exactly once.
+// enter blocks until a request of the named pod may use a processor to compute a signature. slot is the current beacon chain
+// slot. After a success, the caller must call leave exactly once to release the processor.
 func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (leave func(), err error) {
-	// chargeQuota can change u below, and leave must release what that urgency holds.
+	// The closure deliberately reads u when it is called. chargeQuota below may lower the urgency, and the final urgency
+	// determines which resources the request takes and must release.
 	leave = func() { t.release(u) }
 	t.mu.Lock()
 	if t.available(u) {
@@ -145,8 +146,9 @@ func (t *turns) renew(slot uint64) {
 	}
 }
 
-// beginDuty holds back requests of the lowest urgency while an urgent request is in progress. Overlapping calls share one hold,
-// which lasts at most for the slot's unused part of holdPerSlot. The caller must call endDuty exactly once.
+// beginDuty marks the start of an urgent request. While any urgent request is in progress, requests of the lowest urgency are
+// held back. They are held back for at most holdPerSlot in total during each beacon chain slot. The caller must call endDuty
+// exactly once.
 func (t *turns) beginDuty(slot uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -25,16 +25,16 @@ const (
 // urgency. The limits are enough for a pod with 50,000 keys.
 var turnsPerSlot = [urgencies]int{proposal: 32, selection: 2048, vote: 4096}
 
-// holdPerSlot limits how long, in total per slot, requests of the lowest urgency are held back while blocks and votes are
-// being signed. The limit keeps a busy pod from starving those requests. It is below one second, because a proxy asks other
-// nodes after waiting that long.
+// holdPerSlot keeps a busy pod from starving requests of the lowest urgency. Those requests are held back while blocks and
+// votes are being signed, but for no more than holdPerSlot in total per slot. The value is below one second, because the pod's
+// signer proxy tries other nodes after waiting that long.
 const holdPerSlot = 900 * time.Millisecond
 
 // laterWithin limits how long a request of the lowest urgency waits for a processor.
 const laterWithin = time.Minute
 
-// bulk returns how many permits for bulk work a request of this urgency needs: 1 for the messages that clients request by the
-// thousand, and 0 for all others. See [turns].
+// bulk returns 1 if requests of this urgency are bulk work, and 0 otherwise. Bulk work is the messages that validator clients
+// request by the thousand. [turns] uses the result to count and limit the bulk requests that run at the same time.
 func (u urgency) bulk() int {
 	if u == selection || u == later {
 		return 1

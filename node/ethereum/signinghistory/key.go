@@ -17,7 +17,7 @@ type Key struct {
 	Attestation *Attestation
 }
 
-// Block is the highest block. Root is its signing root, empty if unknown.
+// Block describes the block with the highest slot that a validator has signed. Root is its signing root, or empty if unknown.
 type Block struct {
 	Slot uint64
 	Root []byte

@@ -94,8 +94,8 @@ func newReader(text io.Reader, limit int64, into *merged) *reader {
 	return r
 }
 
-// Read feeds the decoder, and fails if the decoder would buffer more than limit bytes. It fills p as far as possible,
-// because the decoder scans white space again after each read.
+// Read supplies the input of the JSON decoder, and fails if the decoder would buffer more than r.limit bytes. It fills p as
+// far as possible. The decoder rescans pending white space after each read, so many short reads would be slow.
 func (r *reader) Read(p []byte) (n int, err error) {
 	remaining := r.limit - (r.size - r.decoder.InputOffset())
 	if remaining <= 0 {
@@ -146,9 +146,9 @@ func (r *reader) lineOf(err error) int {
 		return r.lines + 1 - lineEnds(rest[len(bytes.TrimRight(rest, " \t\n")):])
 	}
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		// Decode the invalid value again to locate the error. The offset in err cannot be used, because it ignores the bytes
-		// that were read with Token. The value is still in the unread input. If it turns out to be valid, a separator before
-		// it is missing.
+		// The offset in err is unusable, because it does not count the bytes that were read with Decoder.Token. The value
+		// that failed is still at the start of the unread input, so parse it with a new decoder to get a correct offset. If
+		// that succeeds, the error was a missing comma or colon, and the start of the value is the right position.
 		rest = bytes.TrimLeft(rest, " \t\n,:")
 		if again, ok := errors.AsType[*json.SyntaxError](json.NewDecoder(bytes.NewReader(rest)).Decode(new(json.RawMessage))); ok {
 			rest = rest[min(max(0, again.Offset-1), int64(len(rest))):]

@@ -55,8 +55,8 @@ func (p *Planner) Allows(c validator.Credentials) bool {
 	return has && owner != [20]byte{} && (owner == p.Withdrawal || slices.Contains(p.Allowed, owner))
 }
 
-// checkOwner checks that the cluster may pay a top-up to the validator's owner. deposited has the withdrawal credentials of
-// the cluster's own deposit for the key. It is nil if the cluster made no deposit.
+// checkOwner checks that the cluster may top up a validator, given who can withdraw the ETH afterward. deposited has the
+// withdrawal credentials of the cluster's own deposit for the key. It is nil if the cluster made no deposit.
 func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPool bool) (warning string, err error) {
 	_, hasAddress := v.Credentials.Address()
 	_, hadAddress := cmp.Or(deposited, &validator.Credentials{}).Address()

@@ -21,9 +21,9 @@ type Planner struct {
 	Account common.Address
 	// Withdrawal is the withdrawal address of new validators; zero with BLS credentials.
 	Withdrawal common.Address
-	// Allowed has further withdrawal addresses that the cluster may pay to. A top-up for an unlisted address gets a warning
-	// instead of a refusal if all of these hold: the list is empty, the key is in the default pool, and the cluster did not
-	// deposit for the key.
+	// Allowed lists the withdrawal addresses, besides Withdrawal, whose validators the cluster may top up. An empty list
+	// relaxes the check for keys in the default pool that another party deposited for: an unknown address then causes a
+	// warning instead of a refusal. See [Planner.checkOwner].
 	Allowed []common.Address
 	// RPC has the URLs of the execution clients.
 	RPC []string
@@ -52,7 +52,8 @@ func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validato
 	return v, nil
 }
 
-// CanSend reports whether the beacon chain accepts the operation from the funding account.
+// CanSend reports whether the funding account can send the operation. Any account can pay a top-up. The beacon chain accepts
+// the other operations only from the validator's withdrawal address.
 func (p *Planner) CanSend(op *fsmpb.StakeOperation, v Validator) bool {
 	return p.Account != common.Address{} && (op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP || v.Owner() == p.Account)
 }

@@ -18,7 +18,7 @@ var ErrRender = errors.New("cannot create a kubeconfig")
 type Entry struct {
 	// Reference is the name of the cluster reference. The kubeconfig uses it as the name of the cluster.
 	Reference string
-	// Cluster is the public part of the registered cluster.
+	// Cluster has the Kubernetes cluster's connection details that are not secret, such as its URL and CA.
 	Cluster Public
 	// Certificate and Key are the user's credentials, in PEM. [RenderExec] needs neither.
 	Certificate []byte

@@ -227,7 +227,8 @@ func sameController(a, b *v1.Pod) bool {
 	return x != nil && y != nil && x.UID == y.UID
 }
 
-// reason describes an error in a text that stays the same when the failure repeats.
+// reason reduces a Kubernetes error to a fixed text without varying details. A failure that repeats then has the same text,
+// and is logged only once.
 func reason(err error) string {
 	if r := apierrors.ReasonForError(err); r != metav1.StatusReasonUnknown {
 		return string(r)

@@ -33,7 +33,8 @@ const (
 	busyShare = 9
 	// maxPause is the longest time between two iterations of the control loop, in case a notification is missed.
 	maxPause = time.Minute
-	// proposeAgainAfter is how long to wait before repeating an observation that did not change the state.
+	// proposeAgainAfter is the retry delay for a report about a pod (an observation) that was proposed, but did not change
+	// the replicated state.
 	proposeAgainAfter = time.Minute
 )
 
@@ -83,8 +84,8 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 type run struct {
 	w       *Watcher
 	session Session
-	// proposed remembers when recent observations were proposed, so that they are not repeated at once. It contains only
-	// observations that may have left the state unchanged.
+	// proposed records when observations were proposed that the state machine may have ignored. They are held back for
+	// proposeAgainAfter. Otherwise every iteration would find them missing from the state and propose them again.
 	proposed  map[observationKey]time.Time
 	confirmer *confirmer
 	keyEvents *keyEvents
@@ -218,8 +219,8 @@ func (r *run) logObservation(o *fsmpb.PodObservation) {
 			"pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(), "seen", o.GetProof().GetDetail())
 	case fsmpb.PodObservation_KIND_GONE:
 		a := r.session.View().Allocation(o.GetPod().GetNamespace(), o.GetPod().GetName())
-		// If the pod's allocation no longer exists, its keys were freed at once. Keys that never left the remote signer need
-		// no quarantine.
+		// The keys of a pod that is gone normally go into quarantine. Keys that never left the remote signer are freed at
+		// once instead, and the pod's allocation then no longer exists.
 		if a.GetPod().GetUid() != o.GetPod().GetUid() {
 			r.w.log.Info("keys freed", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
 			return

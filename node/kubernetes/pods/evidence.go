@@ -59,8 +59,10 @@ func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evi
 }
 
 // lastStatusOf returns the last status of a deleted pod. If this Keysteward node never saw the pod, it builds a status from
-// the allocation. It is safe to leave ToleratesOutOfService false in that status, because an allocation records a Kubernetes
-// node only if the pod does not tolerate the taint.
+// the allocation.
+//
+// Such a status leaves ToleratesOutOfService false, which is safe. If the pod did tolerate the out-of-service taint, its
+// allocation names no Kubernetes node, so the taint cannot be taken as proof that the pod has stopped.
 func (w *Watcher) lastStatusOf(a *fsmpb.Allocation, past *pastPod) podproof.PodStatus {
 	if past != nil {
 		return past.last

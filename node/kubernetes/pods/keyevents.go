@@ -10,18 +10,18 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// keyEvents posts Kubernetes Events about changes of allocations, whatever caused them. It finds the changes by comparing
-// the allocations in each iteration of the control loop with those in the previous iteration.
+// keyEvents posts Kubernetes Events about changes of allocations, whatever caused them. It finds the changes by comparing the
+// allocations in each iteration of the control loop with those in the previous iteration.
 //
-// In the first iteration of a leadership session, it posts only why pods are waiting for keys or still hold them, because
-// the previous leader has posted everything else. A change that happened between two leaders is reported in the next
-// eventPeriod, when the Events about ongoing states are repeated.
+// A new leader has no previous iteration to compare with. At first it posts only why pods are waiting for keys or still hold
+// them, and assumes that the old leader has posted the rest. If a change fell between the two leaders, it shows up later,
+// because Events about ongoing states are repeated once per eventPeriod.
 type keyEvents struct {
 	w           *Watcher
 	pass        int
 	allocations map[podName]*keyState
 	waiting     map[podName]*keyState // waiting has the pods that wait for the keys of an earlier pod of the same name.
-	unreachable map[string]int64      // unreachable maps a pod's UID to the eventPeriod of its last EventKeysHeld.
+	unreachable map[string]int64      // unreachable records, by pod UID, when EventKeysHeld was last posted.
 }
 
 // keyState is the last seen state of an allocation or request.
@@ -33,7 +33,7 @@ type keyState struct {
 	state  fsmpb.AllocationState
 	code   string
 	proof  fsmpb.Proof_Kind
-	period int64 // period is the eventPeriod of the last Event about this state.
+	period int64 // period says when an Event about this state was last posted (see Watcher.period).
 }
 
 // reported returns true if an earlier Event still covers the current state: the state has not changed, and the Event is not
@@ -106,7 +106,7 @@ func holder(a *fsmpb.Allocation) podproof.Holder {
 	return h
 }
 
-// endedBy returns what would end the quarantine.
+// endedBy returns a text for operators that lists the ways to end the quarantine of an allocation's keys.
 func endedBy(a *fsmpb.Allocation) string {
 	return strings.Join(podproof.EndedBy(codeOf(a), holder(a)), "; or ")
 }

@@ -171,9 +171,11 @@ func (l *listWatch) event(e watch.Event) {
 	}
 }
 
-// noteError records the outcome of a request, and logs it if it differs from the previous outcome. It returns err, in most
-// cases stripped of its type, so that the reflector uses its normal backoff. If the reflector recognized a refused connection,
-// it would wait for the API server and ignore its context.
+// noteError records the outcome of a request, and logs it if it differs from the previous outcome. It returns the error to
+// pass to client-go's reflector.
+//
+// Most errors are replaced by a plain error with the same text, so that the reflector uses its normal backoff. The reflector
+// has special handling for a refused connection: it waits for the API server even after its context is canceled.
 func (l *listWatch) noteError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err

@@ -6,7 +6,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// specificity ranks the codes that explain a quarantine. A recorded code is replaced only by one with a higher rank.
+// specificity ranks the reason codes of a quarantine by how much they say about what happened to the pod. The code that is
+// stored in an allocation is replaced only by a more specific one.
 func specificity(code string) int {
 	switch code {
 	case "":
@@ -28,7 +29,8 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 		return nil
 	}
 	o := &fsmpb.PodObservation{Pod: a.GetPod(), Fence: a.GetFence(), Detail: d.Detail}
-	// The Kubernetes node is recorded only for pods that do not tolerate the out-of-service taint.
+	// Record the pod's Kubernetes node, because an out-of-service taint on that node can prove that the pod has stopped. Skip
+	// this for a pod that tolerates the taint, because the taint then proves nothing.
 	if !e.LastStatus.ToleratesOutOfService {
 		o.NodeUid = nodeUIDOf(e)
 		o.Node = e.LastStatus.Node
@@ -59,15 +61,17 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 	return nil
 }
 
-// isGone reports whether the decision d takes the keys away from the pod without proof of termination. That is the case if d
-// calls for a quarantine. For a pod that uses the remote signer, it is enough that the pod is being deleted on an unreachable
-// Kubernetes node, because the signer refuses a pod that has lost its keys.
+// isGone reports whether the pod loses its keys although there is no proof that it has stopped. There are two cases:
+//
+//   - The decision d calls for a quarantine.
+//   - The pod uses the remote signer, and is being deleted on an unreachable Kubernetes node. It may still run, but the
+//     signer refuses its requests once it has lost its keys.
 func isGone(a *fsmpb.Allocation, d podproof.Decision) bool {
 	return d.Kind == podproof.Quarantine || a.GetRemote() && d.Code == podproof.CodeNodeUnreachable
 }
 
-// terminatingChanged reports whether d gives a different reason for the pod's delayed termination than the allocation has
-// recorded. It is false unless the pod still holds its keys.
+// terminatingChanged reports whether the allocation's reason code must be updated to d.Code. While a pod holds its keys, that
+// code says why the pod's termination is delayed. The result is false once the pod has lost its keys.
 func terminatingChanged(a *fsmpb.Allocation, d podproof.Decision) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && a.GetCode() != d.Code
 }

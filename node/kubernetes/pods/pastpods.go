@@ -57,9 +57,9 @@ func (w *Watcher) limitPastPodsLocked() {
 	}
 }
 
-// forgetPastPodsLocked forgets the pods that have no allocation or request and were deleted more than keepUnreferenced ago. If
-// more than maxUnreferenced pods without an allocation or request remain, it keeps only the newest maxUnreferenced/2 of them,
-// so that the next cleanup is not needed soon.
+// forgetPastPodsLocked evicts entries from the cache of deleted pods. A pod that still has an allocation or a request is
+// always kept. The other pods expire after keepUnreferenced. If more than maxUnreferenced of them remain, the oldest are
+// evicted down to half that limit, so that the next cleanup is not needed soon.
 func (w *Watcher) forgetPastPodsLocked() {
 	now := w.cfg.now()
 	var unreferenced []string

@@ -56,8 +56,9 @@ const eventPeriod = 20 * time.Minute
 // period returns the number of the current eventPeriod. All nodes compute it in the same way from their clocks.
 func (w *Watcher) period() int64 { return w.cfg.now().Truncate(eventPeriod).Unix() }
 
-// repeats reports whether an Event should be posted again now, given the period in which it was last posted. Repetitions are
-// postponed while the queue is at least half full, so that new Events are not dropped.
+// repeats reports whether it is time to post a Kubernetes Event again, which happens once per eventPeriod. The argument is
+// what w.period returned when the Event was last posted. Repetitions are postponed while the queue is at least half full, so
+// that new Events are not dropped.
 func (w *Watcher) repeats(period int64) bool {
 	return period != w.period() && len(w.poster.queue) < maxPosts/2
 }

@@ -19,7 +19,7 @@ type Watcher struct {
 	client  *client
 	metrics *metrics
 	poster  *poster
-	// refusals posts the Events of reason EventNotAllowed.
+	// refusals posts Kubernetes Events on pods that are not allowed to request keys (EventNotAllowed).
 	refusals    *poster
 	listWatches []*listWatch // The last entry watches the Kubernetes nodes, and all others watch pods.
 
@@ -27,12 +27,12 @@ type Watcher struct {
 	identity       string // identity names the Kubernetes cluster that the following fields describe.
 	pods           map[podName]*podproof.PodStatus
 	nodeStatuses   map[string]podproof.NodeStatus
-	pastPods       map[string]*pastPod     // pastPods is keyed by the pod's UID.
+	pastPods       map[string]*pastPod     // pastPods has the last known status of deleted pods, by UID.
 	pastPodsLimit  int                     // pastPodsLimit is the size of pastPods above which it is cleaned up.
-	absent         map[string]absence      // absent is keyed by the pod's UID.
-	confirmedOff   map[string]confirmation // confirmedOff is keyed by the name of the Kubernetes node.
+	absent         map[string]absence      // absent has the pods whose deletion a direct read confirmed, by UID.
+	confirmedOff   map[string]confirmation // confirmedOff has the Kubernetes nodes confirmed as out of service, by name.
 	lists          int                     // lists counts how often pods were listed.
-	confirmProblem reason                  // confirmProblem says why the confirmer's reads fail.
+	confirmProblem reason                  // confirmProblem says why direct reads of pods or Kubernetes nodes fail.
 	changed        chan struct{}
 }
 

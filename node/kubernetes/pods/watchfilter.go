@@ -9,8 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// shortWatch is the minimum time for which a watch without events appears open to client-go's reflector. If such a watch
-// closed within a second, the reflector would list everything again instead of resuming the watch.
+// shortWatch works around a rule of client-go's reflector: if a watch ends within a second and without events, the reflector
+// lists everything again instead of resuming the watch. So watchFilter delays the end of such a watch until it has lasted this
+// long.
 const shortWatch = 1100 * time.Millisecond
 
 // watchFilter wraps a watch. It passes each event to a callback before the reflector receives it. It also hides connection

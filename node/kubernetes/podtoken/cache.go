@@ -55,7 +55,8 @@ type acceptedPod struct {
 	pod     Pod
 	expires time.Time
 	refresh time.Time // refresh is when the next review is due.
-	// rejected marks a token with a valid signature that a review has rejected. It keeps [Cache.Presume] from accepting the token.
+	// rejected is true if Kubernetes has rejected the token although its signature is valid. Without this mark,
+	// [Cache.Presume] would accept the token on its signature alone while Kubernetes is unreachable.
 	rejected bool
 }
 

@@ -59,9 +59,11 @@ func (c *Cache) fetchKeys(ctx context.Context, source KeySource) error {
 	return nil
 }
 
-// Presume accepts a token without a review if Kubernetes has signed it, it has not expired, and no review has rejected it.
-// From then on, [Cache.Recall] also accepts the token. A signature does not show that the pod still exists, so call Presume
-// only after a review got no answer, and only for requests that let a pod keep what it already has.
+// Presume is the fallback for when Kubernetes does not answer a TokenReview. It verifies the token locally: the token must be
+// signed by Kubernetes, unexpired, and not rejected by an earlier review. From then on, [Cache.Recall] also accepts the token.
+//
+// A signature does not show that the pod still exists. So call Presume only after a review got no answer, and only for
+// requests that let a pod keep what it already has.
 func (c *Cache) Presume(token string) (Pod, bool) {
 	expires, err := CheckClaims(token, c.audience, failpoint.Now())
 	if err != nil {

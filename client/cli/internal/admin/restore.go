@@ -31,8 +31,9 @@ func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *clie
 	return l.Print(cmd.OutOrStdout(), r, func(g *kit.Grid) {
 		restoreNotes(g, r)
 		if r.Open && len(r.Missing) == 0 {
-			// This advice is not part of restoreNotes, which "cluster status" also uses. That command cannot tell whether
-			// the restore is ready to confirm, because its data lacks the check on the beacon chain.
+			// Print this advice here and not in restoreNotes, because "cluster status" calls restoreNotes too. That command
+			// does not learn whether keys still sign on the beacon chain, so it cannot tell whether the restore is ready to
+			// confirm.
 			g.Note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists, " +
 				"then run keysteward restore confirm --validators-stopped")
 		}
@@ -178,8 +179,8 @@ func (f *restoreConfirmFlags) confirm(ctx context.Context, cmd *cobra.Command, a
 		if len(missing) == 0 {
 			break
 		}
-		// Fail at once if the chain shows that keys still sign, because --validators-stopped is then untrue. If the command
-		// kept waiting, a temporary outage of that validator could let it confirm the restore.
+		// Fail at once if the chain shows that keys still sign: a validator is running, despite --validators-stopped. If the
+		// command kept waiting, it could mistake a temporary outage of that validator for a stop, and confirm the restore.
 		if i := slices.IndexFunc(missing, func(m wire.RestoreMissing) bool { return m.KeysActive }); i >= 0 {
 			return fmt.Errorf("the restore is not confirmed: %s", missing[i].Detail)
 		}

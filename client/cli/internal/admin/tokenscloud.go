@@ -61,7 +61,7 @@ func (n *cloudName) revoke(ctx context.Context, c *client.Client, id string) err
 	return c.RevokeCloudToken(ctx, n.project, n.cloud, id)
 }
 
-// limitToCloud adds --cloud and --user to a grant.
+// limitToCloud validates the flags --cloud and --user, and restricts the new token's grant to that logical cloud and user.
 func (f *tokensCreateFlags) limitToCloud(cmd *cobra.Command, grant *client.TokenGrant) error {
 	if f.cloud.cloud == "" {
 		if f.user != "" || grant.Role == wire.TokenRoleUser && len(grant.Projects) != 1 {

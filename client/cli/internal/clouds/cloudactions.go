@@ -130,9 +130,11 @@ func awaitCloud(
 	return status, nil
 }
 
-// isSettled reports whether an action on a logical cloud has finished. This includes removing the cloud from clusters that
-// it no longer references, unless a removal reports a problem. s.State alone is not enough: it ignores such removals,
-// because the cluster may be permanently lost.
+// isSettled reports whether an action on a logical cloud has finished.
+//
+// s.State can be Instantiated while the cloud is still being removed from a Kubernetes cluster that it no longer uses. The
+// state ignores such a removal, because that cluster may be permanently lost. isSettled returns false until each removal has
+// finished or reports a problem.
 func isSettled(s wire.LogicalCloudStatus) bool {
 	if s.State == wire.CloudStateInstantiated {
 		leaving := func(c wire.CloudClusterStatus) bool { return c.Step == wire.CloudStepRemove && c.Reason.Code == "" }

@@ -15,9 +15,9 @@ import (
 // the change to the Kubernetes clusters.
 type cloudChange struct{ planned, update bool }
 
-// addTo adds the flag --update to cmd if planned is true. Pass true for a command whose change is only stored, and needs an
-// update of the cloud to reach the Kubernetes clusters. The first two arguments of such a command must be the project and
-// the cloud.
+// addTo adds the flag --update to cmd if planned is true. planned means that the command only stages its change: the
+// Kubernetes clusters get it with the next "clouds update", or at once with --update. The first two arguments of such a
+// command must be the project and the cloud.
 func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	f.planned = planned
 	if planned {

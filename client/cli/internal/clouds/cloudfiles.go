@@ -48,8 +48,8 @@ func readCloudFiles(cmd *cobra.Command, paths []string) (*cloudfile.Documents, e
 	return all, nil
 }
 
-// cloudFileNames expands each folder in paths to the files in it, and skips hidden files. It includes subfolders, because
-// pruning would otherwise delete the clouds that are defined there.
+// cloudFileNames expands each folder in paths to the files in it, and skips hidden files. It must include subfolders, because
+// "apply --prune --all" deletes logical clouds whose definitions it has not read.
 func cloudFileNames(paths []string) (names []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() {

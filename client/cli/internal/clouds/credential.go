@@ -113,7 +113,8 @@ func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit
 		For: f.cacheFor, Means: meaning,
 		Warn: func(err error) { log.WarnContext(ctx, "continuing after error", "reason", err.Error()) },
 		Fetch: func(ctx context.Context, wait bool) (credential.Credential, error) {
-			// Print retries only if the user of kubectl has to wait for them, which is when there is no cached certificate.
+			// Print messages about retries only if kubectl is blocked until a retry succeeds. That is the case when there is
+			// no cached certificate to fall back on.
 			f.Muted.Store(!wait)
 			return f.fetch(ctx, c, wait)
 		},

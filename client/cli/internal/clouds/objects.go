@@ -214,9 +214,9 @@ func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
 	return cmd
 }
 
-// plannedPart reports whether creating or deleting an object of this kind takes effect only after "clouds update". That
-// applies only to parts of a logical cloud. The cloud itself is not deployed to any Kubernetes cluster when it is created or
-// deleted.
+// plannedPart reports whether the user must run "clouds update" after creating or deleting an object of this kind. That is
+// true for parts of a logical cloud, such as quotas. It is false for the cloud itself: a cloud that was just created or
+// deleted is not deployed anywhere, so there is nothing to update.
 func (k kind[T]) plannedPart() bool { return k.planned && len(k.parents) == len(cloudParents) }
 
 // create creates the object. It also succeeds if the object already exists with the same content.

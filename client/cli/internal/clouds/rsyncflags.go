@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// rsyncFlags connect a cluster provider to EMCO's rsync.
+// rsyncFlags are the flags that say how to reach rsync, EMCO's resource synchronizer, and its etcd. They are set for each
+// cluster provider.
 type rsyncFlags struct {
 	connection        wire.RsyncConnection
 	passwordFile      string
@@ -73,8 +74,8 @@ func (f *rsyncFlags) apply(_ context.Context, cmd *cobra.Command, _ *client.Clie
 }
 
 // providerObjects wraps the API client for cluster providers, to keep the secrets of rsync connections out of error messages.
-// Its Create replaces the "already exists" error, on which [kind.create] would print how the old and the new connection
-// differ.
+// When an object already exists, [kind.create] normally prints how it differs from the new one. That output could include the
+// secrets, so the wrapper's Create returns a plain error instead of the "already exists" problem.
 type providerObjects struct {
 	client.Editable[wire.ClusterProvider]
 }

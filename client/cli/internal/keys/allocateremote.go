@@ -24,8 +24,8 @@ const defaultSignerURL = "http://" + defaultSignerListen
 const lodestarWarning = "warning: with a fixed list of keys, Lodestar misses the duties of all of them when one is moved, slashed or " +
 	"returned: start Lodestar with --keymanager, and keysteward signer-proxy with --keymanager-url"
 
-// runRemote allocates keys for use through the remote signer, so the pod receives no secret keys. It checks everything that
-// it can before the first request, because after that request the pod can no longer get keystores.
+// runRemote allocates keys for use through the remote signer, so the pod receives no secret keys. The first request commits
+// the pod to remote signing: it cannot get keystores afterward. So runRemote does all possible checks before that request.
 func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 	if err := f.checkRemote(cmd); err != nil {
 		return err

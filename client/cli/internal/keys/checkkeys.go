@@ -68,7 +68,7 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 	for f.every > 0 {
 		select {
 		case <-cmd.Context().Done():
-			// An interruption is the normal way to end --every.
+			// With --every, the command runs until it is interrupted, so this is not an error.
 			return nil
 		case <-time.After(f.every):
 		}

@@ -18,8 +18,8 @@ import (
 )
 
 // ClaimFile is the name of the file that records which pod owns a folder. The pod UID is also written to keystore.PodUIDFile,
-// for use by scripts. In folders from older releases, keystore.PodUIDFile contains the whole claim. The two names share a
-// prefix, by which package keystore recognizes the files.
+// for use by scripts. In folders from older releases, keystore.PodUIDFile contains the whole claim. ClaimFile must begin with
+// that file's name, so that package keystore does not take it for another program's file.
 const ClaimFile = keystore.PodUIDFile + ".claim"
 
 // claim is the content of ClaimFile. The first line is the pod UID, and the second is namespace/pod. Once a server has
@@ -244,7 +244,8 @@ func replaceIn(dir, name, text string) error {
 	return atomicfile.SyncFolder(dir)
 }
 
-// writeTemporary writes a temporary file, which package keystore recognizes by its name.
+// writeTemporary writes text to a new temporary file in dir, and returns its path. The name begins with keystore.PodUIDFile,
+// so that package keystore does not take it for another program's file.
 func writeTemporary(dir, text string) (string, error) {
 	// CreateTemp gives the file mode 0600.
 	f, err := os.CreateTemp(dir, keystore.PodUIDFile+".tmp-*")

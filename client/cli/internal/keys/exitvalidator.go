@@ -87,7 +87,8 @@ func (f *exitFlags) check(cmd *cobra.Command, keys []string) error {
 	case len(keys) == 0 && f.pool == "":
 		return kit.Usagef("keys exit needs public keys or --pool, got none")
 	case given("out") && (f.out == "" || f.print):
-		// An empty --out, as from an unset shell variable, must not cause the exits to be submitted.
+		// Reject an empty --out, which an unset shell variable can cause. It would act like a missing --out, so the exits
+		// would be submitted instead of saved to files.
 		return kit.Usagef("--out needs the name of a folder, and no --print")
 	case given("password-file") && (f.out == "" || f.passwordFile == ""):
 		return kit.Usagef("--password-file needs the name of a file, and --out")

@@ -164,8 +164,9 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err != nil {
 		return err
 	}
-	// Register the files of --earlier, and confirm to the servers that no other file is missing. This is skipped if the
-	// cluster pays for the pool, because the servers then refuse the request for deposit data anyway.
+	// Tell the servers about the deposit data that was generated before (the files given with --earlier), and confirm that
+	// there is no more, so that no key is generated twice. Skip this if the cluster itself pays the pool's deposits, because
+	// the servers refuse to generate deposit data for such a pool anyway.
 	if (f.noEarlier || len(f.earlier) > 0) && pool.Spec.Payer == wire.PoolSpecPayerPayerExternal {
 		if err := earlier.checkOwner(pool); err != nil {
 			return err

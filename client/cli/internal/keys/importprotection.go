@@ -85,8 +85,9 @@ func (r *importRun) postHistory(ctx context.Context, root [32]byte, keys []signi
 	return r.client.ImportHistory(ctx, &signinghistory.File{GenesisValidatorsRoot: root, Keys: keys}, r.now(), nil)
 }
 
-// checkChain fails if a slashing protection file belongs to another chain. It tests this by importing an entry for the
-// all-zero public key, which changes nothing because no cluster has that key.
+// checkChain fails if a slashing protection file belongs to another chain than the cluster's. It lets the servers decide: it
+// sends them a dummy import with the file's genesis validators root and the all-zero public key. No cluster has that key, so
+// nothing is stored.
 func (r *importRun) checkChain(ctx context.Context) error {
 	h := r.histories
 	for i, root := range h.roots {
@@ -147,8 +148,10 @@ func (r *importRun) postHistories(
 }
 
 // checkHistories marks new keys as refused if the cluster would reject their slashing protection. To find out, it sends the
-// protection before the keys are imported. A dry run leaves out retired keys that are being imported again, because the
-// cluster knows those keys and would store their protection.
+// protection before the keys are imported: for an unknown key, the cluster validates the data but does not store it.
+//
+// A retired key that is imported again is already known, so the cluster would store its protection. A dry run must change
+// nothing, and therefore skips such keys.
 func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 	keys = slices.DeleteFunc(r.withResult(keys, resultWould), func(key batchKey) bool {
 		r.rows[key.row].NoHistory = !r.histories.protects(key.public)
@@ -166,8 +169,9 @@ func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 // an earlier run may have ended between importing a key and importing its protection.
 func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error {
 	for _, key := range keys {
-		// An earlier run may have asked the user to repeat the command with a slashing protection file. Warn again if the
-		// supplied file does not protect the key.
+		// Warn about a key that an earlier run imported, if it is still in quarantine and the supplied files do not protect
+		// it. That run may have told the user to come back with a slashing protection file, so the user expects the key to be
+		// covered.
 		if known := r.known[key.public]; known.imported && known.state == wire.KeyStateResting && len(r.histories.files) > 0 {
 			r.rows[key.row].NoHistory = !r.histories.protects(key.public)
 		}
@@ -189,9 +193,9 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 			return
 		}
 		file.Error = "the cluster rejected it for some keys"
-		// Count the rejection as a failure, unless a pod holds the key and --slashing-protection was not given. The exception
-		// lets the user import the same folder again later, when the remote signer uses the key and therefore accepts no
-		// slashing protection for it.
+		// Importing the same folder a second time should succeed. By then a pod may sign with the key through the remote
+		// signer, and the cluster rejects slashing protection for such a key. So a rejection for a held key counts as a
+		// failure only if the user gave --slashing-protection explicitly.
 		if r.flags.protection != "" || r.known[key.public].state != wire.KeyStateHeld {
 			r.rows[key.row].HistoryFailed = true
 		}

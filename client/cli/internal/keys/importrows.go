@@ -98,9 +98,9 @@ func openFailure(err error) string {
 	return err.Error()
 }
 
-// isKnown reports whether a keystore need not be decrypted, because the cluster already has the public key that it states. If
-// several keystores state the same public key, one of them may really contain a different key. The stated key is then trusted
-// only if it also appears in the file's path, where validator clients put it.
+// isKnown reports whether the cluster already has a keystore's key, so that the import can skip decrypting it. It relies on
+// the unverified public key that the keystore states. If several keystores state the same public key, one of them may really
+// contain a different key. In that case the public key must also appear in the file's path, where validator clients put it.
 func (r *importRows) isKnown(found keystore.Found) bool {
 	known, ok := r.known[found.PublicKey]
 	return ok && !known.reimportable && (r.claims[found.PublicKey] == 1 || strings.Contains(found.File, found.PublicKey.String()[2:]))
@@ -160,8 +160,9 @@ func (r *importRows) refuse(file string, key validator.PublicKey, reason string,
 	r.rows = append(r.rows, row)
 }
 
-// finish completes the report with rows for the skipped files. An undamaged file no longer counts as refused if another file
-// or the cluster has its key. finish returns the keys that the cluster already has, and that appeared only in refused files.
+// finish completes the import report. It first adds a row for each skipped file. It then reviews the files that were refused
+// but are not damaged. If the key of such a file is also in a usable file or already in the cluster, no key is missing, so the
+// refusal is dropped. Of these keys, finish returns the ones that are in the cluster but in no usable file.
 func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 	for _, one := range skipped {
 		if one.Damaged || one.Unavailable {

@@ -175,9 +175,9 @@ func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
 		row.Result = string(result.Result)
 		row.setNoDeposit(result.NoDeposit)
 		if result.Result == wire.ImportResultKnown && r.known[keys[i].public].reimportable {
-			// The key was retired before the import, and the answer is "known". Either the request was retried and its first
-			// attempt imported the key, or the cluster refused to import the key again. The key's current state tells which
-			// happened.
+			// For a key that was retired before this import, the result "known" is ambiguous. The cluster may have refused to
+			// import the key again. Or the import succeeded, and this is the answer to a retry of the request. Read the key's
+			// current state to find out.
 			key, err := r.client.Key(ctx, keys[i].public)
 			if err != nil {
 				row.Result = resultWould

@@ -22,8 +22,9 @@ type initFlags struct {
 	out string
 	yes bool
 
-	// earlier is the fingerprint of the seed that results from using every byte of the passphrase file, as older releases do.
-	// It is empty if that makes no difference to the seed.
+	// earlier is the seed fingerprint that an older release would compute from the same input, or empty if it would be the
+	// same. Older releases use every byte of the passphrase file as the passphrase. If the cluster's seed has this
+	// fingerprint, the error about a different seed can explain the cause.
 	earlier string
 }
 

@@ -96,8 +96,8 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) (names []keyName, e
 			files = append(files, arg)
 			continue
 		}
-		// Remove a UTF-16 byte-order mark. An argument such as $(cat FILE) can begin with one, because the shell drops only
-		// the zero bytes of a UTF-16 file.
+		// The argument may come from $(cat FILE) with a UTF-16 file. The shell drops the zero bytes, which leaves ASCII text
+		// after a byte-order mark. Remove that mark.
 		more, err := splitKeys(strings.TrimPrefix(arg, "\xff\xfe"), fmt.Sprintf("argument %d", i+1), use)
 		if err != nil {
 			return nil, err
@@ -268,9 +268,9 @@ func (l *keyLookup) one(name keyName) (_ string, err error) {
 
 var errNoIndex = errors.New("no key of the cluster has the validator index")
 
-// ofIndex returns the key that has the validator index in text. Without the prefix "index:", it refuses a number that could
-// also mean another key: as the first digits of its public key (see "keys show"), or as its derivation index (see "keys
-// list").
+// ofIndex resolves the validator index in text to a public key. A bare number can be ambiguous: 1234 could also be the first
+// digits of another public key (see "keys show"), or another key's derivation index (see "keys list"). In that case ofIndex
+// fails, and the user must write "index:1234".
 func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
 	if err := l.load(ctx); err != nil {
 		return "", fmt.Errorf("look up validator indexes: %w", err)

@@ -75,7 +75,8 @@ unless you give --listen-any-address.`,
 		"UID of the pod that holds the keys (not needed with that pod's service-account token, or with --pool)")
 	flags.StringVar(&f.pod, "pod", "", "name of that pod, for --pool outside Kubernetes or if others have the same --pod-uid")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
-	// --pod ignores KEYSTEWARD_POD. Sidecars that were deployed with a released version may have that variable set for other commands.
+	// For backward compatibility, --pod does not take its default from KEYSTEWARD_POD. Existing sidecars may set that variable
+	// for other commands, and it must not affect the proxy.
 	kit.WithoutVariable(cmd, "pod")
 	flags.StringVar(&f.CAFile, "ca-file", "", "PEM file with the CAs of the nodes' certificates (default: the system's)")
 	flags.StringVar(&f.CertFile, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")

@@ -24,7 +24,8 @@ func (p poolFlag) Set(name string) error {
 	return nil
 }
 
-// AddPoolFlag adds a flag --pool that ignores KEYSTEWARD_POOL, because that variable is set for the commands that a pod runs.
+// AddPoolFlag adds a flag --pool that ignores KEYSTEWARD_POOL. That variable is meant for the commands that a validator pod
+// runs (see [AddPodsPoolFlag]), and must not silently select a pool for other commands.
 func AddPoolFlag(cmd *cobra.Command, name *string, usage string) {
 	AddPodsPoolFlag(cmd, name, usage)
 	WithoutVariable(cmd, "pool")

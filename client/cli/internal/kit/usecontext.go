@@ -79,8 +79,8 @@ func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 			Annotate(cmd, CredentialsFrom, TokenVariable)
 		}
 	}
-	// If --server is given, the context is not used, even if the value is empty. Otherwise an unset shell variable could
-	// select another cluster.
+	// Even an empty --server disables the context. Otherwise --server "$URL" with an unset variable would fall back to the
+	// current context, which may belong to another cluster.
 	if len(n.Servers) > 0 || OnCommandLine(cmd, "server") || cmd.Flags().Lookup(FlagContext) == nil {
 		return nil
 	}

@@ -149,8 +149,9 @@ func hasEnded(ctx context.Context) bool {
 	return ctx.Err() != nil || limited && time.Now().After(deadline)
 }
 
-// cost returns the duration of the last run, which is used to update large lists less often. It returns 0 if the duration says
-// nothing about the size of the list: after a failed request, or for a list that does not grow with the number of keys.
+// cost returns how long the last refresh took. The caller scales its delays by the result, so that large lists refresh less
+// often. The result is 0 if slowness is not due to the list's size: a request has failed, or the list does not grow with the
+// number of keys.
 func (w *watcher) cost(began time.Time) time.Duration {
 	if !w.perKey || w.stale.Load() {
 		return 0

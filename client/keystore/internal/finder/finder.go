@@ -27,7 +27,7 @@ type limits struct {
 
 var standardLimits = limits{files: 200_000, depth: 32, unpacked: 128 << 20}
 
-// ErrLimit is wrapped if there are too many files or levels of folders.
+// ErrLimit is wrapped by the error of a search that finds too many files, or folders that are nested too deeply.
 var ErrLimit = errors.New("give a folder that is closer to the keys")
 
 // Format is the way a Key is stored.

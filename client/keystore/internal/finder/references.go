@@ -12,7 +12,7 @@ import (
 type reference struct {
 	// name is the name of the entry, and file is the configuration file that contains it.
 	name, file string
-	// keystore and passwordFile are paths on the machine that used the configuration.
+	// keystore and passwordFile are the paths as the configuration gives them. They may be valid only on another machine.
 	keystore, passwordFile string
 	passwords              []Source
 	publicKey              validator.PublicKey
@@ -88,8 +88,8 @@ func (r *resolver) keys(ref reference) []*Key {
 	if keys := r.byPublicKey[ref.publicKey]; len(keys) > 0 || ref.outside {
 		return keys
 	}
-	// Outside the searched path, require two path elements to match: the file name and its folder. The file name alone is too
-	// little evidence to import a key.
+	// The keystore may have been moved. Accept a file outside the searched path only if both its name and its folder's name
+	// match the configured path. The file name alone is too little evidence to import a key.
 	s, ok := r.locate(ref.file, ref.keystore, 2)
 	if !ok {
 		return nil
@@ -118,9 +118,10 @@ func exactPath(configuration, path string) string {
 	return filepath.Join(filepath.Dir(configuration), path)
 }
 
-// locate finds a configured file, even if its folder was moved. It tries the exact path, then the longest suffix of the path
-// that exists near the configuration, and then a unique file with the same name. Outside the searched path, a suffix must
-// have at least minParts elements.
+// locate finds the file that a configuration refers to, even if its folder was moved. It first tries the exact path. Then it
+// tries ever shorter suffixes (a/b/key.json, b/key.json, key.json) in the configuration's folder and the folders above. A
+// match outside the searched path counts only if the suffix has at least minParts elements. As a last resort, locate takes a
+// file with the same name, if the search has found exactly one.
 func (r *resolver) locate(configuration, path string, minParts int) (Source, bool) {
 	parts := strings.FieldsFunc(path, func(c rune) bool { return c == '/' || c == '\\' })
 	if len(parts) == 0 {

@@ -60,7 +60,8 @@ func (s Source) Text() ([]byte, error) {
 	}
 	text, err := textfile.Document(raw)
 	if err != nil && json.Valid(raw) {
-		// Valid JSON is accepted despite an encoding error, because a description in a legacy code page is harmless.
+		// Accept valid JSON even if its text encoding is invalid. For example, a keystore's "description" field may be in a
+		// legacy code page, which does not affect the key.
 		return raw, nil
 	}
 	clear(raw)
@@ -96,8 +97,8 @@ func contains(folder, name string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// upward returns the folder and its ancestors, nearest first. The list ends at the parent of f.root, or goes on until it has
-// the number of ancestors given by levels.
+// upward returns the folder and its ancestors, nearest first. It climbs to the parent of the search root (f.root), or by the
+// given number of levels, whichever leads higher.
 func (f *finder) upward(folder string, levels int) []string {
 	all := []string{folder}
 	for (len(all) <= levels || contains(f.root, folder)) && parent(folder) != folder {

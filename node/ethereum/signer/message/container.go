@@ -90,8 +90,8 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(1<<len(p)-1)), nil
 }
 
-// record is the schema of a JSON object that is not hashed as a whole. Reading it yields a single value from inside the
-// object: the entry of reader.kept that record.root names.
+// record is the schema of a JSON object that is not hashed as a whole. Its root is that of one value inside the object. That
+// value is saved in reader.kept while the object is read, and the field root is its index there.
 type record struct {
 	container container
 	root      kept

@@ -71,8 +71,8 @@ var anyAggregate = choice(func(payload map[string][]byte) schema {
 	return eitherShape(payload, gloasAggregate)
 })
 
-// laterAggregate reads an aggregate with the schema of the Gloas fork. It is the fallback for requests without a version,
-// because Electra and Gloas aggregates look the same in JSON.
+// laterAggregate reads an aggregate with the schema of the Gloas fork. Electra and Gloas aggregates look the same in JSON, so
+// anyAggregate can guess wrong for a request without a version. This schema is tried next if the signing root does not match.
 var laterAggregate = choice(func(payload map[string][]byte) schema { return eitherShape(payload, gloasAggregate) })
 
 // eitherShape returns the schema for a payload that is either the bare object or the object wrapped in {"version", "data"}.

@@ -26,7 +26,8 @@ const (
 	TypePayloadAttestation Type = "PAYLOAD_ATTESTATION"
 )
 
-// notSigned says why this signer rejects the other types of the API.
+// notSigned lists the request types of the Web3Signer API that this signer rejects, each with the reason for the error
+// message.
 var notSigned = map[Type]string{
 	"VOLUNTARY_EXIT":        "exits are signed with keysteward keys exit, or with --signer-operations for callers that name no pod",
 	"DEPOSIT":               "deposits are signed with keysteward keys generate, or with --signer-operations for admins that name no pod",

@@ -63,8 +63,8 @@ func wordsOf(text string) ([]string, error) {
 	return words, nil
 }
 
-// withoutCaptions removes the caption "word" from text such as "Word 1: cable". "word" is also in the English word list, so
-// it counts as a caption only if it precedes every number.
+// withoutCaptions removes the caption "word" from text such as "Word 1: cable". But "word" can also be part of a mnemonic,
+// because it is in the English BIP-39 list. So it is removed only if every entry has the form "word NUMBER WORD".
 func withoutCaptions(words []string, labels []label) []string {
 	if len(words) != 2*len(labels) {
 		return words
@@ -79,8 +79,9 @@ func withoutCaptions(words []string, labels []label) []string {
 	return kept
 }
 
-// ordered sorts words by their numbers, which count from 1 or 0. If every word has a number, the number can stand before,
-// after or above its word. Otherwise a number belongs to the next word, and words without a number continue the count.
+// ordered puts the words of a numbered mnemonic in the order of their numbers, which can start at 1 or 0. If there are as many
+// numbers as words, the nth number belongs to the nth word, whether it is written before, after or above it. Otherwise each
+// number belongs to the next word, and the words after that continue the count, as in "1. cable fence 3. ocean".
 func ordered(words []string, labels []label) ([]string, error) {
 	first := 1
 	if slices.ContainsFunc(labels, func(l label) bool { return l.number == 0 }) {
