@@ -204,10 +204,28 @@ func (e depositEntry) data() (validator.DepositData, error) {
 	}, nil
 }
 
-// Pending streams the queue of pending deposits, and passes every deposit to the callback. The deposits have no signatures.
+// pendingEntry is a deposit in the queue.
+type pendingEntry struct {
+	depositEntry
+
+	Signature string `json:"signature"`
+}
+
+// data converts the entry. It checks only the length of the signature, because the deposit contract accepts any 96 bytes.
+func (e pendingEntry) data() (validator.DepositData, error) {
+	signature, err := hex.DecodeString(strings.TrimPrefix(e.Signature, "0x"))
+	if err != nil || len(signature) != len(validator.Signature{}) {
+		return validator.DepositData{}, fmt.Errorf("signature %.200q is not 96 bytes in hex", e.Signature)
+	}
+	data, err := e.depositEntry.data()
+	data.Signature = validator.Signature(signature)
+	return data, err
+}
+
+// Pending streams the queue of pending deposits, and passes every deposit to the callback. It verifies no signatures.
 // After an error, the caller must discard the deposits that it has received.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
-	_, err := readList(ctx, d.client, "/eth/v1/beacon/states/finalized/pending_deposits", func(entry depositEntry) error {
+	_, err := readList(ctx, d.client, "/eth/v1/beacon/states/finalized/pending_deposits", func(entry pendingEntry) error {
 		data, err := entry.data()
 		each(data)
 		return err

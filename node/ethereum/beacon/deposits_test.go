@@ -29,15 +29,18 @@ func answering(t *testing.T, status int, body string) *Deposits {
 func TestIncompleteListsOfDepositsAreRejected(t *testing.T) {
 	t.Parallel()
 	key := validator.PublicKey{1} // not a point of the curve
-	whole := fmt.Sprintf(`{"execution_optimistic":false,"data":[{"pubkey":"%s","amount":"7"}],"version":"electra"}`, key)
+	signature := validator.Signature{2}
+	whole := fmt.Sprintf(`{"execution_optimistic":false,"data":[{"pubkey":"%s","amount":"7","signature":"%s"}],"version":"electra"}`,
+		key, signature)
 	var got []validator.DepositData
 	collect := func(d validator.DepositData) { got = append(got, d) }
 	require.NoError(t, answering(t, http.StatusOK, whole).Pending(t.Context(), collect))
-	require.Equal(t, []validator.DepositData{{PublicKey: key, AmountGwei: 7}}, got)
+	require.Equal(t, []validator.DepositData{{PublicKey: key, AmountGwei: 7, Signature: signature}}, got)
 
 	bad := []string{
 		`null`, `[]`, `{"data":[]}`, `{"data":[],"execution_optimistic":true}`, `{"execution_optimistic":false}`,
 		`{"execution_optimistic":false,"data":null}`, `{"execution_optimistic":false,"data":[{}]}`,
+		fmt.Sprintf(`{"execution_optimistic":false,"data":[{"pubkey":"%s","amount":"7"}]}`, key),
 	}
 	for n := range len(whole) {
 		bad = append(bad, whole[:n])

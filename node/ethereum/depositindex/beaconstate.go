@@ -30,15 +30,32 @@ const maxAnswers = 200_000
 // deposit queue, the validators. A deposit only ever moves from the queue to the validators. So this order misses no
 // deposit, even if the finalized state advances between the reads.
 type beaconState struct {
-	block   *chain.Block
-	newest  uint64 // newest is the highest block that can have been finalized when the deposit queue was read.
-	pending map[validator.PublicKey]queued
-	answers map[validator.PublicKey]*Event // answers caches lookups. The value is nil for a key without a deposit.
+	block  *chain.Block
+	newest uint64 // newest is the highest block that can have been finalized when the deposit queue was read.
+	// pending has the queued deposits of each key, oldest first. Their signatures may be invalid.
+	pending map[validator.PublicKey][]validator.DepositData
+	answers map[validator.PublicKey]answer // answers caches the lookups of validators.
 }
 
-type queued struct {
-	credentials validator.Credentials
-	amountGwei  uint64
+// answer is the result of looking up a key's validator.
+type answer struct {
+	block     uint64                 // block is the finalized block at the time of the lookup.
+	validator *validator.DepositData // validator is nil if the key had none.
+}
+
+// firstDeposit returns the key's validator as a deposit. If the key has no validator, it returns the first queued deposit
+// that counts, or nil. The key must have been looked up.
+func (s *beaconState) firstDeposit(key validator.PublicKey, counts func(validator.DepositData) bool) *Event {
+	a := s.answers[key]
+	d := a.validator
+	if d == nil {
+		i := slices.IndexFunc(s.pending[key], counts)
+		if i < 0 {
+			return nil
+		}
+		d = &s.pending[key][i]
+	}
+	return &Event{Place: Place{BlockNumber: a.block}, Key: key, Credentials: d.Credentials, AmountGwei: d.AmountGwei}
 }
 
 // readBeaconState reads the deposit queue from a finalized state whose block number is at least minBlock.
@@ -47,11 +64,11 @@ func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, minBlock u
 	if err != nil {
 		return nil, err
 	}
-	s := &beaconState{block: block, pending: make(map[validator.PublicKey]queued), answers: make(map[validator.PublicKey]*Event)}
+	s := &beaconState{
+		block: block, pending: make(map[validator.PublicKey][]validator.DepositData), answers: make(map[validator.PublicKey]answer),
+	}
 	err = x.cfg.Beacon.Pending(ctx, func(d validator.DepositData) {
-		if _, topUp := s.pending[d.PublicKey]; !topUp {
-			s.pending[d.PublicKey] = queued{d.Credentials, d.AmountGwei}
-		}
+		s.pending[d.PublicKey] = append(s.pending[d.PublicKey], d)
 	})
 	if err != nil {
 		return nil, err
@@ -101,6 +118,18 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 // The returned deposits are final. The beacon state does not say which transaction made a deposit, so each Place has no
 // hashes, and its block number is only an upper bound.
 func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
+	return x.earlier(ctx, c, keys, func(validator.DepositData) bool { return true })
+}
+
+// EarlierValid returns, for each key, the deposit in the beacon state that decides who owns its validator. Unlike
+// [Index.Earlier], it skips queued deposits with an invalid signature, which the beacon chain will discard.
+func (x *Index) EarlierValid(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
+	return x.earlier(ctx, c, keys, func(d validator.DepositData) bool { return d.Signed(x.cfg.Network.ForkVersion) })
+}
+
+func (x *Index) earlier(
+	ctx context.Context, c *chain.Client, keys []validator.PublicKey, counts func(validator.DepositData) bool,
+) (map[validator.PublicKey]*Event, error) {
 	found := make(map[validator.PublicKey]*Event)
 	if len(keys) == 0 || x.Anchor() == 0 {
 		return found, nil
@@ -118,7 +147,7 @@ func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.
 		return nil, err
 	}
 	for _, key := range keys {
-		if event := x.beacon.answers[key]; event != nil {
+		if event := x.beacon.firstDeposit(key, counts); event != nil {
 			found[key] = event
 		}
 	}
@@ -159,15 +188,11 @@ func (x *Index) askValidators(ctx context.Context, c *chain.Client, keys []valid
 	if err != nil {
 		return err
 	}
-	at := Place{BlockNumber: uint64(block.Number)}
 	for _, key := range keys {
-		s.answers[key] = nil
-		if d, ok := s.pending[key]; ok {
-			s.answers[key] = &Event{Place: at, Key: key, Credentials: d.credentials, AmountGwei: d.amountGwei}
-		}
+		s.answers[key] = answer{block: uint64(block.Number)}
 	}
 	for _, v := range validators {
-		s.answers[v.PublicKey] = &Event{Place: at, Key: v.PublicKey, Credentials: v.Credentials, AmountGwei: v.AmountGwei}
+		s.answers[v.PublicKey] = answer{block: uint64(block.Number), validator: &v}
 	}
 	return nil
 }

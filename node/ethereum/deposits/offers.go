@@ -116,7 +116,7 @@ func (p *pass) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found
 	for i, f := range list {
 		keys[i] = validator.PublicKey(f.GetPubkey())
 	}
-	earlier, err := p.index.Earlier(ctx, p.client, keys...)
+	earlier, err := p.index.EarlierValid(ctx, p.client, keys...)
 	if err != nil {
 		return nil, nil, err
 	}

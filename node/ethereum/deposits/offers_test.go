@@ -53,6 +53,16 @@ func watchOnly(cfg *Config) {
 
 func TestFirstValidDepositDecidesAnOfferedKey(t *testing.T) {
 	t.Parallel()
+	for name, fromQueue := range map[string]bool{"from events": false, "from the beacon state's queue": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			requireFirstValidDepositDecides(t, fromQueue)
+		})
+	}
+}
+
+func requireFirstValidDepositDecides(t *testing.T, fromQueue bool) {
+	t.Helper()
 	s := freshScene(t, chaintest.NewChain(t), 1, watchOnly)
 	s.raiseLevel()
 	s.putPool("lido", &fsmpb.PoolSettings{External: true})
@@ -75,6 +85,11 @@ func TestFirstValidDepositDecidesAnOfferedKey(t *testing.T) {
 	s.payOffered(2, thief, stake+validator.GweiPerETH, version) // more than its credentials can use, but valid
 	s.payOffered(2, poolOwner, stake, version)
 	s.payOffered(3, poolOwner, stake, [4]byte{9})
+	if fromQueue { // A new leader begins its index after these deposits.
+		s.Front.Prune(s.useBeacon(0, 0).Finalize())
+		d = s.controller()
+		leader = s.Begin()
+	}
 	s.runUntilStable(d, leader)
 	free := fsmpb.KeyState_KEY_STATE_FREE
 	retired := fsmpb.KeyState_KEY_STATE_RETIRED
