@@ -345,7 +345,7 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 		return
 	}
 	ready := make(map[string]uint32)
-	var waiting []*fsmpb.Request
+	var waiting []*fsmpb.Pod
 	for _, k := range keys {
 		k.State = fsmpb.KeyState_KEY_STATE_FREE
 		k.Restored = false
@@ -356,13 +356,14 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 		if r := w.requestOf(k); r != nil {
 			ready[k.GetReservedBy()]++
 			if ready[k.GetReservedBy()] == 1 {
-				waiting = append(waiting, r)
+				waiting = append(waiting, r.GetPod())
 			}
 		}
 	}
-	for _, r := range waiting {
-		r = copyRequest(r)
-		r.Ready += ready[podName(r.GetPod())]
+	for _, pod := range waiting {
+		// Read the request only now, because the loop above may have removed paused keys from it.
+		r := copyRequest(w.request(pod))
+		r.Ready += ready[podName(pod)]
 		mustInsert(w.txn, tableRequests, r)
 		w.grantIfReady(r)
 	}

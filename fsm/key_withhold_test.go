@@ -64,15 +64,20 @@ func TestPausedKeyIsNotAssignedInPlaceOfHealthyOnes(t *testing.T) {
 
 func TestSuccessorLeavesAPausedKeyBehind(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
-	keys := r.stock(3)
-	r.ask("p", "1", 2)
-	r.ok(&fsmpb.Allocate{Pod: testPod("p", "2"), Keys: 2, SlashingProtection: true})
-	r.pauseFor(KeyTarget(keys[0]))
-	r.free("p", proof(), 100)
-	require.Equal(t, "1", r.holder(keys[0]), "the paused key could go to another pod, so the wait applies")
-	r.ok(&fsmpb.Tick{ElapsedMs: 100})
-	require.Equal(t, keys[1:], r.keysOf("p"))
+	for paused, name := range []string{"the first key", "the last key"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			keys := r.stock(3)
+			r.ask("p", "1", 2)
+			r.ok(&fsmpb.Allocate{Pod: testPod("p", "2"), Keys: 2, SlashingProtection: true})
+			r.pauseFor(KeyTarget(keys[paused]))
+			r.free("p", proof(), 100)
+			require.Equal(t, "1", r.holder(keys[paused]), "the paused key could go to another pod, so the wait applies")
+			r.ok(&fsmpb.Tick{ElapsedMs: 100})
+			require.Equal(t, [][]byte{keys[1-paused], keys[2]}, r.keysOf("p"))
+		})
+	}
 }
 
 func (r *replica) ranElsewhere(key []byte, checkChain bool) {
