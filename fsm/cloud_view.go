@@ -110,12 +110,12 @@ func (v *View) AllClouds() iter.Seq[*fsmpb.LogicalCloud] {
 	return listed(v, (*fsmpb.Object).GetCloud, kindCloud)
 }
 
-// ClusterReference returns a reference of a cloud, or nil if there is none.
+// ClusterReference returns the named link from a logical cloud to a Kubernetes cluster, or nil if there is none.
 func (v *View) ClusterReference(project, cloud, name string) *fsmpb.ClusterReference {
 	return v.object(kindReference, project, cloud, name).GetReference()
 }
 
-// ClusterReferences iterates over the references of a cloud by name.
+// ClusterReferences iterates over a logical cloud's links to Kubernetes clusters, by name.
 func (v *View) ClusterReferences(project, cloud string) iter.Seq[*fsmpb.ClusterReference] {
 	return listed(v, (*fsmpb.Object).GetReference, kindReference, project, cloud)
 }

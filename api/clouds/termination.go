@@ -10,8 +10,9 @@ import (
 	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
-// terminationWait is how long a delete request waits for a cloud's termination. It is longer than Kubernetes usually takes
-// to delete a namespace with pods, and shorter than the usual proxy timeout of one minute.
+// terminationWait is how long a request to delete a logical cloud waits until the cloud's objects are gone from its
+// Kubernetes clusters. It is longer than Kubernetes usually takes to delete a namespace with pods, and shorter than the usual
+// proxy timeout of one minute.
 const terminationWait = 45 * time.Second
 
 // awaitTermination delays a deletion while the cloud in the path is being removed from healthy clusters. This is needed

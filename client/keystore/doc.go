@@ -12,12 +12,11 @@
 //     else.
 //   - There is one run at a time: the destination is locked with flock, which ends with the
 //     process. So a remaining hidden folder always belongs to a run that has ended.
-//   - A folder with other keys, or without a manifest and with other files, does not change. In
-//     a folder with a manifest, other files of validator clients (databases, lock files) do not
-//     change.
+//   - It overwrites nothing that belongs to others. It fails without a change if the folder has
+//     unexpected keys, or if the folder has files but no manifest. Files that a validator client
+//     has added, such as databases and lock files, are left alone.
 //   - Repeating a run with the same keys changes nothing if every file still has its hash and
 //     mode. Only missing and damaged keys are written; a requested key is never removed.
-//   - Keys of exited validators may stay in the folder, and revoked keys are removed, if the
-//     caller names them. The entries of removed keys are deleted from Lighthouse's
-//     validator_definitions.yml.
+//   - The keys in Options.Ended belong to exited validators, and may stay in the folder. The keys
+//     in Options.Revoked are removed, also from Lighthouse's validator_definitions.yml.
 package keystore

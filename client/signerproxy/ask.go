@@ -103,8 +103,8 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summ
 		switch {
 		case o.err != nil:
 			failures = errors.Join(failures, o.err)
-			// Switch to the next node at once. That node may answer only after an election, and other requests should not try the
-			// failed node in the meantime.
+			// Send new requests to the next node from now on. Waiting for its first answer could take as long as an election, and
+			// all requests would keep trying the failed node until then.
 			if ctx.Err() == nil {
 				p.current.CompareAndSwap(o.node, (o.node+1)%count)
 			}

@@ -195,7 +195,7 @@ func seedInstalled(ctx context.Context, s *site) (bool, error) {
 	return installed, nil
 }
 
-// allocate gets an example pod's keys unless it has them.
+// allocate runs `keysteward allocate` for example pod i. Repeating that command gives the pod no further keys.
 func (l *launcher) allocate(ctx context.Context, i int) error {
 	pod, out := l.site.example(i)
 	layout := keystore.Layouts()[i%len(keystore.Layouts())]

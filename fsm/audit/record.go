@@ -131,8 +131,8 @@ func EncodeCaller(fields map[string]string) EncodedCaller {
 	return EncodedCaller(make(hashInput, 0, 256).caller(fields))
 }
 
-// Sum computes the hash of a [Version] record from its fields and the previous record's hash. It uses the encoded caller c in
-// place of r.Caller.
+// Sum computes the hash of a record in the current format, from its fields and the previous record's hash. It uses the
+// encoded caller c in place of r.Caller.
 func (c EncodedCaller) Sum(r Record, before Hash) Hash {
 	var buffer recordBuffer
 	s := hashInput(buffer[:0]).text("keysteward audit record, version 1").bytes(before)

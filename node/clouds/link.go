@@ -13,8 +13,8 @@ import (
 // link is the state of a worker's connection to its cluster.
 type link struct {
 	conn         *connection // conn is nil until the first connection is made.
-	sealed       []byte      // sealed is the encrypted kubeconfig of the latest attempt to connect.
-	tried        []byte      // tried is the encrypted kubeconfig that the fields "ready" and "unreachable" refer to.
+	sealed       []byte      // sealed is the encrypted kubeconfig of the latest attempt to connect, which may still be running.
+	tried        []byte      // tried is the encrypted kubeconfig of the latest finished attempt.
 	unreachable  reason      // unreachable says why the cluster is unreachable. It is zero otherwise.
 	watchProblem reason      // watchProblem says why our CSRs cannot be watched.
 	ready        bool

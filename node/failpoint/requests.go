@@ -18,7 +18,7 @@ func (f Folder) HoldRequests(node string) error { return f.writeFile(f.holdFile(
 // ReleaseRequests ends HoldRequests.
 func (f Folder) ReleaseRequests(node string) error {
 	if err := os.Remove(f.holdFile(node)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("let the words of %s go: %w", node, err)
+		return fmt.Errorf("release the requests of %s: %w", node, err)
 	}
 	return nil
 }

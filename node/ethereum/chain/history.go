@@ -123,7 +123,7 @@ func checkGenesis(url string, network validator.Network, view *fsm.View, genesis
 	return nil
 }
 
-// MissingFinalBlock returns the reason to wait if the chain ends before a block that was final.
+// MissingFinalBlock builds the error for an execution client whose head is below a block that was already finalized.
 func MissingFinalBlock(url string, s Status, block string) *waiting.Reason {
 	return waiting.For(waiting.ChainReset, "the chain of execution client %s ends at block %d, before %s: the client is behind, "+
 		"or the chain was reset; until this ends, no deposit is signed, sent or treated as lost",
