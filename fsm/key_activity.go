@@ -150,11 +150,9 @@ func (w *entryTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, chec
 }
 
 // prolongWait withholds an allocation's keystores until the cluster time untilMS. That applies both to the current holder and
-// to the next pod that gets the keys.
+// to the next pod that gets the keys. A pod of the remote signer is not affected, but its successor may ask for keystores.
 func (w *entryTxn) prolongWait(a *fsmpb.Allocation, untilMS uint64) {
-	if !a.GetRemote() {
-		a.WithheldUntilMs = max(a.GetWithheldUntilMs(), untilMS)
-	}
+	a.WithheldUntilMs = max(a.GetWithheldUntilMs(), untilMS)
 	if a.GetProof() != nil {
 		a.FreeAtMs = max(a.GetFreeAtMs(), untilMS)
 	}

@@ -183,7 +183,9 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 		k.Holder = nil
 		k.ProofFence = k.GetFence()
 		k.ProvenWallMs = max(k.GetProvenWallMs(), a.GetProof().GetWallMs())
-		if !a.GetRemote() {
+		// The key has a later proof of its own if it ran elsewhere, and was confirmed as stopped during this quarantine.
+		hasLaterProof := w.atLevel(SafeguardLevel) && k.GetProvenSecond() > a.GetProof().GetSecond()
+		if !a.GetRemote() && !hasLaterProof {
 			k.ProvenSecond = a.GetProof().GetSecond()
 		}
 		k.FreeAtMs = 0
@@ -196,6 +198,10 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 	}
 	w.record("allocation.free", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
 	w.free(keys)
+	// A successor may skip the wait for its predecessor, but not the wait for a signer outside the cluster.
+	if successor := w.allocation(a.GetPod()); successor != nil && a.GetWithheldUntilMs() > w.meta.GetClusterTimeMs() {
+		w.prolongWait(copyAllocation(successor), a.GetWithheldUntilMs())
+	}
 }
 
 // unblock lets a pod's request for keys proceed. A request is blocked while another pod with the same name but a different UID

@@ -179,3 +179,38 @@ func TestPoolWithoutKeystoresKeepsItsSecrets(t *testing.T) {
 	require.Equal(t, r.wall, r.View().Pool("a").GetKeystoresAllowedWallMs())
 	require.Equal(t, "tester", r.View().Pool("a").GetKeystoresAllowedBy())
 }
+
+func TestSuccessorsWaitForTheKeystoreOfAKeyThatRanElsewhere(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	key := r.stock(1)[0]
+	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "1"), Keys: 1})
+	r.ranElsewhere(key, false)
+
+	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "2"), Keys: 1})
+	r.free("p", nil, 0)
+	require.Equal(t, "2", r.holder(key), "the remote signer needs no wait")
+
+	r.ok(&fsmpb.Allocate{Pod: testPod("p", "p"), Keys: 1, SlashingProtection: true})
+	r.free("p", nil, 0)
+	refusal := r.disclose("p", 1)
+	require.NotNil(t, refusal)
+	require.ErrorIs(t, refusal, Refused(RanElsewhere))
+	r.ok(&fsmpb.Tick{ElapsedMs: 100})
+	require.Nil(t, r.disclose("p", 1))
+}
+
+func TestEndOfAQuarantineKeepsTheLaterProof(t *testing.T) {
+	t.Parallel()
+	r := newReplicaAt(t, PoolLevel)
+	key := r.stock(1)[0]
+	r.ok(&fsmpb.ObserveActivity{Epoch: 100, Active: r.finding(key)})
+	r.ask("p", "1", 1)
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: SafeguardLevel})
+	r.free("p", proof(), 60_000)
+	r.ok(&fsmpb.Tick{ElapsedMs: 50_000})
+	r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true})
+	r.ok(&fsmpb.Tick{ElapsedMs: 10_000})
+	r.requireKeys(DefaultPool, stateFree, key)
+	require.EqualValues(t, 51, r.View().Key(key).GetProvenSecond())
+}
