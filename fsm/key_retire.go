@@ -176,6 +176,10 @@ func (w *entryTxn) dropReserved(p *fsmpb.Pod, removed map[string]bool) {
 // that the pod still gets as many as it asked for.
 func (w *entryTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
 	a := copyAllocation(w.allocation(p))
+	if w.atLevel(SafeguardLevel) {
+		// Storing the removed keys marks only their pool. That is not the pod's pool if a restore has moved them.
+		w.markPoolChanged(a.GetPool())
+	}
 	had := size(a.GetKeys())
 	a.Keys = slices.DeleteFunc(a.Keys, func(pubkey []byte) bool { return removed[string(pubkey)] })
 	if r := w.request(p); r != nil && !r.GetBlocked() {

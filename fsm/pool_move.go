@@ -15,7 +15,7 @@ func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	w.move(keys, pool)
+	w.move(keys, pool, func(*fsmpb.Pod) bool { return true })
 	return Result{}
 }
 
@@ -77,11 +77,11 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 }
 
 // move puts keys into another pool. A pod that uses these keys through the remote signer loses them, unless the pod moves to
-// the new pool too (see followsKeys).
+// the new pool too. It does so if both mayFollow and followsKeys allow it.
 //
 // Keys cannot be taken away from a pod that has them as keystores. They stay in its allocation until the pod is proven to
 // have stopped. This case arises only during a restore.
-func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
+func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb.Pod) bool) {
 	var freed []*fsmpb.Key
 	for _, old := range keys {
 		w.record("key.move", hexName(old.GetPubkey()), w.view().PoolOf(old)+" to "+cmp.Or(pool.GetName(), DefaultPool))
@@ -101,7 +101,7 @@ func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool) {
 		a := copyAllocation(w.allocation(p))
 		switch {
 		case !a.GetRemote():
-		case w.followsKeys(a, moving, pool):
+		case mayFollow(p) && w.followsKeys(a, moving, pool):
 			a.Pool = pool.GetId()
 			a.Fence = w.nextFence()
 			a.SinceWallMs = w.cmd.GetWallMs()

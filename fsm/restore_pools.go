@@ -140,6 +140,17 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		}
 	}
 	for _, pool := range slices.Sorted(maps.Keys(moved)) {
-		w.move(moved[pool], w.view().PoolByID(pool))
+		// A pod may have lost its keys before they were moved. It must not get them back from their new owner.
+		w.move(moved[pool], w.view().PoolByID(pool), func(p *fsmpb.Pod) bool { return w.wasInPool(old, p, pool) })
 	}
+}
+
+// wasInPool reports whether a pod with this name had keys of the pool just before the restore, in the state old.
+func (w *entryTxn) wasInPool(old *entryTxn, p *fsmpb.Pod, pool uint32) bool {
+	a := old.allocation(p)
+	if a == nil {
+		return false
+	}
+	was, exists := w.samePool(old, a.GetPool())
+	return exists && was == pool
 }

@@ -83,3 +83,37 @@ func TestSharedKeysReturnWithTheConfirmation(t *testing.T) {
 		r.requireKeys("s", stateResting, key) // Keystores still wait.
 	}
 }
+
+func TestRestoreTakesNoPodIntoAPoolThatItNeverHad(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	keys := r.stock(2)
+	r.putPool("a")
+	r.putPool("b")
+	r.ok(remoteIn("", "p", 2))
+	backup := snapshot(t, r.View())
+	r.ok(&fsmpb.MoveKeys{Pool: "b", Pubkeys: keys[1:]}) // The pod loses this key.
+	r.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: keys[:1]}) // The pod follows this one.
+	r.restoreAndBegin("r", backup)
+	require.NotContains(t, r.keysOf("p"), keys[1])
+}
+
+func TestRequestGrowsWhenAKeyThatARestoreMovedIsRetired(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	keys := r.stock(1)
+	r.putPool("a")
+	r.putPool("b")
+	r.ok(&fsmpb.MoveKeys{Pool: "a", Pubkeys: keys})
+	r.ok(inPool("a", "p", 1))
+	backup := snapshot(t, r.View())
+	r.free("p", proof(), 0)
+	r.ok(&fsmpb.MoveKeys{Pool: "b", Pubkeys: keys})
+	r.restoreAndBegin("r", backup)
+	r.settled(10)
+	r.confirmRestored(0)
+	r.generate(3)
+	r.ok(inPool("a", "p", 2))
+	r.retire(RetiredExited, keys[0])
+	require.Len(t, r.View().Request("ns", "p").GetReserved(), 2)
+}
