@@ -114,6 +114,11 @@ func (s *Store) SigningKeys(ctx context.Context, indexes []uint64) ([]*validator
 		return err
 	})
 	if err != nil {
+		for _, key := range keys {
+			if key != nil {
+				key.Zero()
+			}
+		}
 		return nil, fmt.Errorf("derive keys: %w", err)
 	}
 	return keys, nil
