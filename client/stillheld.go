@@ -38,10 +38,10 @@ func markRefused(err error, asked bool) error {
 	return err
 }
 
-// checkStillHeld checks that the keys that the caller already has are still allocated to its pod. It returns ErrKeysLost if
-// they are not. Three cases are not errors:
+// checkStillHeld returns ErrKeysLost if the caller has keys that the cluster no longer allocates to its pod. Three cases are
+// not errors:
 //
-//   - The pod was recreated, and the keys are still allocated to its previous UID. They are reserved for the new pod.
+//   - The pod was recreated, and the keys are still allocated to its previous UID. The new pod will take them over.
 //   - The pod has no allocation, but it has a pending request with this UID. The keys may be reserved for that request.
 //   - The keys are retired, so no other pod gets them. They are returned in the result.
 func (c *Client) checkStillHeld(

@@ -126,7 +126,7 @@ func (f *File) check() error {
 	return nil
 }
 
-// Get returns a context with absolute paths.
+// Get returns the connection settings that are saved under a name. It makes their file paths absolute.
 func (f *File) Get(name string) (_ Context, found bool) {
 	i := f.index(name)
 	if i < 0 {

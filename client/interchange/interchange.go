@@ -20,8 +20,8 @@ import (
 // block signing or protect too little.
 var ErrClock = errors.New("the clocks differ")
 
-// maxAhead is how many slots the cluster's low watermark may be ahead of this machine's clock. It allows three epochs, because
-// the remote signer's slashing protection for a key can extend through the current epoch and the next two.
+// maxAhead is how many slots the cluster's low watermark may be ahead of this machine's clock. The remote signer can raise a
+// key's watermark in advance, to cover the current epoch and the next two. So three epochs are allowed.
 const maxAhead = 96
 
 type file struct {

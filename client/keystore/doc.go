@@ -7,9 +7,8 @@
 //     the destination, then moved into place, passwords before keys. The manifest is moved
 //     last; only a folder with a manifest is complete. The destination itself is never
 //     replaced, because it may be a mount point.
-//   - The hidden folder is also the journal: it contains the next manifest until the run moves it.
-//     The next run removes files that a killed run had moved, by name and SHA-256, and nothing
-//     else.
+//   - It cleans up after a killed run. That run's manifest is still in the hidden folder, and lists
+//     the files that the run may have moved. A file is removed only if its name and SHA-256 match.
 //   - There is one run at a time: the destination is locked with flock, which ends with the
 //     process. So a remaining hidden folder always belongs to a run that has ended.
 //   - It overwrites nothing that belongs to others. It fails without a change if the folder has

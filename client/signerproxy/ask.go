@@ -103,8 +103,8 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summ
 		switch {
 		case o.err != nil:
 			failures = errors.Join(failures, o.err)
-			// Send new requests to the next node from now on. Waiting for its first answer could take as long as an election, and
-			// all requests would keep trying the failed node until then.
+			// Send new requests to the next node from now on, even though it has not answered yet. Otherwise they would all try
+			// the failed node first, for as long as an election takes.
 			if ctx.Err() == nil {
 				p.current.CompareAndSwap(o.node, (o.node+1)%count)
 			}

@@ -84,8 +84,8 @@ func (r *reader) logs(ctx context.Context, from, to uint64) ([]*types.Log, error
 	return logs, nil
 }
 
-// skipPruned advances s to the first block that the execution client has not pruned, using a binary search. Deposits in the
-// skipped blocks are noticed later, as a gap in the event indexes or a mismatch with the contract's deposit count.
+// skipPruned advances s to the first block that the execution client has not pruned, using a binary search. If the skipped
+// blocks had deposits, later checks report them as missing: the event indexes have a gap, or the contract's count is higher.
 func (r *reader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	first := s.from + 1
 	end := head + 1

@@ -13,7 +13,7 @@ import (
 type Controller struct {
 	cfg   Config
 	nodes *nodes
-	// client is the beacon node of the present sweep.
+	// client is the beacon node that is currently asked for the status of all keys.
 	client  *client
 	log     *slog.Logger
 	metrics *metrics
