@@ -155,6 +155,58 @@ func TestRestorePausesAKeyWhoseCheckItInterrupts(t *testing.T) {
 	require.Equal(t, fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, r.View().Pause(KeyTarget(key)).GetCause())
 }
 
+func TestRestorePausesAKeyThatWasUsedElsewhereAfterTheBackup(t *testing.T) {
+	t.Parallel()
+	exportAndImport := func(r *replica, key []byte) {
+		r.ok(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
+		r.importNew(key)
+	}
+	for name, c := range map[string]struct {
+		since  func(*replica, []byte)
+		holder string
+	}{
+		"imported again": {since: exportAndImport},
+		"not yet quiet":  {since: func(r *replica, key []byte) { r.ranElsewhere(key, true) }},
+		"confirmed as stopped": {holder: "1", since: func(r *replica, key []byte) {
+			exportAndImport(r, key)
+			r.confirm(key, 100)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			key := r.stock(1)[0]
+			backup := snapshot(t, r.View())
+			c.since(r, key)
+			r.restoreAndBegin("r", backup)
+			r.settled(10)
+			r.confirmRestored(0)
+			r.ask("p", "1", 1)
+			require.Equal(t, c.holder, r.holder(key))
+			r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true})
+			require.Equal(t, "1", r.holder(key))
+		})
+	}
+}
+
+func TestKeysReleasedDuringARestoreWaitFromItsConfirmation(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	key := r.stock(1)[0]
+	r.ask("p", "p", 1)
+	r.restoreAndBegin("r", snapshot(t, r.View()))
+	r.free("p", proof(), 100)
+	r.ok(&fsmpb.Tick{ElapsedMs: 99})
+	r.settled(10)
+	r.confirmRestored(100)
+	r.ask("q", "q", 1)
+	r.ok(&fsmpb.Tick{ElapsedMs: 99})
+	require.Equal(t, "p", r.holder(key))
+	r.ok(&fsmpb.Tick{ElapsedMs: 1})
+	require.Equal(t, "q", r.holder(key))
+	require.Equal(t, r.View().Meta().GetRestore().GetConfirmedWallMs(), r.View().Key(key).GetProvenWallMs())
+}
+
 func TestPoolWithoutKeystoresKeepsItsSecrets(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)

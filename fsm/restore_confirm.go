@@ -102,9 +102,28 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	w.meta.Restore = r
 	w.record("restore.confirm", w.meta.GetClusterId(),
 		fmt.Sprintf("restore %d: %s by %s", r.GetNumber(), c.GetProof().GetDetail(), c.GetProof().GetBy()))
+	if w.atLevel(SafeguardLevel) {
+		w.restartWaits(min(c.GetWaitMs(), maxWaitMS))
+	}
 	w.resumeRemote(min(c.GetWaitMs(), maxWaitMS))
 	w.endRestored(c)
 	return Result{}
+}
+
+// restartWaits restarts the quarantine of the pods that were released while the restore was unconfirmed. Their proof covers only
+// the pod in the backup. Another pod may have received the keys later, and may have signed until the confirmation.
+func (w *entryTxn) restartWaits(waitMS uint64) {
+	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+		if a.GetProof() == nil {
+			continue
+		}
+		a = copyAllocation(a)
+		a.Proof = proto.CloneOf(a.GetProof())
+		a.Proof.WallMs = max(a.GetProof().GetWallMs(), w.cmd.GetWallMs())
+		a.Proof.Second = w.clusterSecond()
+		a.FreeAtMs = max(a.GetFreeAtMs(), w.meta.GetClusterTimeMs()+waitMS)
+		mustInsert(w.txn, tableAllocations, a)
+	}
 }
 
 // endRestored schedules the end of the quarantine that a restore imposed: the keys become free after c.WaitMs of cluster time.

@@ -30,6 +30,7 @@ const CodeRestored = "restored"
 //   - The signing histories. They are merged with the backup's, and marked as unknown because they may still be incomplete.
 //   - The pools, and the keys that were offered for another party to pay for ([entryTxn.keepPools]).
 //   - The exports of keys. An exported key is retired in the restored state.
+//   - The keys that may still run outside the cluster. They are paused ([entryTxn.keepUseElsewhere]).
 //   - Only if both states are of the same cluster: bans on keystores, moves of keys between pools, and the exits that count
 //     toward the daily limit.
 func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
@@ -69,6 +70,9 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 		w.keepMoves(old, noRestoreSince)
 		w.keepCountedExits(old)
 	}
+	if w.atLevel(SafeguardLevel) {
+		w.keepUseElsewhere(old)
+	}
 	w.keepPauses(old)
 	w.keepExports(old)
 	w.rewindStakeChanges(old)
@@ -105,12 +109,9 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	case fsmpb.KeyState_KEY_STATE_RESTING:
 		if WaitsForChain(k) && k.GetProof().GetRanElsewhere() {
 			// This key was seen signing outside the cluster. An operator confirmed that the other validator had stopped, but
-			// the check on the beacon chain was unfinished. Pause the key, so that both steps must be repeated.
+			// the check on the beacon chain was unfinished. Pause the key, so that an operator must confirm it again.
 			w.quarantineWithoutPod(k)
-			mustInsert(w.txn, tablePauses, &fsmpb.Pause{
-				Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
-				Reason: "ran elsewhere, and a restore interrupted the check that it has stopped",
-			})
+			w.pauseUntilStoppedElsewhere(k)
 			return
 		}
 		if WaitsForChain(k) {
@@ -128,6 +129,31 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	case fsmpb.KeyState_KEY_STATE_RETIRED, fsmpb.KeyState_KEY_STATE_OFFERED, fsmpb.KeyState_KEY_STATE_UNSPECIFIED:
 	}
 	w.putKey(k)
+}
+
+// keepUseElsewhere pauses the keys that a validator outside the cluster began to use after the backup, and may still use. Such
+// a key was exported and imported again, or was seen signing elsewhere. The discarded state (old) had it in quarantine, but
+// the backup knows nothing of that.
+func (w *entryTxn) keepUseElsewhere(old *entryTxn) {
+	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
+		usedElsewhere := IsQuarantinedSinceImport(was) && (was.GetReturned() || was.GetProof().GetRanElsewhere())
+		stopped := was.GetProof() != nil && !WaitsForChain(was)
+		if !usedElsewhere || stopped {
+			continue
+		}
+		k := w.key(was.GetPubkey())
+		if k != nil && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && !IsQuarantinedSinceImport(k) {
+			w.pauseUntilStoppedElsewhere(k)
+		}
+	}
+}
+
+// pauseUntilStoppedElsewhere pauses a key until an operator confirms that no validator outside the cluster uses it.
+func (w *entryTxn) pauseUntilStoppedElsewhere(k *fsmpb.Key) {
+	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
+		Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
+		Reason: "ran elsewhere, and a restore interrupted the check that it has stopped",
+	})
 }
 
 // dropKey deletes a key that was derived from the seed and never paid for. Such a key has no ciphertext, so only the count
