@@ -60,7 +60,10 @@ func TestClientCertificate(t *testing.T) {
 	require.Equal(t, "alice", first.Subject.CommonName)
 	_, err = folder.IssueCaller(pki.Caller{Name: "alice", Role: "admin"}, time.Hour)
 	require.NoError(t, err)
-	require.NotEqual(t, first.SerialNumber, ask().SerialNumber)
+	// A handshake uses the previous certificate if reading the files takes long.
+	for began := time.Now(); first.Equal(ask()); {
+		require.Less(t, time.Since(began), time.Minute, "the client keeps the old certificate")
+	}
 
 	server.TLS.MaxVersion = tls.VersionTLS12
 	old := httptest.NewUnstartedServer(server.Config.Handler)

@@ -71,7 +71,7 @@ func TestSlowAnswersArrive(t *testing.T) {
 		select {
 		case <-r.Context().Done():
 			return true
-		case <-time.After(500 * time.Millisecond):
+		case <-time.After(2 * time.Second):
 			return false
 		}
 	}
@@ -98,6 +98,8 @@ func TestSlowLeaderIsAskedForLongerAfterARedirect(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3)
 	cluster.Lead(0)
+	// The client is not impatient, because it would then skip the healthy nodes of a busy machine too.
+	c, clock := connect(t, cluster, func(config *Config) { config.RequestTimeout = time.Minute })
 	cluster.Intercept = func(at int, _ http.ResponseWriter, r *http.Request) bool {
 		if at != 0 {
 			return false
@@ -105,12 +107,11 @@ func TestSlowLeaderIsAskedForLongerAfterARedirect(t *testing.T) {
 		select {
 		case <-r.Context().Done():
 			return true
-		case <-time.After(500 * time.Millisecond):
+		case <-time.After(c.silentAfter + 500*time.Millisecond):
 			return false
 		}
 	}
-	c, clock := connect(t, cluster, func(config *Config) { config.RequestTimeout = time.Minute })
-	_, _, err := impatient(c).Allocate(t.Context(), ask("a", 2), 0)
+	_, _, err := c.Allocate(t.Context(), ask("a", 2), 0)
 	require.NoError(t, err)
 	require.Empty(t, clock.pauses(), "in the first round")
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/keysteward/keysteward/node/porttest"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
@@ -71,13 +72,14 @@ func TestWatchOutlivesSIGHUPButNotItsTerminal(t *testing.T) {
 func TestServiceOutlivesItsTerminal(t *testing.T) {
 	t.Parallel()
 	signer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	reserved := httptest.NewServer(nil)
+	address := porttest.Reserve(t).String()
 	t.Cleanup(signer.Close)
-	reserved.Close()
-	_, terminal, ended := startOnTerminal(t, "signer-proxy", "--signer", signer.URL, "--listen", reserved.Listener.Addr().String(),
+	transport := new(http.Transport)
+	t.Cleanup(transport.CloseIdleConnections)
+	_, terminal, ended := startOnTerminal(t, "signer-proxy", "--signer", signer.URL, "--listen", address,
 		"--pod-uid", "u", "--token-file", texttest.File(t, "t"))
 	answers := func() bool {
-		answer, err := reserved.Client().Transport.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodGet, reserved.URL, nil))
+		answer, err := transport.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address, nil))
 		return err == nil && answer.Body.Close() == nil
 	}
 	require.Eventually(t, answers, time.Minute, 10*time.Millisecond)

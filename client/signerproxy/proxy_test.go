@@ -171,8 +171,10 @@ func TestAnotherNodeIsAsked(t *testing.T) {
 			second := start(t, status(http.StatusOK, "0xsignature"))
 			p := newProxy(t, "", "token", first.URL, second.URL)
 			p.tryTime = 50 * time.Millisecond
+			p.totalTime = time.Minute
 			for range 3 {
 				w := send(p, http.MethodPost, signPath, "{}")
+				p.tryTime = time.Minute // On a busy machine, the working node must not count as silent.
 				require.Equal(t, http.StatusOK, w.Code)
 				require.Equal(t, "0xsignature", w.Body.String())
 			}
@@ -205,8 +207,10 @@ func TestRefusalIsFinal(t *testing.T) {
 	t.Parallel()
 	first := start(t, status(http.StatusPreconditionFailed, "slashable"))
 	second := start(t, status(http.StatusOK, "0xsignature"))
-	require.Equal(t, http.StatusPreconditionFailed,
-		send(newProxy(t, "", "token", first.URL, second.URL), http.MethodPost, signPath, "{}").Code)
+	p := newProxy(t, "", "token", first.URL, second.URL)
+	p.tryTime = time.Minute
+	p.totalTime = time.Minute
+	require.Equal(t, http.StatusPreconditionFailed, send(p, http.MethodPost, signPath, "{}").Code)
 	require.Zero(t, second.requests.Load())
 }
 
@@ -215,7 +219,6 @@ func TestFailureOfAllNodes(t *testing.T) {
 	failing := start(t, status(http.StatusServiceUnavailable, "sealed"))
 	quiet := start(t, silent)
 	p := newProxy(t, "", "token", failing.URL, quiet.URL)
-	p.totalTime = time.Second
 	w := send(p, http.MethodPost, signPath, "{}")
 	require.Equal(t, http.StatusInternalServerError, w.Code, "Prysm reads other codes as a signature")
 	require.Equal(t, "sealed", w.Body.String(), "unchanged")

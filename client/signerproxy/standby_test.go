@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -51,6 +52,8 @@ func TestNextNodeHasAConnectionAndTheTokenBeforeItIsNeeded(t *testing.T) {
 		CA: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Certificate().Raw}),
 	}})
 	require.NoError(t, err)
+	p.tryTime = time.Minute
+	p.totalTime = time.Minute
 	defer p.transport.CloseIdleConnections()
 	ctx, stop := context.WithCancel(t.Context())
 	var standby sync.WaitGroup

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client/cli"
+	"github.com/keysteward/keysteward/node/porttest"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
@@ -26,12 +26,6 @@ func fullPipe(t *testing.T) *os.File {
 	_, err = r.Read(make([]byte, 1))
 	require.NoError(t, err)
 	return w
-}
-
-func unusedAddress() string {
-	reserved := httptest.NewServer(nil)
-	defer reserved.Close()
-	return reserved.Listener.Addr().String()
 }
 
 // startCommand runs a command until the context ends. The channel receives its exit code.
@@ -53,10 +47,10 @@ func TestServicesWorkAndExitWhileNobodyReadsTheirLog(t *testing.T) {
 	t.Cleanup(func() { os.Stderr = stderr })
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	api := unusedAddress()
-	raft := unusedAddress()
-	signer := unusedAddress()
-	proxy := unusedAddress()
+	api := porttest.Reserve(t).String()
+	raft := porttest.Reserve(t).String()
+	signer := porttest.Reserve(t).String()
+	proxy := porttest.Reserve(t).String()
 	flags, _ := flagsOf(t, "--api-addr", api, "--raft-addr", raft, "--signer-addr", signer, "--network", "hoodi", "--drain", "0s")
 	for i, flag := range flags {
 		if flag == "--peers" {

@@ -64,7 +64,7 @@ func bind(tb testing.TB, address netip.AddrPort) (netip.AddrPort, error) {
 	require.NoError(tb, err)
 	bound, isIPv4 := name.(*unix.SockaddrInet4)
 	require.True(tb, isIPv4)
-	return netip.AddrPortFrom(address.Addr(), uint16(bound.Port)), nil
+	return netip.AddrPortFrom(address.Addr(), uint16(bound.Port)), nil //nolint:gosec // a port has 16 bits
 }
 
 // newSocket returns a TCP socket that child processes do not inherit.
