@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	goethereum "github.com/ethereum/go-ethereum"
 	"github.com/ethereum/go-ethereum/common"
@@ -139,9 +140,15 @@ func (c *Chain) Head() *types.Header {
 // Pay sends a transaction signed by key, with its next nonce.
 func (c *Chain) Pay(key *ecdsa.PrivateKey, to common.Address, wei *big.Int, input []byte) {
 	c.t.Helper()
-	nonce, err := c.Client.PendingNonceAt(c.t.Context(), crypto.PubkeyToAddress(key.PublicKey))
+	from := crypto.PubkeyToAddress(key.PublicKey)
+	nonce, err := c.Client.PendingNonceAt(c.t.Context(), from)
 	require.NoError(c.t, err)
 	c.PayAt(key, nonce, to, wei, input)
+	// go-ethereum accepts a transaction first, and counts it as pending a moment later.
+	require.Eventually(c.t, func() bool {
+		next, err := c.Client.PendingNonceAt(c.t.Context(), from)
+		return err == nil && next > nonce
+	}, time.Minute, time.Millisecond, "the transaction with nonce %d of %s is not pending", nonce, from)
 }
 
 // PayAt sends a transaction signed by key, with this nonce.
