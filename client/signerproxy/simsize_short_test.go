@@ -1,0 +1,6 @@
+//go:build race || quick
+
+package signerproxy
+
+// `make test` runs fewer histories, and so does the race detector, which makes each about ten times slower.
+const defaultHistories = 100
