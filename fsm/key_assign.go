@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -370,82 +369,6 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 	w.assignKeys()
 }
 
-// dueKeys counts the keys of a pool that are already paid for and are expected to become available. Requests wait for these
-// keys, so the cluster does not pay for new ones in their place.
-//
-// From the feature level [PoolLevel] on, a quarantined key counts if its quarantine will end automatically. That requires a
-// proof of termination, or a lease that will expire. The key does not count if its holder's successor, a newer pod with the
-// same name, has reserved it.
-//
-// From [SafeguardLevel] on, free keys that are paused count too, because a pause can end but a deposit cannot be taken back.
-func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
-	if meta.GetFeatureLevel() < PoolLevel {
-		return 0
-	}
-	due, err := txn.Len(tableKeys, indexKeyFreeAt)
-	must(err)
-	if due > 0 && hasPools(txn) {
-		due = countWith(txn, tableKeys, indexDue, poolKey(pool), due)
-	}
-	for a := range rows[*fsmpb.Allocation](txn, tableAllocations, indexDue, poolKey(pool)...) {
-		_, n := dueKeysOf(txn, a)
-		due += n
-	}
-	return due + pausedFreeKeys(txn, pool)
-}
-
-func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {
-	return countWith(txn, tableKeys, indexPaused, poolKey(pool), math.MaxInt)
-}
-
-// AwaitedPause returns the pause that holds up a pool's requests. That happens when the requests need a key that is free but
-// paused. The result is nil if the requests can be served without paused keys.
-func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
-	k := firstWith[*fsmpb.Key](v.txn, tableKeys, indexPaused, poolKey(pool))
-	if k == nil || lackingKeys(v.txn, pool) <= dueKeys(v.txn, v.Meta(), pool)-pausedFreeKeys(v.txn, pool) {
-		return nil
-	}
-	return v.Pause(KeyTarget(k.GetPubkey()))
-}
-
-// isDue reports whether the allocation is in a quarantine that will end without further input. That needs a proof of
-// termination, or a lease, whose expiry counts as such a proof.
-func isDue(a *fsmpb.Allocation) bool {
-	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && (a.GetProof() != nil || isLeased(a))
-}
-
-// dueKeysOf returns the cluster time at which an allocation's quarantine ends, and how many keys then become available. Keys
-// that a newer pod with the same name has reserved do not count. Both results are 0 unless [isDue] is true.
-func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
-	if !isDue(a) {
-		return 0, 0
-	}
-	successor := first[*fsmpb.Request](txn, tableRequests, podKey(a.GetPod().GetNamespace(), a.GetPod().GetName()))
-	atMS = a.GetFreeAtMs()
-	if a.GetProof() == nil {
-		atMS = a.GetLeaseUntilMs() + a.GetLeaseWaitMs()
-	}
-	return atMS, len(a.GetKeys()) - len(successor.GetReserved())
-}
-
-// lackingKeys counts the keys that requests have yet to reserve.
-func lackingKeys(txn *memdb.Txn, pool uint32) int {
-	n := 0
-	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled, poolKey(pool)...) {
-		n += int(r.GetWant()) - len(r.GetReserved())
-	}
-	return n
-}
-
-// unclaimedDueKeys counts the keys that are expected to become free (see [dueKeys]) and that no waiting request will need.
-func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
-	due := dueKeys(txn, meta, pool)
-	if due == 0 {
-		return 0
-	}
-	return max(0, due-lackingKeys(txn, pool))
-}
-
 // reassignAfterCommand runs after every command, and calls assignKeys if the supply of keys may have changed. There are three
 // triggers: a named pool has changed, the number of keys that are expected to become free ([dueKeys]) has changed, or a key
 // was stored in the "generated" state, where a named pool can take it.
@@ -474,42 +397,4 @@ func (w *entryTxn) dropPlanned(d *fsmpb.Deposit) {
 	k := copyKey(w.key(d.GetPubkey()))
 	w.leaveRequest(k)
 	w.unreserve(k)
-}
-
-// DueFor returns when the request's wait for quarantined keys will end, in milliseconds of cluster time. It takes into
-// account that older requests are served first.
-func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
-	needed := 0
-	for other := range rows[*fsmpb.Request](v.txn, tableRequests, indexUnfilled, poolKey(r.GetPool())...) {
-		if other.GetSeq() <= r.GetSeq() {
-			needed += int(other.GetWant()) - len(other.GetReserved())
-		}
-	}
-	type batch struct {
-		atMS uint64
-		keys int
-	}
-	var due []batch
-	for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexKeyFreeAt) {
-		if PoolID(k) != r.GetPool() {
-			continue
-		}
-		due = append(due, batch{k.GetFreeAtMs(), 1})
-		if len(due) >= needed {
-			break
-		}
-	}
-	for a := range rows[*fsmpb.Allocation](v.txn, tableAllocations, indexDue, poolKey(r.GetPool())...) {
-		if at, n := dueKeysOf(v.txn, a); n > 0 {
-			due = append(due, batch{at, n})
-		}
-	}
-	slices.SortFunc(due, func(a, b batch) int { return cmp.Compare(a.atMS, b.atMS) })
-	for _, b := range due {
-		if needed > 0 {
-			atMS = b.atMS
-			needed -= b.keys
-		}
-	}
-	return atMS
 }
