@@ -112,7 +112,7 @@ func TestBucketTroubles(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	t.Cleanup(broken.Close)
-	nobody := "http://" + porttest.Reserve(t).String()
+	closed := "http://" + porttest.Reserve(t).String()
 	for name, c := range map[string]struct {
 		change func(*BucketConfig)
 		want   error
@@ -120,7 +120,7 @@ func TestBucketTroubles(t *testing.T) {
 		"no bucket":      {func(c *BucketConfig) { c.Bucket = "another" }, ErrMissing},
 		"wrong secret":   {func(c *BucketConfig) { c.CredentialsFile = wrong }, ErrDenied},
 		"no credentials": {func(c *BucketConfig) { c.CredentialsFile = "/nowhere" }, ErrDenied},
-		"nobody there":   {func(c *BucketConfig) { c.Endpoint = nobody }, ErrAway},
+		"closed port":    {func(c *BucketConfig) { c.Endpoint = closed }, ErrAway},
 		"a broken one":   {func(c *BucketConfig) { c.Endpoint = broken.URL }, ErrAway},
 	} {
 		t.Run(name, func(t *testing.T) {
