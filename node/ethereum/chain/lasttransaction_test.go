@@ -14,8 +14,8 @@ import (
 func TestLastTransactionOfABlock(t *testing.T) {
 	t.Parallel()
 	c := chaintest.NewChain(t)
-	key := chaintest.AccountKey(chaintest.Stranger)
-	from := crypto.PubkeyToAddress(key.PublicKey)
+	// Each transaction has its own sender, because go-ethereum may leave a sender's second one for the next block.
+	from := crypto.PubkeyToAddress(chaintest.AccountKey(1).PublicKey)
 	account := common.Address{7}
 	contract := common.Address(c.Network().DepositContract)
 	for _, tc := range []struct {
@@ -26,10 +26,8 @@ func TestLastTransactionOfABlock(t *testing.T) {
 		{[]common.Address{contract, account}, chain.Transaction{From: from, To: account}},
 		{[]common.Address{account, contract}, chain.Transaction{From: from, To: contract, ToContract: true}},
 	} {
-		nonce := c.Nonce(from)
-		for _, to := range tc.pays {
-			c.PayAt(key, nonce, to, chaintest.Ether(1), nil)
-			nonce++
+		for sender, to := range tc.pays {
+			c.Pay(chaintest.AccountKey(sender), to, chaintest.Ether(1), nil)
 		}
 		got, err := chain.LastTransaction(t.Context(), []string{c.Front.URL}, c.Backend.Commit())
 		require.NoError(t, err)

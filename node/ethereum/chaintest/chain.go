@@ -144,6 +144,9 @@ func (c *Chain) Pay(key *ecdsa.PrivateKey, to common.Address, wei *big.Int, inpu
 	nonce, err := c.Client.PendingNonceAt(c.t.Context(), from)
 	require.NoError(c.t, err)
 	c.PayAt(key, nonce, to, wei, input)
+	if nonce > c.Nonce(from) {
+		return // The sender has an earlier pending transaction. go-ethereum may hold this one back until the next block.
+	}
 	// go-ethereum accepts a transaction first, and counts it as pending a moment later.
 	require.Eventually(c.t, func() bool {
 		next, err := c.Client.PendingNonceAt(c.t.Context(), from)
