@@ -102,7 +102,7 @@ func TestCommandsReportThatThereIsNoLeader(t *testing.T) {
 	require.Contains(t, got, "no leader: "+cluster.URLs()[0]+": ")
 	require.Contains(t, got, cluster.URLs()[1])
 
-	quick := at(cluster).run(t, "keys", "list", "--timeout", "300ms", "--quiet", "--server", cluster.URLs()[0]+","+closedPort(t))
+	quick := at(cluster).run(t, "keys", "list", "--timeout", "3s", "--quiet", "--server", cluster.URLs()[0]+","+closedPort(t))
 	require.Equal(t, ExitUnknown, quick.code)
 	require.Regexp(t, `^keysteward: keys: no leader in time: `+cluster.URLs()[0]+
 		`: [^\n]+\nkeysteward: see keysteward cluster status for unreachable members\n$`, quick.err)

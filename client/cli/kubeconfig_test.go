@@ -70,13 +70,14 @@ func TestKubeconfigErrors(t *testing.T) {
 
 	cluster.Await(-1, wire.WaitReason{Code: "cluster-unreachable", Message: "no route"})
 	sh.do(t, "clouds instantiate shop web")
-	for _, args := range []string{"kubeconfig get shop web eu --no-wait", "kubeconfig get shop web eu --timeout 100ms"} {
+	// The timeouts must outlast the first answer. Without one, the exit code is rightly ExitUnknown.
+	for _, args := range []string{"kubeconfig get shop web eu --no-wait", "kubeconfig get shop web eu --timeout 3s"} {
 		got = sh.run(t, strings.Fields(args)...)
 		require.Empty(t, got.out)
 		require.Equal(t, ExitPending, got.code, got.err)
 		require.Contains(t, got.err, "cluster eu waits for certificate: no route (cluster-unreachable)")
 	}
-	got = sh.run(t, "clouds", "update", "shop", "web", "--wait", "--timeout", "200ms")
+	got = sh.run(t, "clouds", "update", "shop", "web", "--wait", "--timeout", "3s")
 	require.Equal(t, ExitPending, got.code, got.err)
 	require.Contains(t, got.err, "still Instantiating: cluster eu waits for certificate: no route (cluster-unreachable)")
 
