@@ -137,6 +137,7 @@ func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, ask bool) {
 func (w *Watcher) confirmNode(ctx context.Context, name string) error {
 	w.mu.RLock()
 	before := w.identity
+	watched := w.nodeStatuses[name]
 	w.mu.RUnlock()
 	asked := w.cfg.now()
 	status := podproof.NodeStatus{Name: name}
@@ -155,6 +156,11 @@ func (w *Watcher) confirmNode(ctx context.Context, name string) error {
 	switch {
 	case now != before || now != w.identity:
 		return fmt.Errorf("connected to another Kubernetes cluster: %s, not %s", now, before)
+	case w.nodeStatuses[name] != watched:
+		// The watch reported a change during the read, and that may be newer than the answer. The control loop asks for
+		// another read if it still needs one.
+		delete(w.confirmedOff, name)
+		return nil
 	case status.Known && status.OutOfService && !status.Ready:
 		w.confirmedOff[name] = confirmation{status.UID, asked}
 	default:

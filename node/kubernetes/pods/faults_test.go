@@ -385,6 +385,38 @@ func testReturnedNode(t *testing.T, cluster *kubetest.Cluster) {
 	s.awaitProof(pod, terminated)
 }
 
+// testNodeReturnsDuringRead lets a Kubernetes node return while the answer that it is out of service is still on its way.
+func testNodeReturnsDuringRead(t *testing.T, cluster *kubetest.Cluster) {
+	t.Helper()
+	const name = "back-during-read"
+	s := &scene{state: newState(t, 1), kube: newKube(t, cluster), t: t}
+	s.node(name, core.ConditionUnknown, core.TaintNodeOutOfService)
+	var w *Watcher
+	status := func() podproof.NodeStatus {
+		w.mu.RLock()
+		defer w.mu.RUnlock()
+		return w.nodeStatuses[name]
+	}
+	w = s.watch(cluster.Admin, func(c *Config) {
+		c.wrap = func(next http.RoundTripper) http.RoundTripper {
+			return roundTrip(func(r *http.Request) (*http.Response, error) {
+				answer, err := next.RoundTrip(r)
+				if r.URL.Path == "/api/v1/nodes/"+name {
+					s.node(name, core.ConditionTrue)
+					eventually(t, func() bool { return status().Ready }, "the watch should report that the node is back")
+				}
+				return answer, err
+			})
+		}
+	})
+	awaitSynced(t, w)
+	eventually(t, func() bool { return status().OutOfService }, "the node should be listed")
+
+	require.NoError(t, w.confirmNode(t.Context(), name))
+	require.False(t, w.isConfirmedOff(status()))
+	require.True(t, status().Ready)
+}
+
 // mutable is the response to a watch that can pause.
 type mutable struct {
 	io.ReadCloser

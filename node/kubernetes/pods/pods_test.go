@@ -42,7 +42,7 @@ func TestPods(t *testing.T) {
 	}
 	for name, test := range map[string]func(*testing.T, *kubetest.Cluster){
 		"lists nothing": testContradiction, "permissions": testForbidden, "namespaces": testNamespaces, "leaders": testLeaders,
-		"node is back": testReturnedNode, "abandoned requests": testAbandoned,
+		"node is back": testReturnedNode, "node returns during a read": testNodeReturnsDuringRead, "abandoned requests": testAbandoned,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
