@@ -143,6 +143,8 @@ func settingPath(key string, s setting) string {
 	return "/eth/v1/validator/" + key + "/" + settingNames[s].route
 }
 
+var errNoValue = errors.New("the client's answer has no value")
+
 func (k *httpKeymanager) getSetting(ctx context.Context, key string, s setting) (string, error) {
 	var answer struct{ Data map[string]any }
 	if err := k.call(ctx, http.MethodGet, settingPath(key, s), nil, &answer); err != nil {
@@ -150,7 +152,7 @@ func (k *httpKeymanager) getSetting(ctx context.Context, key string, s setting) 
 	}
 	value, found := answer.Data[settingNames[s].field].(string)
 	if !found {
-		return "", fmt.Errorf("GET %s: the client's answer has no %s", settingPath(key, s), s)
+		return "", fmt.Errorf("GET %s: %w", settingPath(key, s), errNoValue)
 	}
 	return value, nil
 }

@@ -72,8 +72,8 @@ type configurer struct {
 type settingState struct {
 	setting setting
 	// want is the value that the pool prescribes, or empty if the pool has none. former lists the pool's earlier values, which
-	// are deleted from the validator client while want is empty. A value that cannot be read is deleted too. Any other value
-	// was set by the operator, and is kept.
+	// are deleted from the validator client while want is empty. So is a value that the client refuses to return. Any other
+	// value was set by the operator, and is kept.
 	want   string
 	former []string
 	// unchecked and retries are queues of keys. failed has the error of each key in retries.
@@ -254,6 +254,10 @@ func (c *configurer) apply(ctx context.Context, s *settingState, key string) err
 	value, readErr := c.read(ctx, s, key)
 	matches := func(pool string) bool { return s.setting.equal(value, pool) }
 	if s.want == "" {
+		if readErr != nil && statusOf(readErr) == 0 && !errors.Is(readErr, errNoValue) {
+			// The client did not answer, so the value may be the operator's own.
+			return fmt.Errorf("read the %s: %w", s.setting, readErr)
+		}
 		if readErr == nil && !slices.ContainsFunc(s.former, matches) {
 			return nil
 		}

@@ -123,6 +123,21 @@ func TestOperatorsOwnSettingsAreNotDeleted(t *testing.T) {
 	require.Equal(t, []string{"add [0xb]", "delete 0xa graffiti"}, l.steps(100))
 }
 
+func TestSettingIsNotDeletedUntilItsReadIsAnswered(t *testing.T) {
+	t.Parallel()
+	l := newConfiguredLoader(t, "0xa")
+	l.client.values[keySetting{"0xb", feeRecipient}] = "0xown"
+	l.steps(1)
+	l.share.FeeRecipient = ""
+	l.share.Keys = []string{"0xa", "0xb"}
+	l.client.failCalls(errClientSilent, "get ")
+	l.steps(3)
+	l.client.fail = nil
+	l.steps(maxRetryRounds)
+	require.Empty(t, l.client.value("0xa", feeRecipient))
+	require.Equal(t, "0xown", l.client.value("0xb", feeRecipient))
+}
+
 func TestFeeRecipientFromTheClientsFile(t *testing.T) {
 	t.Parallel()
 	for name, refused := range map[string][]string{"writes are refused": {"set "}, "writes have no effect": nil} {
