@@ -123,6 +123,15 @@ func (s *scene) withItem(pod, code, severity, values string) *scene {
 	return s.with("keysteward_attention", pod, fmt.Sprintf("code=%q,severity=%q", code, severity), values)
 }
 
+// withSignatures adds signatures of one message type between any two scrapes. The slow ones take more than a second.
+func (s *scene) withSignatures(messageType string, fast, slow int) *scene {
+	for bound, count := range map[string]int{"1": fast, "2.5": fast + slow, "+Inf": fast + slow} {
+		labels := fmt.Sprintf("type=%q,le=%q", messageType, bound)
+		s.with("keysteward_signature_duration_seconds_bucket", "a", labels, fmt.Sprintf("0+%dx240", count))
+	}
+	return s
+}
+
 // fires requires exactly one alert at this time, with this value of a label. With an empty value it requires that none fires.
 func (s *scene) fires(at, label, value string) *scene {
 	check := sceneCheck{Expr: fmt.Sprintf(`count by (%s) (ALERTS{alertstate="firing"})`, label), At: at}
@@ -185,6 +194,10 @@ func TestAlertsFireInPrometheus(t *testing.T) {
 			withItem("b", "beacon-node", "warning", "0x11 1x8 0x10").
 			fires("5m30s", "alertname", "KeystewardBeaconNodeDown").fires("7m", "alertname", "KeystewardBeaconNodeDown").
 			fires("14m", "alertname", ""),
+		newScene("bulk work waits").withSignatures("ATTESTATION", 1000, 0).withSignatures("AGGREGATION_SLOT", 500, 500).
+			withSignatures("VALIDATOR_REGISTRATION", 500, 500).fires("15m", "alertname", ""),
+		newScene("bulk work hides no slow duty").withSignatures("ATTESTATION", 95, 5).withSignatures("AGGREGATION_SLOT", 1000, 0).
+			fires("15m", "alertname", "KeystewardSignaturesSlow"),
 	)
 	requireScenes(t, scenes)
 }

@@ -389,8 +389,11 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
     annotations:
       summary: A validator client asks for slashable signatures, or for keys of another pod
       description: "The remote signer refuses it, but a copy of its keys elsewhere would be slashed. `keysteward status` names the pod."
+  # The excluded types are requested by the thousand, mostly ahead of time, and the signer lets them wait behind duties.
   - alert: KeystewardSignaturesSlow
-    expr: histogram_quantile(0.99, sum by (namespace, le) (rate(keysteward_signature_duration_seconds_bucket{ {{- $own -}} }[5m]))) > 1
+    expr: >-
+      histogram_quantile(0.99, sum by (namespace, le) (rate(keysteward_signature_duration_seconds_bucket{ {{- $own }},
+      type!~"AGGREGATION_SLOT|SYNC_COMMITTEE_SELECTION_PROOF|VALIDATOR_REGISTRATION|PROPOSER_PREFERENCES"}[5m]))) > 1
     for: 5m
     labels: {severity: warning}
     annotations:
