@@ -1050,10 +1050,10 @@ paths:
         Exchanges the request's access token or client certificate for a cookie (HttpOnly,
         SameSite=Strict) that every node accepts. It ends after `--session-duration`, or with its
         credential. Followers forward its requests to the leader and do not redirect them. A
-        session cannot create tokens or sessions, allocate or export keys, download or restore
-        backups, set the seed, or add members or key-encryption keys. Requests without a bearer
-        token that change something are rejected (403) if `Sec-Fetch-Site` or `Origin` shows
-        another origin. Roles: admin, operator, viewer.
+        session cannot create sessions, create or extend tokens, allocate, import or export keys,
+        exit validators, change stakes, download or restore backups, set the seed, or add members
+        or key-encryption keys. Requests without a bearer token that change something are rejected
+        (403) if `Sec-Fetch-Site` or `Origin` shows another origin. Roles: admin, operator, viewer.
       responses:
         "204":
           description: The cookie is in `Set-Cookie`.
