@@ -42,7 +42,7 @@ func (p *peers) handleJoin(ctx context.Context, q joinRequest) joinAnswer {
 		}
 		failpoint.Reach(PointBeforeRemoval)
 		p.log.Warn("replacing member after disk loss", "old", action.remove, "new", q.ID)
-		if err := p.remove(ctx, action.remove, c.config.Index); err != nil {
+		if err := p.remove(ctx, action.remove, c); err != nil {
 			return joinAnswer{Verdict: verdictWait, ClusterID: c.clusterID, Detail: err.Error()}
 		}
 		failpoint.Reach(PointAfterRemoval)
@@ -58,8 +58,15 @@ func (p *peers) add(q joinRequest, c *joinContext) joinAnswer {
 	return joinAnswer{Verdict: verdictAdded, ClusterID: c.clusterID}
 }
 
-func (p *peers) remove(ctx context.Context, id string, index uint64) error {
-	if err := p.node.Remove(id, index); err != nil {
+// remove removes a member, unless too few of the others answer now. A configuration takes effect before it is committed, so
+// a leader that has just lost its majority would otherwise be left with a change that it cannot complete.
+func (p *peers) remove(ctx context.Context, id string, c *joinContext) error {
+	p.refreshAlive(ctx, c)
+	member, _ := c.config.Find(id)
+	if problem := c.removalProblem(member); problem != "" {
+		return node.MembershipErrorf(node.QuorumAtRisk, "cannot remove %s: %s", id, problem)
+	}
+	if err := p.node.Remove(id, c.config.Index); err != nil {
 		return err
 	}
 	return p.deleteRecord(ctx, id)

@@ -68,6 +68,32 @@ func TestMembersStayAfterLossOfTheQuorum(t *testing.T) {
 	require.False(t, list[2].node.Status().IsLeader)
 }
 
+func TestMemberIsNotReplacedJustAfterASecondFailure(t *testing.T) {
+	t.Parallel()
+	list := testNodes(t, "n1", "n2", "n3")
+	founded(t, list)
+	eventually(t, "all are known to answer", func() bool { return len(silentOf(leader(t, list...))) == 0 })
+	// From here on, the leader keeps its last reports. The third member no longer answers queries, but Raft still runs on it,
+	// so that the leader's lease outlasts the test.
+	for _, p := range list {
+		p.rest()
+	}
+	l := leader(t, list...)
+	voters := l.voters()
+	lost := list[(slices.Index(list, l)+1)%len(list)]
+	lost.wipe()
+	request := joinRequest{
+		ID: lost.node.ID(), Name: lost.name, Raft: lost.address, ClusterID: l.node.ClusterID(), FeatureLevel: fsm.FeatureLevel,
+	}
+	var answer joinAnswer
+	eventually(t, "the leader decides", func() bool {
+		answer = leader(t, list...).cluster.peers.handleJoin(t.Context(), request)
+		return answer.Verdict == verdictAdded || strings.Contains(answer.Detail, "only 1 of the other 2 voters answer")
+	})
+	require.Equal(t, verdictWait, answer.Verdict)
+	require.Equal(t, voters, l.voters())
+}
+
 func TestNextLeaderCompletesJoin(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(t *testing.T, l *testNode, old node.Member, fresh string){
@@ -180,9 +206,12 @@ func TestClusterGrowsAndShrinksDuringWrites(t *testing.T) {
 		if l == list[3] || l == list[4] {
 			return true
 		}
-		require.NoError(t, l.node.TransferLeadership(t.Context(), func(id string) bool {
+		err := l.node.TransferLeadership(t.Context(), func(id string) bool {
 			return node.NameOf(id) == "n5" || node.NameOf(id) == "n4"
-		}))
+		})
+		if err != nil {
+			t.Logf("the transfer is tried again: %v", err)
+		}
 		return false
 	})
 	list[0].wipe() // added by a leader that is not a founder

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -213,7 +212,7 @@ func (c *Cluster) retry(ctx context.Context, change func(*joinContext) error) er
 		if failed != nil {
 			return failed
 		}
-		c.refreshAlive(ctx, known)
+		c.peers.refreshAlive(ctx, known)
 		err = change(known)
 		if _, kept := errors.AsType[*node.MembershipError](err); err == nil || kept ||
 			errors.Is(err, node.ErrNotLeader) || errors.Is(err, node.ErrUnknownOutcome) || ctx.Err() != nil {
@@ -221,26 +220,6 @@ func (c *Cluster) retry(ctx context.Context, change func(*joinContext) error) er
 		}
 	}
 	return node.MembershipErrorf(node.MembersBusy, "%v", err)
-}
-
-// refreshAlive queries all members to find out which are reachable. A new leader may not have queried them yet.
-func (c *Cluster) refreshAlive(ctx context.Context, known *joinContext) {
-	ctx, cancel := context.WithTimeout(ctx, queryInterval)
-	defer cancel()
-	var mu sync.Mutex
-	var asked sync.WaitGroup
-	alive := map[string]bool{c.peers.node.ID(): true}
-	for _, m := range known.config.Members {
-		asked.Go(func() {
-			if id, err := c.peers.identity(ctx, m.Address); err == nil && id.ID == m.ID && !id.DiskHangs {
-				mu.Lock()
-				defer mu.Unlock()
-				alive[m.ID] = true
-			}
-		})
-	}
-	asked.Wait()
-	known.alive = alive
 }
 
 // createRecord adds the member to the replicated state if it is missing there. This also writes an audit record with the

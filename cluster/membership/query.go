@@ -51,6 +51,27 @@ func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {
 	}
 }
 
+// refreshAlive queries all members to find out which are reachable. The leader's last reports can be a second old, and a new
+// leader may have none.
+func (p *peers) refreshAlive(ctx context.Context, known *joinContext) {
+	ctx, cancel := context.WithTimeout(ctx, queryInterval)
+	defer cancel()
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	alive := map[string]bool{p.node.ID(): true}
+	for _, m := range known.config.Members {
+		asked.Go(func() {
+			if id, err := p.identity(ctx, m.Address); err == nil && id.ID == m.ID && !id.DiskHangs {
+				mu.Lock()
+				defer mu.Unlock()
+				alive[m.ID] = true
+			}
+		})
+	}
+	asked.Wait()
+	known.alive = alive
+}
+
 // noteRestore records the latest restore from a backup that another member knows of. The argument id is that member's answer
 // to a status query.
 //

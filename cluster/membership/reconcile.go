@@ -158,7 +158,7 @@ func (t *reconciler) removeExcess(ctx context.Context, c *joinContext) error {
 		return err
 	}
 	t.log.Warn("removing excess member", "node", excess.ID, "replicas", c.replicaCount)
-	return t.remove(ctx, excess.ID, c.config.Index)
+	return t.remove(ctx, excess.ID, c)
 }
 
 // excessMember returns the member to remove after a scale-down: among the unreachable members that are beyond the configured
