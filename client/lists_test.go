@@ -178,7 +178,7 @@ func TestNames(t *testing.T) {
 func FuzzOrigin(f *testing.F) {
 	for _, seed := range []string{
 		"https://a", "HTTPS://A:443/", "http://localhost", "http://127.0.0.1.evil.example", "http://[::1]:80", "https://a@b",
-		"http://localhost@evil.example", "//x", "https:a", "http://127.1",
+		"http://localhost@evil.example", "//x", "https:a", "http://127.1", "https://[fe80::1%25eth0]", "https://%25",
 	} {
 		f.Add(seed)
 	}

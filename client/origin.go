@@ -65,5 +65,6 @@ func origin(u *url.URL) string {
 	if port == "" {
 		port = map[string]string{schemeHTTP: "80", schemeHTTPS: "443"}[u.Scheme]
 	}
-	return u.Scheme + "://" + net.JoinHostPort(strings.ToLower(u.Hostname()), port)
+	normalized := url.URL{Scheme: u.Scheme, Host: net.JoinHostPort(strings.ToLower(u.Hostname()), port)}
+	return normalized.String()
 }
