@@ -53,19 +53,22 @@ func TestRateLimitOfCallers(t *testing.T) {
 
 func TestPublicAssignmentsAreLimitedByAddress(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t, func(c *api.Config) {
-		c.Access.RateLimit = 1
-		c.Validators.AssignmentsPublic = true
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, func(c *api.Config) {
+			c.Access.RateLimit = 1
+			c.Validators.AssignmentsPublic = true
+		})
+		for i, remote := range []string{"192.0.2.1:1", "192.0.2.1:2", "[2001:db8::1]:1", "[2001:db8::2]:9"} {
+			h.remote = remote
+			for range 2 {
+				require.Equal(t, http.StatusOK, h.do("", http.MethodGet, "/assignments", "").Code)
+			}
+			if i%2 == 1 {
+				require.Equal(t, http.StatusTooManyRequests, h.do("", http.MethodGet, "/assignments", "").Code)
+			}
+		}
+		h.server.Stop()
 	})
-	for i, remote := range []string{"192.0.2.1:1", "192.0.2.1:2", "[2001:db8::1]:1", "[2001:db8::2]:9"} {
-		h.remote = remote
-		for range 2 {
-			require.Equal(t, http.StatusOK, h.do("", http.MethodGet, "/assignments", "").Code)
-		}
-		if i%2 == 1 {
-			require.Equal(t, http.StatusTooManyRequests, h.do("", http.MethodGet, "/assignments", "").Code)
-		}
-	}
 }
 
 // A flood of wrong tokens causes no commands, no token reviews and few log messages, and does not

@@ -36,7 +36,7 @@ func TestAlertsOfRealNodes(t *testing.T) {
 	t.Parallel()
 	c := startScrapedCluster(t)
 	c.awaitItems()
-	scenes := []*scene{c.scrape("healthy")}
+	scenes := []*scene{c.scene("healthy")}
 
 	_, err := c.api.CreateToken(t.Context(), client.NewToken(), client.TokenGrant{
 		Name: "validator", Role: wire.TokenRolePod, Namespaces: []string{"default"}, Pod: "validator", MaxKeys: 1,
@@ -44,21 +44,21 @@ func TestAlertsOfRealNodes(t *testing.T) {
 	})
 	require.NoError(t, err)
 	c.awaitItems("token-expiring")
-	scenes = append(scenes, c.scrape("a token expires", "KeystewardTokenEnds"))
+	scenes = append(scenes, c.scene("a token expires", "KeystewardTokenEnds"))
 
 	c.voteTwice()
 	c.awaitItems("signature-refused", "token-expiring")
-	scenes = append(scenes, c.scrape("a double vote", "KeystewardTokenEnds", "KeystewardTwoValidators"))
+	scenes = append(scenes, c.scene("a double vote", "KeystewardTokenEnds", "KeystewardTwoValidators"))
 
 	c.killPool()
 	items := []string{"keys-unserved", "signature-refused", "token-expiring"}
 	alerts := []string{"KeystewardKeysUnserved", "KeystewardTokenEnds", "KeystewardTwoValidators"}
 	c.awaitItems(items...)
-	scenes = append(scenes, c.scrape("the pool is killed", alerts...))
+	scenes = append(scenes, c.scene("the pool is killed", alerts...))
 
 	c.restartLeader()
 	c.awaitItems(items...)
-	requireScenes(t, append(scenes, c.scrape("another node leads", alerts...)))
+	requireScenes(t, append(scenes, c.scene("another node leads", alerts...)))
 }
 
 // scrapedCluster is a running keysteward-local with a shared pool of three validators.
@@ -68,11 +68,13 @@ type scrapedCluster struct {
 	launcher   *exec.Cmd
 	out        *logtest.Log
 	api        *client.Client
+	// exported has the metrics with which awaitItems was last satisfied, by node ID.
+	exported map[string]string
 }
 
 func startScrapedCluster(t *testing.T) *scrapedCluster {
 	t.Helper()
-	c := &scrapedCluster{t: t, dir: t.TempDir(), out: new(logtest.Log)}
+	c := &scrapedCluster{t: t, dir: t.TempDir(), out: new(logtest.Log), exported: map[string]string{}}
 	c.launcher = exec.Command(programs.Path(t, "keysteward-local"), "--keysteward", programs.Path(t, "keysteward"), "--dir", c.dir,
 		"--api-port", "0", "--raft-port", "0", "--chain-port", "0", "--shared", "3")
 	c.launcher.Stdout = c.out
@@ -104,33 +106,39 @@ func (c *scrapedCluster) file() local.ClusterFile {
 	return file
 }
 
-// leaderAndFollower returns the leader, and one of the other nodes.
-func (c *scrapedCluster) leaderAndFollower() (leader, follower local.ClusterNode) {
+func (c *scrapedCluster) leader() local.ClusterNode {
 	c.t.Helper()
 	status, err := c.api.Cluster(c.t.Context())
 	require.NoError(c.t, err)
 	nodes := c.file().Nodes
 	i := slices.IndexFunc(nodes, func(n local.ClusterNode) bool { return n.ID == status.Leader })
 	require.NotEqual(c.t, -1, i)
-	return nodes[i], nodes[(i+1)%len(nodes)]
+	return nodes[i]
 }
 
-// voteTwice asks a follower, because a node that is killed forgets what it has refused. The pod then goes on attesting, so that
+// voteTwice asks every node, because a node that is killed forgets what it has refused. The pod then goes on attesting, so that
 // it misses no duties.
 func (c *scrapedCluster) voteTwice() {
 	c.t.Helper()
 	request := wire.AllocationRequest{Namespace: "default", Pod: "twice", PodUID: uuid.NewString(), Keys: 1, RemoteSigner: true}
 	allocation, _, err := c.api.Allocate(c.t.Context(), request, patience)
 	require.NoError(c.t, err)
-	_, follower := c.leaderAndFollower()
-	signer := duties.New([]string{follower.Signer}, request.PodUID, c.token, nil)
-	c.t.Cleanup(signer.Close)
 	chain := c.file().Beacon
 	slot := chain.Slot(time.Now())
+	var urls []string
+	for _, n := range c.file().Nodes {
+		urls = append(urls, n.Signer)
+	}
+	signer := duties.New(urls, request.PodUID, c.token, nil)
+	c.t.Cleanup(signer.Close)
 	_, err = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(slot, 0))
 	require.NoError(c.t, err)
-	_, err = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(slot, 1))
-	require.ErrorContains(c.t, err, "could be slashed")
+	for _, url := range urls {
+		one := duties.New([]string{url}, request.PodUID, c.token, nil)
+		c.t.Cleanup(one.Close)
+		_, err = one.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(slot, 1))
+		require.ErrorContains(c.t, err, "could be slashed")
+	}
 
 	var attesting sync.WaitGroup
 	c.t.Cleanup(attesting.Wait)
@@ -154,7 +162,7 @@ func (c *scrapedCluster) killPool() {
 
 func (c *scrapedCluster) restartLeader() {
 	c.t.Helper()
-	leader, _ := c.leaderAndFollower()
+	leader := c.leader()
 	require.NoError(c.t, syscall.Kill(leader.PID, syscall.SIGKILL))
 	require.Eventually(c.t, func() bool {
 		// The signal restarts the nodes whose end the launcher has noticed.
@@ -184,30 +192,37 @@ func (c *scrapedCluster) metrics(t require.TestingT, n local.ClusterNode) string
 	return string(text)
 }
 
-// awaitItems waits until all nodes are ready, and export exactly these codes of the attention list between them.
+// awaitItems waits until the cluster is whole, and its nodes export exactly these codes of the attention list between them.
 func (c *scrapedCluster) awaitItems(codes ...string) {
 	c.t.Helper()
 	require.EventuallyWithT(c.t, func(ct *assert.CollectT) {
 		var raised []string
+		leaders := 0
 		for _, n := range c.file().Nodes {
 			text := c.metrics(ct, n)
+			c.exported[n.ID] = text
 			require.Empty(ct, notReady.FindString(text))
+			if strings.Contains(text, "\nkeysteward_leader 1\n") {
+				leaders++
+				require.Contains(ct, text, "\nkeysteward_failure_tolerance 1\n")
+			}
 			for _, item := range raisedItem.FindAllStringSubmatch(text, -1) {
 				raised = append(raised, item[1])
 			}
 		}
+		require.Equal(ct, 1, leaders)
 		slices.Sort(raised)
 		require.Equal(ct, codes, slices.Compact(raised))
 	}, 4*patience, 25*tick)
 }
 
-// scrape returns a scene with the present series of all nodes, in which exactly these alerts must fire.
-func (c *scrapedCluster) scrape(name string, alerts ...string) *scene {
+// scene returns a scene with the series that awaitItems saw last, in which exactly these alerts must fire.
+func (c *scrapedCluster) scene(name string, alerts ...string) *scene {
 	c.t.Helper()
 	s := &scene{Name: name, Interval: "5m"}
-	for _, n := range c.file().Nodes {
-		for _, sample := range sampleLine.FindAllStringSubmatch(c.metrics(c.t, n), -1) {
-			s.with(sample[1], n.ID, targetLabel.ReplaceAllString(sample[2], `exported_$1="`), sample[3]+"x14")
+	for id, text := range c.exported {
+		for _, sample := range sampleLine.FindAllStringSubmatch(text, -1) {
+			s.with(sample[1], id, targetLabel.ReplaceAllString(sample[2], `exported_$1="`), sample[3]+"x14")
 		}
 	}
 	check := sceneCheck{Expr: `group by (alertname) (ALERTS{alertstate="firing"})`, At: "65m"}

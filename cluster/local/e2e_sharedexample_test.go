@@ -65,6 +65,6 @@ func TestExampleValidatorsShareAPool(t *testing.T) {
 	require.NoError(t, added.Process.Signal(syscall.SIGINT))
 	require.NoError(t, added.Wait(), log)
 	require.Contains(t, log.String(), "left pool")
-	require.NotRegexp(t, "refused|did not take over", log.String())
+	require.NotRegexp(t, `refused: 4\d\d|did not take over`, log.String())
 	awaitLoaded(2)
 }

@@ -342,9 +342,14 @@ func TestMemberCannotAnnounceForAnother(t *testing.T) {
 	require.Equal(t, http.StatusForbidden,
 		announce(announcement{ID: sender.node.ID(), Name: sender.name, Raft: victim.address, API: "http://evil.test"}))
 	require.True(t, l.journal.Has("announcement rejected"))
-	require.NotContains(t, apis(l), "http://evil.test")
-	require.Equal(t, http.StatusOK,
-		announce(announcement{ID: sender.node.ID(), Name: sender.name, Raft: sender.address, API: "http://moved.test"}), "its own announcement")
+	for _, api := range apis(l) {
+		require.NotEqual(t, "http://evil.test", api)
+	}
+	own := announcement{ID: sender.node.ID(), Name: sender.name, Raft: sender.address, API: "http://moved.test"}
+	eventually(t, "the leader accepts the sender's own announcement", func() bool {
+		l = leader(t, list...)
+		return announce(own) == http.StatusOK
+	})
 }
 
 func TestFounderReportsInvalidCertificates(t *testing.T) {

@@ -105,9 +105,10 @@ func TestEverythingIsComparedInAnIdleCluster(t *testing.T) {
 	eventually(t, "the level", func() bool { return lead.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
 	report := new(Report)
 	c := new(comparison)
-	p := newPeers(Config{Node: lead.node, Link: lead.link, Report: report, Logger: slog.New(slog.DiscardHandler)})
 	changed := lead.node.View().Meta().GetAppliedIndex()
 	eventually(t, "a round that logs nothing, with all entries compared", func() bool {
+		lead = leader(t, list...)
+		p := newPeers(Config{Node: lead.node, Link: lead.link, Report: report, Logger: slog.New(slog.DiscardHandler)})
 		before := lead.node.View().Meta().GetAppliedIndex()
 		c.waits = 0 // rounds are faster here than the members' reports
 		err := p.compareHashes(t.Context(), lead.node.Status(), c)

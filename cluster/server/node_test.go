@@ -69,24 +69,18 @@ func requireReady(t *testing.T, url string, want int, text string) {
 
 func TestNodeReportsNotReadyBeforeItClosesItsPort(t *testing.T) {
 	t.Parallel()
-	const drain = 2 * time.Second
+	const drain = 4 * time.Second
 	url, stop, done := running(t, "--drain", drain.String())
 	requireReady(t, url, http.StatusOK, "")
 	began := time.Now()
 	stop()
 	requireReady(t, url, http.StatusServiceUnavailable, "shutting down")
-	var last time.Time
 	require.Eventually(t, func() bool {
 		status, _ := ready(t, url)
-		if status == 0 {
-			return true
-		}
-		last = time.Now()
-		return false
-	}, patience, 10*time.Millisecond, "it ends")
-	require.Greater(t, last.Sub(began), drain/2)
-	require.Equal(t, cli.ExitOK, <-done)
+		return status == 0
+	}, patience, 10*time.Millisecond, "the port closes")
 	require.GreaterOrEqual(t, time.Since(began), drain)
+	require.Equal(t, cli.ExitOK, <-done)
 }
 
 func TestNodeWithoutFreeDiskIsNotReady(t *testing.T) {

@@ -144,10 +144,12 @@ func testStuck(t *testing.T, s *scene) {
 	config := must(clientcmd.LoadFromFile(s.kube[0].AdminKubeconfig))(t)
 	config.Clusters["c"].Server = "https://127.0.0.1:1"
 	s.registerText("k0", must(clientcmd.Write(*config))(t), true)
-	s.lead(func(c *Config) { c.StuckAfter = time.Second })
+	_, stop = s.lead(func(c *Config) { c.StuckAfter = time.Hour })
 	s.terminate("c")
 	detail := s.awaitCode("c", 0, CodeUnreachable)
 	require.Equal(t, "connection refused", detail)
+	stop()
+	s.lead(func(c *Config) { c.StuckAfter = time.Second })
 	s.await("c", fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED)
 	require.Contains(t, s.row("c", 0).GetDetail(), CodeUnreachable)
 	s.register("k0", s.kube[0].AdminKubeconfig, true)

@@ -153,8 +153,9 @@ func testSilentSigner(t *testing.T, s *scene) {
 	s.instantiate("c")
 	s.eventually(func() bool { return s.row("c", 0).GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED }, "c", "approved")
 	s.awaitCode("c", 0, CodeSignerSilent)
+	old := s.requests(0)[0]
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)
-	next := s.approved(s.requests(0)[0])
+	next := s.approved(old)
 	require.NotNil(t, next, "a new generation does not wait for the old one's certificate")
 }
 

@@ -60,10 +60,14 @@ func TestFirstPage(t *testing.T) { //nolint:paralleltest // there is one Kuberne
 	await(t, commandTime, "all keys attest", func(c *assert.CollectT) { require.Equal(c, firstPageKeys, b.attested(b.epoch()-1)) })
 	r.awaitHealthy(t, commands[len(commands)-1][1])
 
-	leaders, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", system, "-l", "keysteward.io/role=leader")
-	require.NoError(t, err)
-	require.Len(t, leaders.Items, 1)
-	s.kill(t, leaders.Items[0], "keysteward")
+	var leader corev1.Pod
+	await(t, commandTime, "one pod has the leader's label", func(c *assert.CollectT) {
+		labeled, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", system, "-l", "keysteward.io/role=leader")
+		require.NoError(c, err)
+		require.Len(c, labeled.Items, 1)
+		leader = labeled.Items[0]
+	})
+	s.kill(t, leader, "keysteward")
 	out, err := r.types(t, "keysteward tokens create after-the-kill --role viewer --out token")
 	require.NoError(t, err, out)
 	s.kubectl(t, "delete", "deployment", "main", "-n", validators)

@@ -192,7 +192,9 @@ func (b *beacon) requireAllAttested(t *testing.T, step string) {
 	b.awaitEpoch(t, last+1)
 	for b.checked < last {
 		b.checked++
-		require.Equal(t, poolKeys, b.attested(b.checked), "%s: keys that attested in its epoch %d", step, b.checked-first+1)
+		// A pod's report of the epoch's last slot can arrive after the epoch has ended.
+		require.EventuallyWithT(t, func(c *assert.CollectT) { require.Equal(c, poolKeys, b.attested(b.checked)) },
+			5*time.Second, tick, "%s: keys that attested in its epoch %d", step, b.checked-first+1)
 	}
 	t.Logf("%s: all %d keys attested in each of %d epochs", step, poolKeys, last-first+1)
 }

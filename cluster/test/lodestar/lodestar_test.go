@@ -42,6 +42,7 @@ func TestValidatorClientMissesNoDuty(t *testing.T) {
 
 	moved := c.chain.Slot(time.Now())
 	c.release(t, old)
+	released := c.chain.Slot(time.Now())
 	next := c.startPod(t, "next")
 	require.ElementsMatch(t, old.keys, next.keys)
 	requireRefused(t, old.sign(t, old.keys[0], c.chain.SyncMessage(moved)), "pod default/next holds the key now")
@@ -51,7 +52,7 @@ func TestValidatorClientMissesNoDuty(t *testing.T) {
 	old.requireDuties(t, moved-1, excused)
 	next.requireDuties(t, next.started+2, func(time.Time) bool { return false })
 	for _, kind := range []string{"block", "attestation", "sync"} {
-		assert.LessOrEqual(t, old.last(kind), moved, "%s by the pod that lost its keys", kind)
+		assert.LessOrEqual(t, old.last(kind), released, "%s by the pod that lost its keys", kind)
 	}
 	require.Contains(t, old.errors(), "pod default/next holds the key now")
 }

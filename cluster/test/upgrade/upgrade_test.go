@@ -447,10 +447,7 @@ func (r *rolling) requireOneDepositPerKey() {
 		seen[d.Pubkey] = true
 	}
 	require.GreaterOrEqual(r.t, len(seen), 6)
-	for _, api := range r.nodes.APIs() {
-		resp, err := http.Get(api + "/readyz")
-		require.NoError(r.t, err)
-		require.NoError(r.t, resp.Body.Close())
-		require.Equal(r.t, http.StatusOK, resp.StatusCode)
-	}
+	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	defer cancel()
+	require.NoError(r.t, r.nodes.AwaitReady(ctx))
 }

@@ -65,6 +65,7 @@ func NewChain(t testing.TB, changes ...func(types.GenesisAlloc)) *Chain {
 		nodeConf.IPCPath = c.Socket
 		ethConf.Genesis.BaseFee = big.NewInt(params.GWei)
 		ethConf.TxPool.AccountSlots = 512
+		ethConf.Miner.Recommit = time.Minute // After this time, go-ethereum adds no more transactions to a block.
 		ethConf.TrieCleanCache = 1
 		ethConf.SnapshotCache = 0
 		ethConf.DatabaseCache = 1

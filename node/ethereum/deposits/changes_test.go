@@ -261,8 +261,8 @@ func TestIgnoredRequestFailsOnceItHasLeftTheQueue(t *testing.T) {
 		}
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_IGNORED, Reason: "no exit"}, nil
 	}
-	for nonce := range uint64(9) { // a block passes on two
-		s.PayAt(chaintest.AccountKey(chaintest.Stranger), nonce, params.ConsolidationQueueAddress, big.NewInt(params.GWei), make([]byte, 96))
+	for sender := range 9 { // Each block takes two requests from the queue.
+		s.Pay(chaintest.AccountKey(10+sender), params.ConsolidationQueueAddress, big.NewInt(params.GWei), make([]byte, 96))
 	}
 	s.planChange("a", &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: make([]byte, 48)})
 	d := s.controller()

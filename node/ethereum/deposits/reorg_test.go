@@ -54,10 +54,11 @@ func TestDepositIsSentAgainAfterAReorg(t *testing.T) {
 	start := s.Head().Hash()
 	require.NoError(t, d.pass(t.Context(), leader))
 	s.mine()
+	s.mine() // go-ethereum may hold a sender's second transaction back for one block.
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_MINED])
 
-	s.reorg(start, 2)
+	s.reorg(start, 3)
 	require.Zero(t, s.Count())
 	require.NoError(t, d.pass(t.Context(), leader))
 	require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT])

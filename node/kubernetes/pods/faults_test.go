@@ -140,7 +140,11 @@ func TestInterruptedWatch(t *testing.T) {
 	}
 	cut := func() {
 		l.cut.Store(true)
-		eventually(t, func() bool { return w.Status().Code == CodeUnreachable }, "it should be away")
+		eventually(t, func() bool {
+			w.mu.RLock()
+			defer w.mu.RUnlock()
+			return w.listWatchOf(first.Namespace).problem.code == CodeUnreachable
+		}, "the watch of pods should fail")
 	}
 
 	cut()

@@ -75,9 +75,12 @@ var ways = map[string]func(*scene, string){
 		s.remove(pod, 30)
 		s.report(s.get(pod)) // an update while it terminates
 		s.requireHeld(s.t, pod)
+		before := s.View().Meta().GetClusterTimeMs() // Other subtests advance this clock.
 		s.end(pod)
 		s.awaitProof(pod, terminated)
-		require.Equal(s.t, uint64(time.Minute.Milliseconds()), s.allocation(pod).GetFreeAtMs()-s.View().Meta().GetClusterTimeMs())
+		waitBegan := s.allocation(pod).GetFreeAtMs() - uint64(time.Minute.Milliseconds())
+		require.GreaterOrEqual(s.t, waitBegan, before)
+		require.LessOrEqual(s.t, waitBegan, s.View().Meta().GetClusterTimeMs())
 		eventually(s.t, func() bool { return s.events(pod)[EventKeysProven] != "" }, "an Event should report it")
 	},
 	"terminated by its last object only": func(s *scene, ns string) {
