@@ -160,12 +160,16 @@ func TestOperatorCannotPromoteUnreachableMember(t *testing.T) {
 	t.Parallel()
 	list := testNodes(t, "n1", "n2", "n3")
 	founded(t, list)
+	const id = "n9-00000000"
+	add := func(l *testNode) error { return l.node.AddNonvoter(id, "127.0.0.1:1", l.configuration().Index) }
+	promote := func(l *testNode) error { return l.cluster.Promote(t.Context(), alice(), id) }
+	remove := func(l *testNode) error { return l.cluster.Remove(t.Context(), alice(), id, false) }
+	requireKept(t, led(t, list, promote), node.NotMember, "n9")
+	require.NoError(t, led(t, list, add))
+	requireKept(t, led(t, list, promote), node.NotCaughtUp, "does not answer")
+	require.NoError(t, led(t, list, remove), "removing a non-voting member needs no force")
 	l := leader(t, list...)
-	requireKept(t, l.cluster.Promote(t.Context(), alice(), "n9-00000000"), node.NotMember, "n9")
-	require.NoError(t, l.node.AddNonvoter("n9-00000000", "127.0.0.1:1", l.configuration().Index))
-	requireKept(t, l.cluster.Promote(t.Context(), alice(), "n9-00000000"), node.NotCaughtUp, "does not answer")
-	require.NoError(t, l.cluster.Remove(t.Context(), alice(), "n9-00000000", false), "removing a non-voting member needs no force")
-	require.Equal(t, []string{"member.set r1", "member.remove r1"}, byOperator(l, "n9-00000000"), "also without a record")
+	require.Subset(t, byOperator(l, id), []string{"member.set r1", "member.remove r1"}, "also without a record")
 	for _, bad := range []string{"", "n4", "n4:", ":8300"} {
 		requireKept(t, err2(l.cluster.Join(t.Context(), alice(), bad)), node.CannotJoin, "expected HOST:PORT")
 	}

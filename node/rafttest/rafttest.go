@@ -17,10 +17,6 @@ const (
 // Patience is how long a test waits for a condition before it fails.
 const Patience = time.Minute
 
-// parallelTests is how many tests run at the same time. With twice as many, the clusters of package
-// membership need more processor time than a busy machine gives them, and lose their leaders.
-const parallelTests = "6"
-
 // RunManyAtOnce sets the default of -parallel to parallelTests. Go's default is the number of processors. That number is too
 // low for tests that spend most of their time waiting for elections. Call it in TestMain.
 func RunManyAtOnce() {

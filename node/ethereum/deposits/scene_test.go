@@ -118,10 +118,18 @@ func (s *scene) runUntilStable(d *Controller, in Session) {
 // transactions with the first block, and returns errors meanwhile, so that a pass would do nothing.
 func (s *scene) mine() {
 	s.t.Helper()
-	s.Backend.Commit()
+	head := s.Backend.Commit()
+	announced := time.Now()
 	require.Eventually(s.t, func() bool {
 		_, err := s.Client.TransactionReceipt(s.t.Context(), common.Hash{1})
-		return errors.Is(err, ethereum.NotFound)
+		indexed := errors.Is(err, ethereum.NotFound)
+		if !indexed && time.Since(announced) > time.Second {
+			// The indexer ignores a new head while it is still busy with the genesis block, and then waits for the next one.
+			// A fork at the head announces that block again, and changes nothing else.
+			s.t.Logf("receipts cannot be read (%v), so the head is announced again: %v", err, s.Backend.Fork(head))
+			announced = time.Now()
+		}
+		return indexed
 	}, patience, time.Millisecond)
 }
 
