@@ -209,7 +209,7 @@ func (w *entryTxn) newRequest(p *fsmpb.Pod, keys uint32) *fsmpb.Request {
 }
 
 // resumeHolding returns quarantined keys to the pod that had them. No other pod has had the keys in between, so no proof of
-// termination is needed.
+// termination is needed. Only a restore can hide another holder, and [entryTxn.withholdRestoredKeystores] covers that.
 func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return a

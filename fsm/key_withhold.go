@@ -12,8 +12,9 @@ import (
 const (
 	// NoKeystores means that the key's pool does not allow secrets to leave the cluster.
 	NoKeystores Code = "no-keystores"
-	// RanElsewhere means that keystores are withheld because a key was used outside the cluster. An operator has confirmed
-	// that this use has stopped, but the waiting period that follows is still running.
+	// RanElsewhere means that keystores are withheld because a key was used outside the cluster, or may have been used by a
+	// pod that a restored backup lacks. An operator has confirmed that this use has stopped, but the waiting period that
+	// follows is still running.
 	RanElsewhere Code = "ran-elsewhere"
 )
 

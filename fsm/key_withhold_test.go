@@ -189,6 +189,65 @@ func TestRestorePausesAKeyThatWasUsedElsewhereAfterTheBackup(t *testing.T) {
 	}
 }
 
+func TestRestorePausesAnExportedKeyThatTheBackupLacks(t *testing.T) {
+	t.Parallel()
+	for name, importAgain := range map[string]bool{"exported": false, "imported again": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			withoutKey := snapshot(t, r.View())
+			key := r.stock(1)[0]
+			withKey := snapshot(t, r.View())
+			r.ok(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
+			if importAgain {
+				r.importNew(key)
+			}
+			r.restoreAndBegin("older", withoutKey)
+			r.restoreAndBegin("newer", withKey)
+			r.settled(10)
+			r.ok(&fsmpb.ConfirmRestore{Number: 2, Proof: proof()})
+			r.ask("p", "1", 1)
+			require.Empty(t, r.holder(key))
+			r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true})
+			require.Equal(t, "1", r.holder(key))
+		})
+	}
+}
+
+func TestExportedKeyIsPausedWhenARestoreAdoptsIt(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	backup := snapshot(t, r.View())
+	key := r.stock(1)[0]
+	r.ok(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
+	r.restoreAndBegin("r", backup)
+	r.settled(10, 0)
+	r.confirmRestored(0)
+	r.confirm(key, 0)
+	r.ask("p", "1", 1)
+	require.Empty(t, r.holder(key))
+	require.True(t, r.View().Key(key).GetPaused())
+}
+
+func TestPodOfTheBackupWaitsForItsKeystores(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	key := r.stock(1)[0]
+	r.ask("p", "p", 1)
+	backup := snapshot(t, r.View())
+	r.free("p", proof(), 0)
+	r.ask("q", "q", 1)
+	require.Equal(t, "q", r.holder(key))
+	r.restoreAndBegin("r", backup)
+	r.settled(10)
+	r.confirmRestored(100)
+	r.ok(&fsmpb.Tick{ElapsedMs: 99})
+	require.NotNil(t, r.disclose("p", 1), "q may have signed until the confirmation")
+	r.ok(&fsmpb.Tick{ElapsedMs: 1})
+	require.Nil(t, r.disclose("p", 1))
+	require.Equal(t, r.View().Meta().GetRestore().GetConfirmedWallMs(), r.View().Key(key).GetProvenWallMs())
+}
+
 func TestKeysReleasedDuringARestoreWaitFromItsConfirmation(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)

@@ -104,6 +104,7 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 		fmt.Sprintf("restore %d: %s by %s", r.GetNumber(), c.GetProof().GetDetail(), c.GetProof().GetBy()))
 	if w.atLevel(SafeguardLevel) {
 		w.restartWaits(min(c.GetWaitMs(), maxWaitMS))
+		w.withholdRestoredKeystores(min(c.GetWaitMs(), maxWaitMS))
 	}
 	w.resumeRemote(min(c.GetWaitMs(), maxWaitMS))
 	w.endRestored(c)
@@ -123,6 +124,22 @@ func (w *entryTxn) restartWaits(waitMS uint64) {
 		a.Proof.Second = w.clusterSecond()
 		a.FreeAtMs = max(a.GetFreeAtMs(), w.meta.GetClusterTimeMs()+waitMS)
 		mustInsert(w.txn, tableAllocations, a)
+	}
+}
+
+// withholdRestoredKeystores makes the pods of the backup wait before they get their keystores again. Another pod may have signed
+// with those keys until the confirmation, and only that pod's own slashing protection knows what it signed.
+func (w *entryTxn) withholdRestoredKeystores(waitMS uint64) {
+	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
+		if a.GetRemote() {
+			continue
+		}
+		w.prolongWait(copyAllocation(a), w.meta.GetClusterTimeMs()+waitMS)
+		for _, pubkey := range a.GetKeys() {
+			k := copyKey(w.key(pubkey))
+			k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
+			w.putKey(k)
+		}
 	}
 }
 

@@ -111,7 +111,7 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 			// This key was seen signing outside the cluster. An operator confirmed that the other validator had stopped, but
 			// the check on the beacon chain was unfinished. Pause the key, so that an operator must confirm it again.
 			w.quarantineWithoutPod(k)
-			w.pauseUntilStoppedElsewhere(k)
+			w.pauseUntilStoppedElsewhere(k, pausedForCheck)
 			return
 		}
 		if WaitsForChain(k) {
@@ -134,25 +134,34 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 // keepUseElsewhere pauses the keys that a validator outside the cluster began to use after the backup, and may still use. Such
 // a key was exported and imported again, or was seen signing elsewhere. The discarded state (old) had it in quarantine, but
 // the backup knows nothing of that.
+//
+// A key that the backup lacks can still appear later, through the search of the chain or another restore. Its pause takes
+// effect then. That also covers exported keys, which [entryTxn.keepExports] can retire only if the backup has them.
 func (w *entryTxn) keepUseElsewhere(old *entryTxn) {
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
+		k := w.key(was.GetPubkey())
 		usedElsewhere := IsQuarantinedSinceImport(was) && (was.GetReturned() || was.GetProof().GetRanElsewhere())
 		stopped := was.GetProof() != nil && !WaitsForChain(was)
-		if !usedElsewhere || stopped {
-			continue
-		}
-		k := w.key(was.GetPubkey())
-		if k != nil && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && !IsQuarantinedSinceImport(k) {
-			w.pauseUntilStoppedElsewhere(k)
+		blockedInBackup := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED || IsQuarantinedSinceImport(k)
+		switch {
+		case k == nil && was.GetRetiredReason() == RetiredExported:
+			w.pauseUntilStoppedElsewhere(was, pausedForExport)
+		case usedElsewhere && !stopped && !blockedInBackup:
+			w.pauseUntilStoppedElsewhere(was, pausedForCheck)
 		}
 	}
 }
 
+// These are the reasons for which a restore pauses a key.
+const (
+	pausedForCheck  = "ran elsewhere, and a restore interrupted the check that it has stopped"
+	pausedForExport = "was exported before a backup without it was restored"
+)
+
 // pauseUntilStoppedElsewhere pauses a key until an operator confirms that no validator outside the cluster uses it.
-func (w *entryTxn) pauseUntilStoppedElsewhere(k *fsmpb.Key) {
+func (w *entryTxn) pauseUntilStoppedElsewhere(k *fsmpb.Key, reason string) {
 	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
-		Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
-		Reason: "ran elsewhere, and a restore interrupted the check that it has stopped",
+		Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(), Reason: reason,
 	})
 }
 

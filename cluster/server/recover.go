@@ -124,7 +124,7 @@ you confirm. Once all nodes run:
   keysteward restore status                          # what is missing
   keysteward tokens list; keysteward tokens confirm ID…
   keysteward restore confirm --validators-stopped    # confirms that validators with this cluster's keys
-                                                     # run only in the pods that 'assignments' lists
+                                                     # run only in the pods that 'assignments' lists for them
 `
 
 func listens(ctx context.Context, address string) bool {

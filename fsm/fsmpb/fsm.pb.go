@@ -10413,8 +10413,8 @@ type Allocation struct {
 	// The keys are with the remote signer, so the pod never gets their secrets.
 	Remote bool   `protobuf:"varint,15,opt,name=remote,proto3" json:"remote,omitempty"`
 	Pool   uint32 `protobuf:"varint,16,opt,name=pool,proto3" json:"pool,omitempty"`
-	// The cluster time before which the pod gets no keystores, because one of its keys ran elsewhere.
-	// It is set from SafeguardLevel on.
+	// The cluster time before which the pod gets no keystores, because one of its keys ran elsewhere,
+	// or may have before a restore. It is set from SafeguardLevel on.
 	WithheldUntilMs uint64 `protobuf:"varint,17,opt,name=withheld_until_ms,json=withheldUntilMs,proto3" json:"withheld_until_ms,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

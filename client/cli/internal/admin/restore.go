@@ -34,8 +34,8 @@ func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *clie
 			// Print this advice here and not in restoreNotes, because "cluster status" calls restoreNotes too. That command
 			// does not learn whether keys still sign on the beacon chain, so it cannot tell whether the restore is ready to
 			// confirm.
-			g.Note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists, " +
-				"then run keysteward restore confirm --validators-stopped")
+			g.Note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists " +
+				"with that key, then run keysteward restore confirm --validators-stopped")
 		}
 	})
 }
@@ -103,8 +103,8 @@ a whole epoch has shown that the keys of the remote signer sign nowhere else. Wi
 Afterwards:
   - Keys in quarantine because of the restore are free after the usual wait.
   - Pods of the remote signer have their keys again.
-  - Restart pods that have keystores: their keys stay in quarantine until they request
-    them. For a pod with another UID, proof of termination is needed as usual.
+  - After that wait, restart pods that have keystores: their keys stay in quarantine until
+    they request them. For a pod with another UID, proof of termination is needed as usual.
   - Keys found on chain with a deposit need keysteward keys confirm-stopped --all-adopted.
   - Suspended tokens need keysteward tokens confirm.
 
@@ -123,7 +123,7 @@ Afterwards:
 	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait until the restore can be confirmed; only a --timeout on the command line limits that")
 	kit.WithoutVariable(cmd, "wait")
 	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
-		"confirm that validators with this cluster's keys run only in the pods that assignments lists (required)")
+		"confirm that validators with this cluster's keys run only in the pods that assignments lists for those keys (required)")
 	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false,
 		"confirm that no deposit was ever made for this cluster's seed; for clusters without an execution client")
 	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false,
@@ -135,14 +135,14 @@ Afterwards:
 func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
 	if !f.validatorsStopped {
 		return kit.Usagef("--validators-stopped is required: it confirms that validators with this cluster's keys run only in the pods that " +
-			"keysteward assignments lists")
+			"keysteward assignments lists, and only with the keys listed there")
 	}
 	before, err := c.Restore(ctx)
 	if err != nil {
 		return err
 	}
 	result := fmt.Sprintf("restore %d confirmed; keys in quarantine because of it are free after the usual wait. "+
-		"Restart the pods that have keystores: their keys stay in quarantine until they ask again", before.Number)
+		"Restart the pods that have keystores after that wait: their keys stay in quarantine until they ask again", before.Number)
 	switch {
 	case before.Number == 0 || f.number != 0 && f.number != before.Number:
 		return fmt.Errorf("no such restore to confirm: the last one has the number %d", before.Number)

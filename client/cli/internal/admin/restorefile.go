@@ -44,7 +44,7 @@ applied:
   - keysteward tokens confirm reactivates tokens that were not revoked since.
   - keysteward restore confirm --validators-stopped --wait resumes operation, once the
     cluster has checked the chain. Validators with this cluster's keys may then run only
-    in the pods that keysteward assignments lists.
+    in the pods that keysteward assignments lists, with the keys listed there.
 
 `
 
