@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -71,7 +72,7 @@ func keepAnnounced(ctx context.Context, cfg Config, p *peers) error {
 func announceOnce(ctx context.Context, n *node.Node, p *peers, self announcement) error {
 	status := n.Status()
 	if status.LeaderID == self.ID {
-		return p.announceAsLeader(ctx, self)
+		return p.recordMember(ctx, self)
 	}
 	for _, peer := range status.Peers {
 		if peer.ID == status.LeaderID {
@@ -79,21 +80,6 @@ func announceOnce(ctx context.Context, n *node.Node, p *peers, self announcement
 		}
 	}
 	return node.ErrNotLeader
-}
-
-// announceAsLeader stores the leader's own member record, such as its API address, in the replicated state.
-//
-// If the leader has no record yet, the cluster's feature level is raised first. Members can report ready as soon as the
-// record exists. In the opposite order, a new cluster would look ready while it still refuses most commands because its level
-// is too low.
-func (p *peers) announceAsLeader(ctx context.Context, self announcement) error {
-	if p.node.View().Member(self.ID) == nil {
-		p.queryAll(ctx)
-		if err := p.raiseFeatureLevel(ctx, p.node.Status()); err != nil {
-			return err
-		}
-	}
-	return p.recordMember(ctx, self)
 }
 
 func (p *peers) serveAnnounce(w http.ResponseWriter, r *http.Request) {
@@ -194,6 +180,9 @@ func (p *peers) recordMember(ctx context.Context, a announcement) error {
 		if member.ID != a.ID {
 			continue
 		}
+		if err := p.raiseFirstLevel(ctx, a.ID); err != nil {
+			return err
+		}
 		_, err := p.node.Propose(ctx, &fsmpb.Command{
 			Caller: &fsmpb.Caller{Name: a.ID, Role: "member"},
 			Body:   &fsmpb.Command_SetMember{SetMember: &fsmpb.SetMember{Member: a.proto()}},
@@ -204,6 +193,33 @@ func (p *peers) recordMember(ctx context.Context, a announcement) error {
 		return nil
 	}
 	return fmt.Errorf("record %q: %w", a.ID, errNotMember)
+}
+
+// firstLevelWait limits how long a silent founder keeps a new cluster from becoming ready.
+const firstLevelWait = 30 * time.Second
+
+var errLevelUnknown = errors.New("has not reported its feature level")
+
+// raiseFirstLevel raises the feature level of a new cluster before the member with this ID gets its first record. Members can
+// report ready as soon as their leader has a record. In the opposite order, a new cluster would look ready while it still
+// refuses most commands.
+func (p *peers) raiseFirstLevel(ctx context.Context, id string) error {
+	view := p.node.View()
+	if view.Meta().GetFeatureLevel() > 0 || view.Member(id) != nil {
+		return nil
+	}
+	p.queryAll(ctx)
+	status := p.node.Status()
+	if !status.IsLeader {
+		return node.ErrNotLeader
+	}
+	for _, peer := range status.Peers {
+		unheard := peer.ID != status.NodeID && peer.Lag < 0
+		if unheard && time.Since(p.firstLevelAwaited()) < firstLevelWait {
+			return fmt.Errorf("%s %w", peer.ID, errLevelUnknown)
+		}
+	}
+	return p.raiseFeatureLevel(ctx, status)
 }
 
 func (p *peers) announce(ctx context.Context, address string, a announcement) error {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
@@ -71,6 +72,27 @@ func TestNewClusterIsReadyOnlyAtItsFeatureLevel(t *testing.T) {
 		})
 		require.EqualValues(t, fsm.FeatureLevel, p.node.View().Meta().GetFeatureLevel(), p.name)
 	}
+}
+
+func TestNewClusterWaitsForTheFeatureLevelOfASlowFounder(t *testing.T) {
+	t.Parallel()
+	list := testNodes(t, "n1", "n2", "n3")
+	var servers []raft.Server
+	for _, p := range list {
+		p.open()
+		servers = append(servers, raft.Server{ID: raft.ServerID(p.node.ID()), Address: raft.ServerAddress(p.address)})
+	}
+	list[2].down()
+	require.NoError(t, list[0].node.Bootstrap(servers))
+	list[0].start()
+	list[1].start()
+	for _, p := range list[:2] {
+		eventually(t, p.name+" announces itself", func() bool { return len(apis(p)) > 0 || p.journal.Has("has not reported its feature level") })
+		require.Empty(t, apis(p))
+	}
+	list[2].up()
+	eventually(t, "a member is recorded", func() bool { return len(apis(list[0])) > 0 })
+	require.EqualValues(t, fsm.FeatureLevel, list[0].node.View().Meta().GetFeatureLevel())
 }
 
 func TestMembersAreComparedAfterRaisingTheLevel(t *testing.T) {

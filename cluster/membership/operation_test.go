@@ -17,13 +17,12 @@ func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 	list := testNodes(t, "n1", "n2", "n3")
 	founded(t, list)
 	var from string
-	require.NoError(t, led(t, list, func(l *testNode) error {
-		if l.node.View().Meta().GetFeatureLevel() < fsm.FeatureLevel {
-			return node.ErrNotLeader // not yet
-		}
+	// Raft gives a transfer up after one election timeout, which a busy machine can exceed.
+	eventually(t, "a transfer succeeds", func() bool {
+		l := leader(t, list...)
 		from = l.node.ID()
-		return err2(l.cluster.Transfer(t.Context(), alice(), ""))
-	}))
+		return l.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel && err2(l.cluster.Transfer(t.Context(), alice(), "")) == nil
+	})
 	for _, p := range list {
 		eventually(t, "the record on "+p.name, func() bool {
 			actions := byOperator(p, from)

@@ -83,6 +83,8 @@ type peers struct {
 	mu sync.Mutex
 	// verdicts has the last logged answer to each node's join request, by node name. A repeated answer is not logged again.
 	verdicts map[string]string
+	// firstLevelAwaited returns when this node began to wait for the feature levels of a new cluster's founders.
+	firstLevelAwaited func() time.Time
 }
 
 func newPeers(cfg Config) *peers {
@@ -95,6 +97,7 @@ func newPeers(cfg Config) *peers {
 	}
 	p.http = cfg.Link.Client(0)
 	p.http.Timeout = peerTimeout
+	p.firstLevelAwaited = sync.OnceValue(time.Now)
 	return p
 }
 
