@@ -169,7 +169,7 @@ func TestOperatorCannotPromoteUnreachableMember(t *testing.T) {
 	requireKept(t, led(t, list, promote), node.NotCaughtUp, "does not answer")
 	require.NoError(t, led(t, list, remove), "removing a non-voting member needs no force")
 	l := leader(t, list...)
-	require.Subset(t, byOperator(l, id), []string{"member.set r1", "member.remove r1"}, "also without a record")
+	require.Equal(t, []string{"member.set r1", "member.remove r1"}, byOperator(l, id), "also without a record")
 	for _, bad := range []string{"", "n4", "n4:", ":8300"} {
 		requireKept(t, err2(l.cluster.Join(t.Context(), alice(), bad)), node.CannotJoin, "expected HOST:PORT")
 	}
