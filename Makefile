@@ -46,7 +46,7 @@ test: setup ## the tests to run before a commit: all packages, and a cluster who
 	@echo "testing (first run: a few minutes to compile the tests)"
 	@# `make lint` runs vet; here it would first check all dependencies.
 	@# Many tests wait for timeouts, so two more packages run at a time than there are processors.
-	@go test -tags quick -vet=off -p $$(($$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 2)) -timeout 10m $(or $(ARGS),./...)
+	@go test -vet=off -p $$(($$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 2)) -timeout 10m $(or $(ARGS),./...)
 
 .PHONY: test-more
 test-more: setup ## the long tests: crashes, chaos, upgrades, Kubernetes, data races, fuzzing
@@ -59,7 +59,7 @@ lint: setup ## check scripts, generated code, go.mod, style and architecture
 	@scripts/manifests --check
 	@go run ./scripts/onestep .
 	@echo "linting (first run: several minutes to compile the linter)"
-	@$(GOLANGCI) run
+	@$(GOLANGCI) run --build-tags integration
 	@$(GOLANGCI) run --build-tags failpoints ./node/failpoint/...
 	@$(GOLANGCI) run --build-tags e2e ./cluster/deploy/e2e/... ./cluster/test/lodestar/...
 	@$(GOLANGCI) run --build-tags devnet ./cluster/test/devnet/...
@@ -75,7 +75,7 @@ fix: setup ## format, apply the linter's corrections, tidy go.mod
 freeze: setup ## on a commit that is being released: record its interfaces, which must work from then on
 	@git diff --quiet HEAD || { echo "freeze: the checkout differs from its commit: commit or discard the changes" >&2; exit 1; }
 	@KEYSTEWARD_RECORD_INTERFACES=$(CURDIR)/cluster/test/upgrade/interfaces \
-		go test -vet=off -run 'TestReleased.*Stay' ./cluster/server ./cluster/test/upgrade/interfaces
+		go test -tags integration -vet=off -run 'TestReleased.*Stay' ./cluster/server ./cluster/test/upgrade/interfaces
 
 .PHONY: generate
 generate: setup ## update generated files: from api/openapi.yaml, fsm/fsmpb/fsm.proto, cluster/deploy/chart

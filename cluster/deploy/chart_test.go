@@ -1,4 +1,4 @@
-//go:build !quick
+//go:build integration
 
 package deploy
 
