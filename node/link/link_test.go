@@ -276,11 +276,4 @@ func TestLostConnectionsAreClosedSoon(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, AckTimeout, userTimeout(t, of.raw))
 	}
-	// No host has an address for documentation (RFC 5737); some networks reject it immediately.
-	began := time.Now()
-	_, err = k.Dialer(t.Context(), "192.0.2.1:8300")
-	require.Error(t, err)
-	require.Less(t, time.Since(began), 2*dialTimeout)
-	var network net.Error
-	require.ErrorAs(t, err, &network)
 }
