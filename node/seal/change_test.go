@@ -239,21 +239,6 @@ func TestRemovedKeyGetsNoNewSecrets(t *testing.T) {
 	require.ErrorIs(t, err, fsm.Refused(fsm.StaleSeal))
 }
 
-// A leader that removes its only key becomes sealed, like other members.
-func TestLeaderThatRemovesItsOwnKey(t *testing.T) {
-	t.Parallel()
-	own := kekOf(t, keyOf("a"))
-	tpm, _ := newSoftTPM(t)
-	s, v := newSolo(t, own)
-	s.announce("n2-b", tpm)
-	require.NoError(t, v.Add(t.Context(), s, Requester{}, idOf(t, tpm), false))
-	require.NoError(t, v.Remove(t.Context(), s, Requester{}, idOf(t, own), true))
-	require.ErrorIs(t, v.Open(t.Context(), s.View()), ErrNotWrapped)
-	_, usable := v.Usable(s.View())
-	require.False(t, usable)
-	intact(t, s.View(), NewSealer(nil, tpm))
-}
-
 // Concurrent changes do not revert each other.
 func TestConcurrentChanges(t *testing.T) {
 	t.Parallel()

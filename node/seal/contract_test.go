@@ -14,21 +14,19 @@ import (
 
 const testPhrase = "correct horse battery staple"
 
-// everyKind returns a usable key of each kind, with the secret that errors must not contain.
-func everyKind(t testing.TB) map[string]struct {
+// usableKey is a key-encryption key, with the secret that errors must not contain.
+type usableKey struct {
 	kek    KEK
 	secret string
-} {
+}
+
+// kindsWithoutTPM returns a key of each kind that needs no installed program.
+func kindsWithoutTPM(t testing.TB) map[string]usableKey {
 	t.Helper()
-	tpm, _ := newSoftTPM(t)
 	plugin := startPlugin(t)
-	return map[string]struct {
-		kek    KEK
-		secret string
-	}{
+	return map[string]usableKey{
 		"file":       {kekOf(t, keyOf("a")), keyOf("a")},
 		"passphrase": {parsed(t, "passphrase:"+kekFile(t, testPhrase+"\n", 0o640)), testPhrase},
-		"tpm":        {tpm, "nothing to leak"},
 		"kms":        {plugin.kek(), hex.EncodeToString(plugin.state.Keys["one"])},
 	}
 }
@@ -36,94 +34,50 @@ func everyKind(t testing.TB) map[string]struct {
 // bound returns the additional authenticated data of a wrapped root key.
 func additionalData(clusterID, id string) []byte { return additional("root-key", clusterID, id) }
 
-// Requirements for every kind of key-encryption key.
-func TestContractOfEveryKind(t *testing.T) {
+func TestContractOfKindsWithoutTPM(t *testing.T) {
 	t.Parallel()
-	for kind, c := range everyKind(t) {
+	for kind, c := range kindsWithoutTPM(t) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			ctx := t.Context()
-			require.NoError(t, c.kek.Check(ctx))
-			identity, err := c.kek.Identify(ctx, testCluster)
-			require.NoError(t, err)
-			require.Equal(t, kind, identity.Kind())
-			require.Regexp(t, `^[a-z]+:[0-9a-f]{16,64}$`, identity.ID)
-			again, err := c.kek.Identify(ctx, testCluster)
-			require.NoError(t, err)
-			require.Equal(t, identity, again)
-
-			root := randomKey()
-			wrapped, err := c.kek.Wrap(ctx, testCluster, root, additionalData(testCluster, identity.ID))
-			require.NoError(t, err)
-			require.NotContains(t, string(wrapped), string(root))
-			plain, err := c.kek.Unwrap(ctx, testCluster, wrapped, additionalData(testCluster, identity.ID))
-			require.NoError(t, err)
-			require.Equal(t, root, plain)
-			second, err := c.kek.Wrap(ctx, testCluster, root, additionalData(testCluster, identity.ID))
-			require.NoError(t, err)
-			require.NotEqual(t, wrapped, second, "the same ciphertext tells that the root key is the same")
-
-			for name, id := range map[string]struct{ cluster, id string }{
-				"other cluster": {"facade", identity.ID}, "other key's place": {testCluster, "file:0"},
-			} {
-				_, err = c.kek.Unwrap(ctx, id.cluster, wrapped, additionalData(id.cluster, id.id))
-				require.ErrorIs(t, err, ErrOpen, name)
-				requireWithoutSecrets(t, err, root, []byte(c.secret))
-			}
-			requireChangesRejected(t, c.kek, wrapped, additionalData(testCluster, identity.ID))
-			requireEndsWithContext(t, c.kek, kind, wrapped)
-			bearsMany(t, c.kek, wrapped, root, additionalData(testCluster, identity.ID))
+			requireContract(t, kind, c)
 		})
 	}
 }
 
-// One keyring for all kinds of keys: each can open it alone. For a TPM that is added later, the root key
-// is wrapped with its public key.
-func TestKeyringOfAllKinds(t *testing.T) {
-	t.Parallel()
-	kinds := everyKind(t)
-	keks := make([]KEK, 0, len(kinds))
-	for _, c := range kinds {
-		keks = append(keks, c.kek)
-	}
-	encoded, err := NewKeyring(t.Context(), testCluster, keks...)
+// requireContract has the requirements for every kind of key-encryption key.
+func requireContract(t *testing.T, kind string, c usableKey) {
+	t.Helper()
+	ctx := t.Context()
+	require.NoError(t, c.kek.Check(ctx))
+	identity, err := c.kek.Identify(ctx, testCluster)
 	require.NoError(t, err)
-	late, _ := newSoftTPM(t)
-	_, err = decryptKeyring(t.Context(), testCluster, encoded, []KEK{late})
-	require.ErrorIs(t, err, ErrNotWrapped)
-	first, err := decryptKeyring(t.Context(), testCluster, encoded, keks[:1])
+	require.Equal(t, kind, identity.Kind())
+	require.Regexp(t, `^[a-z]+:[0-9a-f]{16,64}$`, identity.ID)
+	again, err := c.kek.Identify(ctx, testCluster)
 	require.NoError(t, err)
-	require.NoError(t, first.wrapFor(identityOf(t, late)))
-	extended, err := first.encode()
-	require.NoError(t, err)
-	for _, kek := range append(keks, late) {
-		r, err := decryptKeyring(t.Context(), testCluster, extended, []KEK{kek})
-		require.NoError(t, err)
-		require.Equal(t, first.root, r.root)
-		_, err = decryptKeyring(t.Context(), "facade", extended, []KEK{kek})
-		require.Error(t, err, "another cluster")
-	}
-}
+	require.Equal(t, identity, again)
 
-// BenchmarkUnwrapOfEveryKind measures each kind: go test -bench OfEveryKind.
-func BenchmarkUnwrapOfEveryKind(b *testing.B) {
-	for kind, c := range everyKind(b) {
-		wrapped, err := c.kek.Wrap(b.Context(), testCluster, randomKey(), nil)
-		require.NoError(b, err)
-		b.Run(kind, func(b *testing.B) {
-			for b.Loop() {
-				_, err := c.kek.Unwrap(b.Context(), testCluster, wrapped, nil)
-				require.NoError(b, err)
-			}
-		})
+	root := randomKey()
+	wrapped, err := c.kek.Wrap(ctx, testCluster, root, additionalData(testCluster, identity.ID))
+	require.NoError(t, err)
+	require.NotContains(t, string(wrapped), string(root))
+	plain, err := c.kek.Unwrap(ctx, testCluster, wrapped, additionalData(testCluster, identity.ID))
+	require.NoError(t, err)
+	require.Equal(t, root, plain)
+	second, err := c.kek.Wrap(ctx, testCluster, root, additionalData(testCluster, identity.ID))
+	require.NoError(t, err)
+	require.NotEqual(t, wrapped, second, "the same ciphertext tells that the root key is the same")
+
+	for name, id := range map[string]struct{ cluster, id string }{
+		"other cluster": {"facade", identity.ID}, "other key's place": {testCluster, "file:0"},
+	} {
+		_, err = c.kek.Unwrap(ctx, id.cluster, wrapped, additionalData(id.cluster, id.id))
+		require.ErrorIs(t, err, ErrOpen, name)
+		requireWithoutSecrets(t, err, root, []byte(c.secret))
 	}
-	b.Run("passphrase anew", func(b *testing.B) {
-		path := kekFile(b, testPhrase, 0o600)
-		for b.Loop() {
-			_, err := parsed(b, "passphrase:"+path).Identify(b.Context(), testCluster)
-			require.NoError(b, err)
-		}
-	})
+	requireChangesRejected(t, c.kek, wrapped, additionalData(testCluster, identity.ID))
+	requireEndsWithContext(t, c.kek, kind, wrapped)
+	bearsMany(t, c.kek, wrapped, root, additionalData(testCluster, identity.ID))
 }
 
 // requireWithoutSecrets requires that an error does not contain the secrets: raw, in hex or in base64.

@@ -52,3 +52,15 @@ func FuzzParseKEK(f *testing.F) {
 		}
 	})
 }
+
+func FuzzPublicPart(f *testing.F) {
+	good := tpmIdentity(basePoint())
+	f.Add(good.ID, good.Public)
+	f.Add("tpm:", []byte{})
+	f.Fuzz(func(t *testing.T, id string, public []byte) {
+		to := Identity{ID: id, Public: public}
+		if point, err := tpmPointOf(to); err == nil {
+			require.Equal(t, tpmIdentity(point), to)
+		}
+	})
+}

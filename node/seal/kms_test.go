@@ -60,10 +60,6 @@ func TestPluginIsKilledPausedAndRestarted(t *testing.T) {
 	unwraps("a pause")
 
 	require.ErrorIs(t, parsed(t, "kms:unix://"+filepath.Join(plugin.folder, "other")).Check(t.Context()), ErrKEK, "no socket")
-	tpm, _ := newSoftTPM(t)
-	wrong := parsed(t, "kms:"+tpm.(tpmKEK).device[:5]+"//"+tpm.(tpmKEK).device[5:]).(kmsKEK)
-	wrong.timeout = 200 * time.Millisecond
-	require.ErrorIs(t, wrong.Check(t.Context()), ErrKEK, "another service behind the socket")
 }
 
 // The provider rotates its key: the version changes, but not the ID. Old and new ciphertexts can be

@@ -61,26 +61,16 @@ func (p *process) signal(s syscall.Signal) {
 	require.NoError(p.t, p.cmd.Process.Signal(s))
 }
 
-// softTPM starts swtpm with this state folder. With the same folder, it is the same TPM.
-func softTPM(t testing.TB, state, socket string) *process {
-	t.Helper()
-	swtpm, err := exec.LookPath("swtpm")
-	require.NoError(t, err, "the tests of TPMs need swtpm: scripts/apt-install swtpm swtpm")
-	return start(t, socket, exec.Command(swtpm, "socket", "--tpm2", "--tpmstate", "dir="+state,
-		"--server", "type=unixio,path="+socket, "--flags", "not-need-init,startup-clear"))
-}
-
-// newSoftTPM starts swtpm with a new state.
-func newSoftTPM(t testing.TB) (KEK, *process) {
-	t.Helper()
-	folder := shortDir(t)
-	socket := filepath.Join(folder, "tpm")
-	return parsed(t, "tpm:unix:"+socket), softTPM(t, folder, socket)
-}
-
 func parsed(t testing.TB, description string) KEK {
 	t.Helper()
 	kek, err := ParseKEK(description)
 	require.NoError(t, err)
 	return kek
+}
+
+func identityOf(t *testing.T, kek KEK) Identity {
+	t.Helper()
+	identity, err := kek.Identify(t.Context(), testCluster)
+	require.NoError(t, err)
+	return identity
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package seal
 
 import (
@@ -7,6 +9,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -15,13 +18,6 @@ import (
 	"github.com/google/go-tpm/tpm2"
 	"github.com/stretchr/testify/require"
 )
-
-func identityOf(t *testing.T, kek KEK) Identity {
-	t.Helper()
-	identity, err := kek.Identify(t.Context(), testCluster)
-	require.NoError(t, err)
-	return identity
-}
 
 // A root key can be wrapped for another machine with its TPM's public key. Only that TPM can unwrap it,
 // also after a restart.
@@ -198,14 +194,104 @@ func TestTPMWithAnOwnersPassword(t *testing.T) {
 	require.ErrorContains(t, err, "owner hierarchy must not have a password")
 }
 
-func FuzzPublicPart(f *testing.F) {
-	good := tpmIdentity(basePoint())
-	f.Add(good.ID, good.Public)
-	f.Add("tpm:", []byte{})
-	f.Fuzz(func(t *testing.T, id string, public []byte) {
-		to := Identity{ID: id, Public: public}
-		if point, err := tpmPointOf(to); err == nil {
-			require.Equal(t, tpmIdentity(point), to)
+// softTPM starts swtpm with this state folder. With the same folder, it is the same TPM.
+func softTPM(t testing.TB, state, socket string) *process {
+	t.Helper()
+	swtpm, err := exec.LookPath("swtpm")
+	require.NoError(t, err, "the tests of TPMs need swtpm: scripts/apt-install swtpm swtpm")
+	return start(t, socket, exec.Command(swtpm, "socket", "--tpm2", "--tpmstate", "dir="+state,
+		"--server", "type=unixio,path="+socket, "--flags", "not-need-init,startup-clear"))
+}
+
+// newSoftTPM starts swtpm with a new state.
+func newSoftTPM(t testing.TB) (KEK, *process) {
+	t.Helper()
+	folder := shortDir(t)
+	socket := filepath.Join(folder, "tpm")
+	return parsed(t, "tpm:unix:"+socket), softTPM(t, folder, socket)
+}
+
+// A leader that removes its only key becomes sealed, like other members.
+func TestLeaderThatRemovesItsOwnKey(t *testing.T) {
+	t.Parallel()
+	own := kekOf(t, keyOf("a"))
+	tpm, _ := newSoftTPM(t)
+	s, v := newSolo(t, own)
+	s.announce("n2-b", tpm)
+	require.NoError(t, v.Add(t.Context(), s, Requester{}, idOf(t, tpm), false))
+	require.NoError(t, v.Remove(t.Context(), s, Requester{}, idOf(t, own), true))
+	require.ErrorIs(t, v.Open(t.Context(), s.View()), ErrNotWrapped)
+	_, usable := v.Usable(s.View())
+	require.False(t, usable)
+	intact(t, s.View(), NewSealer(nil, tpm))
+}
+
+func everyKind(t testing.TB) map[string]usableKey {
+	t.Helper()
+	kinds := kindsWithoutTPM(t)
+	tpm, _ := newSoftTPM(t)
+	kinds["tpm"] = usableKey{tpm, "nothing to leak"}
+	return kinds
+}
+
+func TestContractOfTPM(t *testing.T) {
+	t.Parallel()
+	requireContract(t, "tpm", everyKind(t)["tpm"])
+}
+
+func TestTPMIsNoKMSPlugin(t *testing.T) {
+	t.Parallel()
+	tpm, _ := newSoftTPM(t)
+	wrong := parsed(t, "kms:"+tpm.(tpmKEK).device[:5]+"//"+tpm.(tpmKEK).device[5:]).(kmsKEK)
+	wrong.timeout = 200 * time.Millisecond
+	require.ErrorIs(t, wrong.Check(t.Context()), ErrKEK, "another service behind the socket")
+}
+
+// One keyring for all kinds of keys: each can open it alone. For a TPM that is added later, the root key
+// is wrapped with its public key.
+func TestKeyringOfAllKinds(t *testing.T) {
+	t.Parallel()
+	kinds := everyKind(t)
+	keks := make([]KEK, 0, len(kinds))
+	for _, c := range kinds {
+		keks = append(keks, c.kek)
+	}
+	encoded, err := NewKeyring(t.Context(), testCluster, keks...)
+	require.NoError(t, err)
+	late, _ := newSoftTPM(t)
+	_, err = decryptKeyring(t.Context(), testCluster, encoded, []KEK{late})
+	require.ErrorIs(t, err, ErrNotWrapped)
+	first, err := decryptKeyring(t.Context(), testCluster, encoded, keks[:1])
+	require.NoError(t, err)
+	require.NoError(t, first.wrapFor(identityOf(t, late)))
+	extended, err := first.encode()
+	require.NoError(t, err)
+	for _, kek := range append(keks, late) {
+		r, err := decryptKeyring(t.Context(), testCluster, extended, []KEK{kek})
+		require.NoError(t, err)
+		require.Equal(t, first.root, r.root)
+		_, err = decryptKeyring(t.Context(), "facade", extended, []KEK{kek})
+		require.Error(t, err, "another cluster")
+	}
+}
+
+// BenchmarkUnwrapOfEveryKind measures each kind: go test -tags integration -bench OfEveryKind.
+func BenchmarkUnwrapOfEveryKind(b *testing.B) {
+	for kind, c := range everyKind(b) {
+		wrapped, err := c.kek.Wrap(b.Context(), testCluster, randomKey(), nil)
+		require.NoError(b, err)
+		b.Run(kind, func(b *testing.B) {
+			for b.Loop() {
+				_, err := c.kek.Unwrap(b.Context(), testCluster, wrapped, nil)
+				require.NoError(b, err)
+			}
+		})
+	}
+	b.Run("passphrase anew", func(b *testing.B) {
+		path := kekFile(b, testPhrase, 0o600)
+		for b.Loop() {
+			_, err := parsed(b, "passphrase:"+path).Identify(b.Context(), testCluster)
+			require.NoError(b, err)
 		}
 	})
 }

@@ -13,9 +13,7 @@ import (
 
 func TestFrozenDiskHoldsWritesUntilItIsReleased(t *testing.T) {
 	t.Parallel()
-	if err := CheckLoopDisks(); err != nil {
-		t.Skipf("needs root: %v", err)
-	}
+	require.NoError(t, CheckLoopDisks(), "this test needs root and loop devices")
 	folder := filepath.Join(t.TempDir(), "n1")
 	unmount, err := mountLoop(t.Context(), folder, 32<<20)
 	require.NoError(t, err)

@@ -173,10 +173,7 @@ func TestDamages(t *testing.T) { //nolint:tparallel // one cluster, one after th
 
 func TestDisks(t *testing.T) {
 	t.Parallel()
-	if os.Getuid() != 0 {
-		t.Log("needs root, to mount a disk in memory")
-		return
-	}
+	require.Zero(t, os.Geteuid(), "this test needs root, to mount a disk in memory")
 	s := startCluster(t, func(s *testCluster) {
 		for i := range 3 {
 			unmount, err := s.MountDisk(i, 48<<20)
