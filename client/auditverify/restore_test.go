@@ -14,7 +14,7 @@ import (
 )
 
 // restoredLog is the log of cluster "c" after a backup with 5 records replaced another state. The
-// runbook's test in cluster/local has the files of real restores.
+// runbook's test in cluster/test/scenarios has the files of real restores.
 func restoredLog(number int, cluster string, replaced audit.Head) *clienttest.AuditLog {
 	l := clienttest.NewAuditLog(9)
 	r := &l.Records[5]

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-// withOverviews returns a cluster whose nodes give these answers. Package cluster/local tests real ones.
+// withOverviews returns a cluster whose nodes give these answers. Package cluster/test/scenarios tests real ones.
 func withOverviews(t *testing.T, overviews ...wire.Overview) *clienttest.Cluster {
 	t.Helper()
 	cluster := clienttest.Start(t, len(overviews))

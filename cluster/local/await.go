@@ -66,7 +66,7 @@ func awaitNode(ctx context.Context, v *supervisor, i int) error {
 		return readiness.Ready, nil
 	})
 	if errors.Is(err, ErrNode) {
-		return fmt.Errorf("%w: %s: %s. End of %s:\n%s", ErrNode, nodeName(i), reason, v.site.log(i), logTail(v.site.log(i)))
+		return fmt.Errorf("%w: %s: %s. End of %s:\n%s", ErrNode, nodeName(i), reason, v.site.log(i), LogTail(v.site.log(i)))
 	}
 	return err
 }

@@ -77,8 +77,8 @@ func (c ClusterFile) write(dir string) error {
 	return writeFile(filepath.Join(dir, ClusterFileName), append(raw, '\n'))
 }
 
-// tlsConfig returns a configuration that trusts the CA of the nodes, or nil for plain HTTP.
-func (c ClusterFile) tlsConfig() (*tls.Config, error) {
+// TLSConfig returns a configuration that trusts the CA of the nodes, or nil for plain HTTP.
+func (c ClusterFile) TLSConfig() (*tls.Config, error) {
 	if c.CAFile == "" {
 		return nil, nil
 	}

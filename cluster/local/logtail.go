@@ -20,9 +20,9 @@ func openLog(path string) (*os.File, error) {
 	return f, nil
 }
 
-// logTail returns the last lines of a log, indented for use in a message. If the log cannot be read, it returns the text of
+// LogTail returns the last lines of a log, indented for use in a message. If the log cannot be read, it returns the text of
 // the error instead.
-func logTail(path string) string {
+func LogTail(path string) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return "    " + err.Error()

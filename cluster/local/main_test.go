@@ -48,8 +48,6 @@ func runFakeChild(args []string) int {
 		fmt.Println("ready")
 		<-terminated
 		return 0
-	case "kms":
-		return kmsPlugin(args[1], args[2])
 	case "environment":
 		fmt.Println(strings.Join(os.Environ(), "\n"))
 		return 0

@@ -13,26 +13,31 @@ const WithdrawalAddress = "0x000000000000000000000000000000000000dEaD"
 // nodeName returns n1 for index 0.
 func nodeName(i int) string { return "n" + strconv.Itoa(i+1) }
 
+// Settings are read whenever a node starts, so tests can change them between starts.
+type Settings struct {
+	// KEK is the path of the key-encryption key.
+	KEK string
+	// Seals, if set, returns the values of --seal for node i. If it is nil, all nodes use the key file at KEK.
+	Seals func(i int) []string
+	// Founders lists the nodes that bootstrap the cluster, as NAME=HOST:PORT. If it is empty, all nodes take part in the bootstrap.
+	Founders []string
+	// Flags, if set, returns additional flags for node i. They override the flags that the launcher sets.
+	Flags func(i int) []string
+	// Env contains additional environment variables for the nodes.
+	Env []string
+}
+
 // site has the configuration of all nodes of the local cluster.
 type site struct {
+	Settings
 	folder  *folder
 	ports   ports
 	funding funding
 	// faucet is the account from which the command "fund" pays. It is unset unless --funding-eth limits the funding account.
 	faucet funding
 	tokens tokens
-	// kek is the path of the key-encryption key.
-	kek string
-	// seals, if set, returns the values of --seal for node i. If it is nil, all nodes use the key file at kek.
-	seals func(i int) []string
-	tls   certificates
-	chain ClusterChain
-	// founders lists the nodes that bootstrap the cluster, as NAME=HOST:PORT. If it is empty, all nodes take part in the bootstrap.
-	founders []string
-	// more, if set, returns additional flags for node i. They override the flags that the launcher sets.
-	more func(i int) []string
-	// env contains additional environment variables for the nodes.
-	env []string
+	tls    certificates
+	chain  ClusterChain
 	// withoutSigner omits the flags of the remote signer and of the simulated beacon chain.
 	withoutSigner bool
 }
@@ -50,8 +55,8 @@ func (s *site) apiURLs() []string {
 }
 
 func (s *site) peers() string {
-	if len(s.founders) > 0 {
-		return strings.Join(s.founders, ",")
+	if len(s.Founders) > 0 {
+		return strings.Join(s.Founders, ",")
 	}
 	list := make([]string, len(s.ports.Raft))
 	for i, port := range s.ports.Raft {
@@ -101,8 +106,8 @@ func (s *site) serverArgs(i int) []string {
 		args = append(args, s.signerArgs(i)...)
 	}
 	args = append(args, s.tls.serverArgs(i)...)
-	if s.more != nil {
-		args = append(args, s.more(i)...)
+	if s.Flags != nil {
+		args = append(args, s.Flags(i)...)
 	}
 	return args
 }
@@ -119,10 +124,10 @@ func (s *site) signerArgs(i int) []string {
 }
 
 func (s *site) sealArgs(i int) []string {
-	if s.seals == nil {
-		return []string{"file:" + s.kek}
+	if s.Seals == nil {
+		return []string{"file:" + s.KEK}
 	}
-	return s.seals(i)
+	return s.Seals(i)
 }
 
 // clientArgs returns the arguments of a client command. The parameter token is the path of a token file.

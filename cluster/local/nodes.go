@@ -2,6 +2,7 @@ package local
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,9 +18,10 @@ import (
 	"github.com/keysteward/keysteward/cluster/duties"
 )
 
-// Nodes is a cluster for tests that need to start and stop individual nodes, and that provide their own chain. Node indexes
-// begin at 0. The caller must close the cluster. Start, Use, Certify and Close are not safe for concurrent use.
+// Nodes is a cluster for tests that need to start and stop individual nodes. Node indexes begin at 0. The caller must
+// close the cluster. Close, and the methods that change its configuration or its chain, are not safe for concurrent use.
 type Nodes struct {
+	*Settings
 	launcher *launcher
 
 	mu     sync.Mutex
@@ -37,6 +39,8 @@ type NodesOptions struct {
 	TLS bool
 	// WithoutSigner omits the flags of the remote signer and of the simulated beacon chain.
 	WithoutSigner bool
+	// Output, if set, receives what the launcher prints.
+	Output io.Writer
 }
 
 // OpenNodes prepares the ports, the tokens and the funding account of a cluster. It creates the data folder if it is
@@ -48,7 +52,7 @@ func OpenNodes(ctx context.Context, n NodesOptions) (*Nodes, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	l := &launcher{options: o, console: &console{out: io.Discard}}
+	l := &launcher{options: o, console: &console{out: cmp.Or(n.Output, io.Discard)}}
 	var err error
 	l.binary, err = findKeysteward(n.Keysteward)
 	if err != nil {
@@ -68,7 +72,7 @@ func OpenNodes(ctx context.Context, n NodesOptions) (*Nodes, error) {
 	}
 	l.spawner = newSpawner()
 	l.nodes = newSupervisor(l.spawner, l.binary, l.site, func(*process) {})
-	return &Nodes{launcher: l}, nil
+	return &Nodes{Settings: &l.site.Settings, launcher: l}, nil
 }
 
 // FundedAddress is the funding account.
@@ -106,14 +110,13 @@ func (n *Nodes) AdminToken() string { return n.launcher.site.tokens.Admin }
 // launcher's flags for node i, and env contains additional environment variables. If chain has no ID, flags must describe
 // the network.
 func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int) []string, env []string) error {
-	s := n.launcher.site
-	s.chain = chain
-	s.more = flags
-	s.env = env
-	if err := n.launcher.startNodes(ctx); err != nil {
+	n.UseChain(chain)
+	n.Flags = flags
+	n.Env = env
+	if err := n.StartNodes(ctx); err != nil {
 		return err
 	}
-	return n.launcher.initSeed(ctx)
+	return n.InitSeed(ctx)
 }
 
 // Use selects the keysteward binary for client commands, and for nodes that start from now on. Tests simulate an upgrade with it.
@@ -185,14 +188,13 @@ func (n *Nodes) Program(ctx context.Context, name, binary string, args ...string
 
 // Keysteward runs a client command as an admin and returns its output.
 func (n *Nodes) Keysteward(ctx context.Context, name string, args ...string) (string, error) {
-	l := n.launcher
 	var out bytes.Buffer
-	err := runCommand(ctx, l.spawner, l.binary, l.site.clientArgs(n.AdminToken(), name, args...), &out, &out)
+	err := n.Execute(ctx, n.ClientArgs(n.AdminToken(), name, args...), &out, &out)
 	return out.String(), err
 }
 
 // LogTail returns the last lines of a log. name is the name of a node (n1, n2 and so on) or of a program.
-func (n *Nodes) LogTail(name string) string { return logTail(n.launcher.folder.in(name, "log")) }
+func (n *Nodes) LogTail(name string) string { return LogTail(n.launcher.folder.in(name, "log")) }
 
 // CA returns the path of the API's CA, or an empty string without TLS.
 func (n *Nodes) CA() string { return n.launcher.site.tls.ca() }
@@ -211,7 +213,7 @@ func (n *Nodes) Certify(i int, lifetime time.Duration) error {
 func (n *Nodes) Close() error {
 	l := n.launcher
 	l.nodes.kill()
-	err := l.nodes.close()
+	err := n.Stop()
 	for _, p := range n.others {
 		err = errors.Join(err, p.signal(syscall.SIGKILL))
 		<-p.done

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"syscall"
 )
 
 var errNoProgram = errors.New("unknown program")
@@ -41,4 +42,14 @@ func (n *Nodes) Ended(i int) (how string, ended bool) {
 		return "", false
 	}
 	return p.outcome(), true
+}
+
+// DumpedCore reports whether the process of node i has ended with a core dump.
+func (n *Nodes) DumpedCore(i int) bool {
+	p := n.launcher.nodes.process(i)
+	if p == nil || p.running() {
+		return false
+	}
+	status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	return status.CoreDump()
 }

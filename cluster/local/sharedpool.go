@@ -61,7 +61,7 @@ func runInPool(ctx, stop context.Context, dir, pool, name string, out io.Writer)
 		return fmt.Errorf("%w: is the cluster running?", err)
 	}
 	proxy, err := signerproxy.New(signerproxy.Config{
-		Client:    client.Config{Servers: cluster.signers(), TokenFile: cluster.AdminTokenFile, CAFile: cluster.CAFile},
+		Client:    client.Config{Servers: cluster.Signers(), TokenFile: cluster.AdminTokenFile, CAFile: cluster.CAFile},
 		Namespace: defaultNamespace, Pod: name, PodUID: uuid.NewSHA1(uuid.Nil, []byte(pool+"/"+name)).String(),
 		Logger: slog.New(slog.NewTextHandler(out, nil)), Share: &signerproxy.ShareConfig{Pool: pool},
 	})
@@ -85,7 +85,8 @@ func runInPool(ctx, stop context.Context, dir, pool, name string, out io.Writer)
 	return nil
 }
 
-func (c ClusterFile) signers() []string {
+// Signers returns the URLs of all remote signers.
+func (c ClusterFile) Signers() []string {
 	urls := make([]string, len(c.Nodes))
 	for i, n := range c.Nodes {
 		urls[i] = n.Signer

@@ -5,14 +5,12 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 
 	"github.com/keysteward/keysteward/node/logtest"
 )
@@ -93,28 +91,6 @@ func TestHangupRestartsStoppedNodes(t *testing.T) {
 	require.Equal(t, l.nodes.process(1).pid(), file.Nodes[1].PID)
 	require.NotEqual(t, old.pid(), file.Nodes[1].PID)
 	require.NoError(t, ctx.Err())
-}
-
-func TestTerminalHangupIsDetected(t *testing.T) {
-	t.Parallel()
-	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	require.NoError(t, err)
-	fd := int(master.Fd())
-	require.NoError(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
-	number, err := unix.IoctlGetUint32(fd, unix.TIOCGPTN)
-	require.NoError(t, err)
-	terminal, err := os.OpenFile(filepath.Join("/dev/pts", strconv.FormatUint(uint64(number), 10)), os.O_RDWR|unix.O_NOCTTY, 0)
-	require.NoError(t, err)
-	defer terminal.Close()
-	file, err := os.Open(os.DevNull)
-	require.NoError(t, err)
-	defer file.Close()
-
-	watched := []int{int(terminal.Fd())}
-	require.False(t, hungUp(watched))
-	require.False(t, hungUp(nil), "without a terminal SIGHUP is a request")
-	require.NoError(t, master.Close())
-	require.True(t, hungUp(watched))
 }
 
 func TestKeystewardIsFound(t *testing.T) {

@@ -93,7 +93,7 @@ func (v *supervisor) startNode(ctx context.Context, i int) error {
 	}
 	// Closing the log here is safe, because the child process has its own descriptor.
 	defer log.Close()
-	p, err := startProcess(ctx, v.spawner, nodeName(i), v.binary, v.site.serverArgs(i), v.site.env, log)
+	p, err := startProcess(ctx, v.spawner, nodeName(i), v.binary, v.site.serverArgs(i), v.site.Env, log)
 	if err != nil {
 		return err
 	}

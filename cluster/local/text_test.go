@@ -139,13 +139,13 @@ func TestConsole(t *testing.T) {
 func TestLogTail(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "log")
-	require.Contains(t, logTail(path), "no such file")
+	require.Contains(t, LogTail(path), "no such file")
 	var text strings.Builder
 	for i := range 5000 {
 		text.WriteString("line " + strconv.Itoa(i) + "\n")
 	}
 	require.NoError(t, os.WriteFile(path, []byte(text.String()), 0o600))
-	lines := strings.Split(logTail(path), "\n")
+	lines := strings.Split(LogTail(path), "\n")
 	require.Len(t, lines, tailLines)
 	require.Equal(t, "    line 4999", lines[len(lines)-1])
 	require.Equal(t, "    line 4988", lines[0])
@@ -156,7 +156,7 @@ func TestLogTailStartsAtPanic(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	text := strings.Repeat("before\n", 30) + "panic: no luck\n" + strings.Repeat("\tframe\n", 100)
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	lines := strings.Split(logTail(path), "\n")
+	lines := strings.Split(LogTail(path), "\n")
 	require.Len(t, lines, tailLines)
 	require.Equal(t, "    panic: no luck", lines[0])
 }

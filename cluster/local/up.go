@@ -112,8 +112,8 @@ func (l *launcher) openSecrets(context.Context) (err error) {
 			return err
 		}
 	}
-	s.kek = l.folder.in("kek")
-	if _, err := keepFile(s.kek, randomHex); err != nil {
+	s.KEK = l.folder.in("kek")
+	if _, err := keepFile(s.KEK, randomHex); err != nil {
 		return fmt.Errorf("key-encryption key: %w", err)
 	}
 	return nil

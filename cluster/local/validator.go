@@ -105,7 +105,7 @@ func openValidator(ctx context.Context, dir, name string, out io.Writer) (*examp
 	f := &folder{path: dir}
 	path := f.in("validators", name+".json")
 	text, err := keepFile(path, func() (string, error) {
-		pod, err := newValidatorPod(ctx, cluster, name)
+		pod, err := NewValidatorPod(ctx, cluster, name)
 		if err != nil {
 			return "", err
 		}
@@ -123,16 +123,16 @@ func openValidator(ctx context.Context, dir, name string, out io.Writer) (*examp
 	if err != nil {
 		return nil, fmt.Errorf("access token: %w", err)
 	}
-	config, err := cluster.tlsConfig()
+	config, err := cluster.TLSConfig()
 	if err != nil {
 		return nil, err
 	}
-	v.signer = duties.New(cluster.signers(), defaultNamespace+"/"+v.Name+"/"+v.UID, strings.TrimSpace(string(token)), config)
+	v.signer = duties.New(cluster.Signers(), defaultNamespace+"/"+v.Name+"/"+v.UID, strings.TrimSpace(string(token)), config)
 	return v, nil
 }
 
-// newValidatorPod waits until the pod has its keys.
-func newValidatorPod(ctx context.Context, cluster ClusterFile, name string) (ValidatorPod, error) {
+// NewValidatorPod waits until the pod has its keys.
+func NewValidatorPod(ctx context.Context, cluster ClusterFile, name string) (ValidatorPod, error) {
 	pod := ValidatorPod{Name: name, UID: uuid.NewString()}
 	servers := make([]string, len(cluster.Nodes))
 	for i, n := range cluster.Nodes {

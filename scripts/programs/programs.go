@@ -1,6 +1,6 @@
 // Package programs finds the programs that tests start: keysteward, keysteward-failpoints,
-// keysteward-local, and tools such as geth or kube-apiserver. The script scripts/tool builds missing and
-// outdated ones, so that a single test works in a new clone.
+// keysteward-local, and tools such as geth or kube-apiserver. It builds missing and outdated ones, so that
+// a single test works in a new clone. Our own programs need only Go; scripts/tool gets the others.
 package programs
 
 import (
@@ -33,7 +33,7 @@ func Released(t testing.TB, commit string, tag ...string) string {
 	require.NoError(t, err)
 	out, err := run(root, filepath.Join(root, "scripts", "older"), append([]string{commit}, tag...)...)
 	require.NoError(t, err, "the released version cannot be built")
-	return strings.TrimSpace(out)
+	return out
 }
 
 var found sync.Map // name to func() (string, error)
@@ -49,17 +49,14 @@ func build(name string) (path string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if strings.HasPrefix(name, "keysteward") {
-		if err := dependOnSources(root); err != nil {
-			return "", err
-		}
+	if p, ours := products[name]; ours {
+		path, err = p.build(root)
+	} else {
+		path, err = run(root, filepath.Join(root, "scripts", "tool"), name)
 	}
-	// The build must survive the end of this test: others wait for it.
-	out, err := run(root, filepath.Join(root, "scripts", "tool"), name)
 	if err != nil {
 		return "", fmt.Errorf("build %s: %w", name, err)
 	}
-	path = strings.TrimSpace(out)
 	_, err = os.Stat(path) // go test takes no result from its cache if the program has changed
 	return path, err
 }
@@ -78,24 +75,7 @@ func Root() (string, error) {
 	return "", errors.New("no parent folder contains scripts/tool")
 }
 
-// dependOnSources calls Stat on each source file of Keysteward: go test caches a result only while no
-// file that the test accessed has changed, and could otherwise repeat a result for an outdated program.
-func dependOnSources(root string) error {
-	const files = `{{with .Module}}{{if .Main}}{{$.Dir}}{{range $.GoFiles}}
-{{$.Dir}}/{{.}}{{end}}{{range $.EmbedFiles}}
-{{$.Dir}}/{{.}}{{end}}{{end}}{{end}}`
-	out, err := run(root, "go", "list", "-deps", "-f", files, ".", "./cluster/local/keysteward-local")
-	if err != nil {
-		return fmt.Errorf("list source files: %w", err)
-	}
-	for file := range strings.FieldsFuncSeq(out, func(r rune) bool { return r == '\n' }) {
-		if _, err := os.Stat(file); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
+// run returns the trimmed output of a program. The program survives the end of the calling test, because others wait for it.
 func run(dir, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(context.Background(), program, args...) //nolint:gosec // go, or our own script
 	var out, log bytes.Buffer
@@ -105,5 +85,5 @@ func run(dir, program string, args ...string) (string, error) {
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, &log)
 	}
-	return out.String(), nil
+	return strings.TrimSpace(out.String()), nil
 }

@@ -1,0 +1,84 @@
+package scenarios
+
+import (
+	"encoding/json"
+	"net/http"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/keystore"
+)
+
+func TestLeaderIsKilledDuringDeposits(t *testing.T) {
+	t.Parallel()
+	takeSlot(t)
+	dir := t.TempDir()
+	l := launch(t, dir).up()
+	const (
+		pods = 4
+		each = 8
+	)
+	out := func(i int) string { return filepath.Join(dir, "pods", "p"+strconv.Itoa(i)) }
+
+	ends := make(chan error, pods)
+	for i := range pods {
+		go func() {
+			_, err := l.keysteward("allocate", "--pod", "p"+strconv.Itoa(i), "--keys", strconv.Itoa(each),
+				"--out", out(i), "--layout", string(keystore.Layouts()[i]))
+			ends <- err
+		}()
+	}
+	// Some deposits are signed, but not all keys are deposited.
+	require.Eventually(t, func() bool { return len(depositEvents(t, l.file().Chain)) > 0 || depositsBegun(t, l) > 0 },
+		patience, 5*time.Millisecond)
+	killed := l.leader()
+	require.NoError(t, syscall.Kill(killed.PID, syscall.SIGKILL))
+	for range pods {
+		require.NoError(t, <-ends)
+	}
+	var keys []string
+	for i := range pods {
+		have, _ := readPod(t, out(i), each)
+		keys = append(keys, have...)
+	}
+	requireDepositedOnce(t, l.file().Chain, keys)
+
+	page := get[wire.KeyPage](t, l.leader().API+"/v1/keys?limit=1000", l.file().AdminTokenFile)
+	require.Len(t, page.Keys, pods*each, "no more keys than requested")
+
+	l.await("stopped: killed by SIGKILL")
+	l.signal(syscall.SIGHUP)
+	l.await("restarted, PID")
+	require.Eventually(t, func() bool {
+		for _, n := range l.file().Nodes {
+			if n.ID == killed.ID {
+				return n.PID != killed.PID
+			}
+		}
+		return false
+	}, patience, 10*time.Millisecond, "cluster.json has the new process ID")
+	l.awaitCaughtUp()
+	requireDepositedOnce(t, l.file().Chain, keys)
+}
+
+// depositsBegun counts deposits that the cluster has signed.
+func depositsBegun(t *testing.T, l *launcherProcess) (count int) {
+	t.Helper()
+	status, answer := ask(t, http.MethodGet, l.leader().API+"/v1/deposits", l.file().AdminTokenFile, asJSON, nil)
+	var page wire.DepositPage
+	if status != http.StatusOK || json.Unmarshal(answer, &page) != nil {
+		return 0
+	}
+	for _, d := range page.Deposits {
+		if len(d.Attempts) > 0 {
+			count++
+		}
+	}
+	return count
+}
