@@ -40,8 +40,8 @@ func TestDecidedAsEver(t *testing.T) {
 		files, err = filepath.Glob("testdata/decided*.gob.gz")
 		require.NoError(t, err)
 		require.Len(t, files, FeatureLevel, "one for each feature level")
-		// The logs of this package's other tests at level 5, which reach decisions that random sequences miss.
-		files = append(files, "testdata/scenarios-5.gob.gz")
+		// The logs of this package's other tests at levels 5 and 6, which reach decisions that random sequences miss.
+		files = append(files, "testdata/scenarios-5.gob.gz", "testdata/scenarios-6.gob.gz")
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {

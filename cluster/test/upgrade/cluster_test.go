@@ -34,6 +34,7 @@ var releases = []release{
 	{"df348246a76814e2671d210e84f63735dcb2a44f", 1, "193"},
 	{"2d4149089f3d23be603b0a9edb2348e309322984", 4, "194"},
 	{"9b7ab5f54d799660966e1cce5a6ad76f7bf8961f", 5, "195"},
+	{"7522602779675fa61cab9948a35ed82748521b15", 6, "196"},
 }
 
 func (r release) name() string { return r.commit[:7] }

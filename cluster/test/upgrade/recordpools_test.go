@@ -61,6 +61,15 @@ func (r *recording) allocateFrom(pool, pod string, n int) {
 	r.secrets(pool, pod, pod+"-uid", n)
 }
 
+// allocateDespitePause interrupts the pause of a pool, because it withholds keystores.
+func (r *recording) allocateDespitePause(pool, pod string, n int) {
+	r.t.Helper()
+	r.must("resume", "--pool", pool)
+	r.allocateFrom(pool, pod, n)
+	_, err := r.client.Pause(r.t.Context(), wire.PauseRequest{Targets: wire.PauseTargets{Pools: []string{pool}}, Reason: "for the test data"})
+	require.NoError(r.t, err)
+}
+
 // createOffers leaves one offered key each held, free, front-run and retired, and two without a deposit.
 func (r *recording) createOffers() {
 	t := r.t
@@ -170,4 +179,16 @@ func (r *recording) createPoolTokens(suffix string) {
 		args := []string{"create", name + suffix, "--expires-in", "36500d", "--out", filepath.Join(r.dir, name+suffix+".token")}
 		r.must("tokens", append(args, strings.Fields(limits)...)...)
 	}
+}
+
+// createSafeguards creates a pool that bans keystores and has groups and graffiti, and an exit that counts toward the daily limit.
+func (r *recording) createSafeguards() {
+	r.t.Helper()
+	guarded := externalPool()
+	guarded.Keystores = new(false)
+	guarded.Graffiti = "for the test data"
+	guarded.Shared = wire.PoolSharing{Copies: 2, Groups: &[]string{"east", "west"}}
+	r.putPool("guarded", guarded)
+	key, _ := allocateRemote(r.t, r.nodes, r.client, "remote")
+	r.must("keys", "exit", key, "--print", "--validator-index", "7", "--capella-fork-version", "0x03000000", "--yes")
 }

@@ -411,13 +411,45 @@ paths:
     post:
       operationId: moveKeys
       tags: [pools]
+      parameters:
+        - {name: dryRun, in: query, schema: {type: boolean}}
       requestBody:
         required: true
         content:
           application/json:
             schema: {$ref: "#/components/schemas/KeyMove"}
       responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MoveEffects"}
         "204": {}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/exit-previews:
+    post:
+      operationId: previewExits
+      tags: [keys]
+      requestBody: &exitBatch
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ExitBatch"}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ExitPreviews"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/signed-exits:
+    post:
+      operationId: signExits
+      tags: [keys]
+      requestBody: *exitBatch
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SignedExits"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/exit-requests:
     post:
@@ -781,6 +813,23 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Token"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/tokens/extend:
+    post:
+      operationId: extendTokens
+      tags: [cluster]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/TokenExtension"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TokenList"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/tokens/{id}:
     parameters:
       - name: id
@@ -985,6 +1034,9 @@ paths:
         - name: files
           in: query
           schema: {type: boolean}
+        - name: allClusters
+          in: query
+          schema: {type: boolean}
       responses:
         "200":
           headers:
@@ -992,6 +1044,29 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Backups"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/backups/{name}/restore:
+    post:
+      operationId: restoreStoredBackup
+      tags: [backups]
+      parameters:
+        - name: name
+          in: path
+          required: true
+          schema: {type: string}
+        - name: replaceCluster
+          in: query
+          schema: {type: string}
+        - name: forceOlder
+          in: query
+          schema: {type: boolean}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RestoredBackup"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/cluster/members:
     post:
@@ -2678,9 +2753,11 @@ components:
         amountGwei: {type: integer, format: int64}
         feeRecipient: {type: string}
         gasLimit: {type: integer, format: int64}
+        graffiti: {type: string}
         maxKeys: {type: integer, format: int64}
         shared: {$ref: "#/components/schemas/PoolSharing"}
         pauseOnSlashing: {type: boolean}
+        keystores: {type: boolean, x-go-type-skip-optional-pointer: false}
     PoolSharing:
       type: object
       additionalProperties: false
@@ -2688,6 +2765,10 @@ components:
       properties:
         copies: {type: integer, format: int64}
         keys: {type: integer, format: int64}
+        groups:
+          type: array
+          items: {type: string}
+          x-go-type-skip-optional-pointer: false
     Pool:
       type: object
       additionalProperties: false
@@ -2700,6 +2781,9 @@ components:
         pods: {type: array, items: {$ref: "#/components/schemas/PoolPod"}}
         unservedKeys: {type: integer, format: int64}
         keysLackingCopies: {type: integer, format: int64}
+        keysInOneGroup: {type: integer, format: int64}
+        exitsToday: {type: integer}
+        warnings: {type: array, items: {type: string}}
     PoolPod:
       type: object
       additionalProperties: false
@@ -2709,7 +2793,9 @@ components:
         pod: {type: string}
         podUid: {type: string}
         node: {type: string}
+        group: {type: string}
         state: {type: string}
+        working: {type: boolean}
         share: {type: integer, format: int64}
         loaded: {type: integer, format: int64}
     PoolList:
@@ -2752,6 +2838,14 @@ components:
         forkVersion: {type: string}
         deposits: {type: array, items: {$ref: "#/components/schemas/DepositData"}}
         next: {type: integer, format: int64}
+        leftOut: {type: array, items: {$ref: "#/components/schemas/LeftOutOffer"}}
+    LeftOutOffer:
+      type: object
+      additionalProperties: false
+      required: [pubkey, withdrawalCredentials]
+      properties:
+        pubkey: {type: string}
+        withdrawalCredentials: {type: string}
     Registration:
       type: object
       additionalProperties: false
@@ -2767,9 +2861,36 @@ components:
       properties:
         missing: {type: array, items: {type: string}}
         next: {type: integer, format: int64}
-    EjectorRequest:
+    ExitBatch:
       type: object
       additionalProperties: false
+      required: [pubkeys]
+      properties:
+        pubkeys: {type: array, items: {type: string}}
+        capellaForkVersion: {type: string}
+    ExitPreviews:
+      type: object
+      additionalProperties: false
+      required: [validators]
+      properties:
+        validators: {type: array, items: {$ref: "#/components/schemas/ExitPreview"}}
+        unknownKeys: {type: array, items: {type: string}}
+        keysWithoutValidator: {type: array, items: {type: string}}
+    SignedExits:
+      type: object
+      additionalProperties: false
+      required: [exits]
+      properties:
+        exits: {type: array, items: {$ref: "#/components/schemas/SignedExit"}}
+    MoveEffects:
+      type: object
+      additionalProperties: false
+      properties:
+        podsLosingKeys: {type: object, additionalProperties: {type: integer}}
+        sharedPoolsLosingKeys: {type: object, additionalProperties: {type: integer}}
+        pausedPoolsLosingKeys: {type: object, additionalProperties: {type: integer}}
+    EjectorRequest:
+      type: object
       required: [validatorIndex, validatorPubkey]
       properties:
         validatorIndex: {type: string}
@@ -2780,6 +2901,7 @@ components:
       properties:
         pool: {type: string}
         node: {type: string}
+        group: {type: string}
         state:
           type: string
           enum: [down, up, leaving, left]
@@ -2801,6 +2923,7 @@ components:
         loadedVersion: {type: string}
         feeRecipient: {type: string}
         gasLimit: {type: integer, format: int64}
+        graffiti: {type: string}
         ready: {type: boolean}
         reason: {type: string}
         covered: {type: boolean}
@@ -2829,6 +2952,10 @@ components:
         pause: {$ref: "#/components/schemas/Pause"}
         duties: {$ref: "#/components/schemas/KeyDuties"}
         holder: {$ref: "#/components/schemas/Pod"}
+        pods:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          items: {$ref: "#/components/schemas/Pod"}
         reservedBy: {type: string}
         retiredReason: {type: string}
         retiredDetail: {type: string}
@@ -2887,6 +3014,7 @@ components:
         created: {type: string, format: date-time}
         createdBy: {type: string}
         expires: {type: string, format: date-time}
+        extended: {type: string, format: date-time}
         cloud: {type: string}
         user: {type: string}
         pod: {type: string}
@@ -2921,6 +3049,7 @@ components:
       properties:
         code: {type: string}
         detail: {type: string}
+        keysActive: {type: boolean}
     RestoreWord:
       type: object
       additionalProperties: false
@@ -2929,8 +3058,18 @@ components:
         number: {type: integer, format: int64, minimum: 1}
         validatorsStopped:
           type: boolean
+        withoutChainCheck:
+          type: boolean
         noDeposits:
           type: boolean
+    TokenExtension:
+      type: object
+      additionalProperties: false
+      required: [ids]
+      properties:
+        ids: {type: array, minItems: 1, maxItems: 10000, items: {type: string}, x-go-name: IDs}
+        expires: {type: string, format: date-time}
+        neverExpires: {type: boolean}
     TokenList:
       type: object
       additionalProperties: false
@@ -3053,6 +3192,8 @@ components:
       additionalProperties: false
       required: [deposits, counts]
       properties:
+        network: {type: string}
+        forkVersion: {type: string}
         deposits:
           type: array
           items: {$ref: "#/components/schemas/Deposit"}
@@ -3304,6 +3445,7 @@ components:
       properties:
         scope: {type: string}
         name: {type: string}
+        pool: {type: string}
         cause: {type: string}
         reason: {type: string}
         by: {type: string}
@@ -3398,6 +3540,7 @@ components:
       required: [secrets]
       properties:
         secrets: {$ref: "#/components/schemas/Sealed"}
+        pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}}
     SealedSeed:
       type: object
       additionalProperties: false
@@ -3432,6 +3575,10 @@ components:
         name: {type: string}
         madeAt: {type: string, format: date-time}
         keys: {type: array, items: {type: string}}
+        bytes: {type: integer, format: int64}
+        clusterId: {type: string}
+        validatorKeys: {type: integer, format: int64}
+        clouds: {type: integer, format: int64}
         error: {type: string}
     RestoredBackup:
       type: object
@@ -4092,6 +4239,7 @@ components:
         money: {$ref: "#/components/schemas/Money"}
         duties: {$ref: "#/components/schemas/Duties"}
         chainDuties: {$ref: "#/components/schemas/ChainDuties"}
+        confirmations: {type: array, items: {$ref: "#/components/schemas/Confirmation"}}
         signingRefusals: {type: array, items: {$ref: "#/components/schemas/SigningRefusals"}}
         clouds: {$ref: "#/components/schemas/CloudFigures"}
         cluster: {$ref: "#/components/schemas/ClusterFigures"}
@@ -4167,9 +4315,13 @@ components:
         missedAttestations: {type: integer, format: int64}
         proposed: {type: integer, format: int64}
         missedProposals: {type: integer, format: int64}
+        syncMessages: {type: integer, format: int64}
+        missedSyncMessages: {type: integer, format: int64}
+        paidElsewhere: {type: integer, format: int64}
+        paymentUnknown: {type: integer, format: int64}
     MissReason:
       type: string
-      enum: [unassigned, paused, not-asked, refused, not-signed, late]
+      enum: [unassigned, paused, not-asked, refused, not-signed, late, outage, restore]
     ChainDuties:
       type: object
       additionalProperties: false
@@ -4178,11 +4330,43 @@ components:
         epoch: {type: integer, format: int64}
         ended: {type: string, format: date-time}
         day: {$ref: "#/components/schemas/DutyCounts"}
+        since: {type: string, format: date-time}
+        unreadEpochs: {type: integer}
         hours: {type: array, items: {$ref: "#/components/schemas/ChainHour"}}
         pools: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}}
         pods: {type: array, items: {$ref: "#/components/schemas/DutyGroup"}}
+        poolDays: {type: array, items: {$ref: "#/components/schemas/PoolDay"}}
         upcoming: {type: array, items: {$ref: "#/components/schemas/Proposal"}}
         missedProposals: {type: array, items: {$ref: "#/components/schemas/Proposal"}}
+        paidElsewhere: {type: array, items: {$ref: "#/components/schemas/Proposal"}}
+    PoolDay:
+      type: object
+      additionalProperties: false
+      required: [pool, done, missed, missedByHour]
+      properties:
+        pool: {type: string}
+        done: {type: integer, format: int64}
+        missed: {type: integer, format: int64}
+        missedByHour: {type: array, items: {type: integer, format: int64}}
+    Confirmation:
+      type: object
+      additionalProperties: false
+      required: [member, needed, mode, beaconNodes]
+      properties:
+        member: {type: string}
+        needed: {type: integer}
+        mode: {type: string}
+        beaconNodes: {type: array, items: {$ref: "#/components/schemas/BeaconNodeView"}}
+    BeaconNodeView:
+      type: object
+      additionalProperties: false
+      required: [host, state]
+      properties:
+        host: {type: string}
+        state: {type: string}
+        source: {type: string}
+        target: {type: string}
+        detail: {type: string}
     ChainHour:
       type: object
       additionalProperties: false
@@ -4200,6 +4384,7 @@ components:
         pod: {type: string}
         counts: {$ref: "#/components/schemas/DutyCounts"}
         failing: {type: integer, format: int64}
+        failingSync: {type: integer, format: int64}
         why: {$ref: "#/components/schemas/MissReason"}
     Proposal:
       type: object
@@ -4212,6 +4397,8 @@ components:
         pool: {type: string}
         namespace: {type: string}
         pod: {type: string}
+        paidTo: {type: string}
+        owedTo: {type: string}
     KeyDuties:
       type: object
       additionalProperties: false
@@ -4246,6 +4433,7 @@ components:
         leader: {type: string}
         term: {type: integer, format: int64}
         failureTolerance: {type: integer}
+        heldFeatureLevel: {type: integer}
         members: {type: array, items: {$ref: "#/components/schemas/MemberFigures"}}
         leaders: {type: array, items: {$ref: "#/components/schemas/Leadership"}}
         commits: {type: array, items: {$ref: "#/components/schemas/CommitMinute"}}
