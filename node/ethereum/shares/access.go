@@ -113,7 +113,7 @@ func (t *tracker) coveredByOther(view *fsm.View, m *fsmpb.PoolPod, key validator
 		return false
 	}
 	for _, seat := range table.responsible(key) {
-		if other := t.healthy(view, table.ready[seat]); other != nil && other.signing && other.keys[key].attestsIn(epoch) {
+		if other := t.healthy(view, table.ready[seat]); other != nil && other.signing && other.keys[key].servesIn(epoch) {
 			return true
 		}
 	}

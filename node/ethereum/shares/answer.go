@@ -176,7 +176,7 @@ func (t *tracker) decide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod,
 			keys[validator.PublicKey(key)] = true
 		}
 	}
-	p.give(keys, h.epoch)
+	p.give(keys, h.epoch, t.firstProposalEpoch(now))
 	a.keys = slices.AppendSeq(make([]validator.PublicKey, 0, len(keys)), maps.Keys(keys))
 	a.version = versionOf(a.keys)
 	a.onlyOwn = len(keys) == table.ownCount[id] && len(share) == table.ownCount[id]

@@ -46,8 +46,9 @@
 //	borrowed  It has yet to show that it works, and has no active key otherwise.
 //	kept      It had the key in one of these ways, and the key is not covered.
 //
-// A key is covered once its handover is complete: every pod that should have the key has recently attested with it. Failed
-// pods are not counted. If the key's former pod is leaving, an attestation by one of the new pods is enough.
+// A key is covered once its handover is complete: every pod that should have the key has recently attested with it, and
+// loaded it in an earlier epoch, so that it knows the key's proposals. Failed pods are not counted. If the key's former pod is
+// leaving, one of the new pods is enough.
 //
 // # Invariants
 //

@@ -39,6 +39,11 @@ func (t *tracker) handover(view *fsm.View, table *table, m *fsmpb.PoolPod, now t
 	return h
 }
 
+// firstProposalEpoch returns the first epoch that begins after a client has looked up a key that it has just loaded.
+func (t *tracker) firstProposalEpoch(loaded time.Time) uint64 {
+	return t.epochAt(loaded.Add(lookupSlots*t.slot)) + 1
+}
+
 // mustKeep reports whether the pod must keep a reassigned key: the pod may still sign with it, and the new pods do not yet
 // perform all its duties.
 func (h *handover) mustKeep(key validator.PublicKey, own *podKey) bool {
@@ -68,12 +73,17 @@ func (h *handover) covered(key validator.PublicKey, withSync bool) bool {
 	return covering > 0 && (covering == len(responsible) || !isReady(h.member))
 }
 
-// covers reports whether another pod has taken over a key's duties. Normally that pod must have attested with the key. Having
-// loaded the key proves little, because a validator client can do that even with a wrong beacon node. Loading is enough in two
-// cases, in which no attestation can be expected: the key is inactive, or it is paused and its previous pod is leaving.
+// covers reports whether another pod has taken over a key's duties. Normally that pod must have attested with the key, and
+// must have had it when the epoch began.
+//
+// Having loaded the key proves little, because a validator client can do that even with a wrong beacon node. Loading is enough
+// in two cases, in which no attestation can be expected: the key is inactive, or it is paused and its previous pod is leaving.
 func (h *handover) covers(other *podKey, key validator.PublicKey, withSync bool) bool {
-	if other.attestsIn(h.epoch) {
+	if other.servesIn(h.epoch) {
 		return other.syncsIn(h.epoch) || !withSync
 	}
-	return other.isLoaded() && (!isActive(h.view, key[:]) || !isReady(h.member) && isPaused(h.view, key[:]))
+	if !other.isLoaded() {
+		return false
+	}
+	return !isActive(h.view, key[:]) || (!isReady(h.member) && isPaused(h.view, key[:]))
 }

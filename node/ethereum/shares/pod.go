@@ -14,6 +14,8 @@ const (
 	// graceEpochs is how long a pod may still sign with a key after being told to remove it. A client may poll only once an
 	// epoch.
 	graceEpochs = 3
+	// lookupSlots is how long Nimbus takes to look up the validator of a new key.
+	lookupSlots = 3
 )
 
 // pod is the leader's in-memory record of a pod in a shared pool. The package comment describes the states of a pod.
@@ -48,11 +50,17 @@ type podKey struct {
 	// attestsUntil is the epoch in which the pod's last attestation with the key stops counting as evidence that the pod uses
 	// the key. syncsUntil is the same for sync committee messages.
 	attestsUntil, syncsUntil uint64
+	// proposesFrom is the first epoch whose proposals the client fetches with the key. An attestation does not show that: Nimbus
+	// attests with a new key within slots, but keeps the list of proposals that it had for the epoch.
+	proposesFrom uint64
 }
 
 func (k *podKey) isLoaded() bool              { return k != nil && k.loaded }
 func (k *podKey) attestsIn(epoch uint64) bool { return k.isLoaded() && epoch < k.attestsUntil }
 func (k *podKey) syncsIn(epoch uint64) bool   { return k.isLoaded() && epoch < k.syncsUntil }
+
+// servesIn reports whether the pod can be expected to attest and to propose with the key.
+func (k *podKey) servesIn(epoch uint64) bool { return k.attestsIn(epoch) && epoch >= k.proposesFrom }
 
 // forgetSignatures clears the evidence that the pod signs with the key. It is called when the client has lost or must remove the
 // key.
@@ -86,10 +94,13 @@ func (p *pod) recordState(state string, now time.Time) fsmpb.PoolPod_State {
 	}
 }
 
-// load records which keys the pod's client has.
-func (p *pod) load(listed map[validator.PublicKey]bool, version string) {
+// load records which keys the pod's client has. The new ones propose from the given epoch on. To a new leader, all are new.
+func (p *pod) load(listed map[validator.PublicKey]bool, version string, proposesFrom uint64) {
 	for key := range listed {
-		p.key(key).loaded = true
+		if k := p.key(key); !k.loaded {
+			k.loaded = true
+			k.proposesFrom = proposesFrom
+		}
 	}
 	for key, k := range p.keys {
 		if !listed[key] {
@@ -131,11 +142,13 @@ func (p *pod) adopt(view *fsm.View, table *table, m *fsmpb.PoolPod, epoch uint64
 }
 
 // give records which keys are now assigned to the pod. Keys that it loses stay usable for graceEpochs.
-func (p *pod) give(keys map[validator.PublicKey]bool, epoch uint64) {
+func (p *pod) give(keys map[validator.PublicKey]bool, epoch, proposesFrom uint64) {
 	for key := range keys {
 		if k := p.key(key); !k.given {
 			k.given = true
 			k.dueFrom = epoch + startEpochs
+			// A key that returns to the pod can be removed and added between two reports.
+			k.proposesFrom = proposesFrom
 		}
 	}
 	for key, k := range p.keys {

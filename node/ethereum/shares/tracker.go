@@ -278,7 +278,7 @@ func (t *tracker) note(view *fsm.View, m *fsmpb.PoolPod, r *Report) *fsmpb.PoolP
 	p := t.pod(m, now)
 	next := &fsmpb.PoolPod{Pool: m.GetPool(), Pod: r.Pod, State: p.recordState(r.State, now), Node: r.Node, MaxKeys: r.MaxKeys}
 	if r.LoadedVersion != p.loadedVersion && (len(r.Loaded) > 0 || r.LoadedVersion == "") {
-		p.load(listed, r.LoadedVersion)
+		p.load(listed, r.LoadedVersion, t.firstProposalEpoch(now))
 		t.changes++
 	}
 	if p.inherited && p.live && r.LoadedVersion == p.loadedVersion {

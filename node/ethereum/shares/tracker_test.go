@@ -197,6 +197,23 @@ func TestKeyThatIsBeingRemovedCoversNothing(t *testing.T) {
 	require.Zero(t, w.missed)
 }
 
+func TestFailedPodProposesUntilTheNextPodKnowsItsProposals(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	failed := w.pods[0]
+	next := w.pods[1]
+	failed.broken = true
+	key := failed.anyKey()
+	for next.from[key] == 0 {
+		w.runSeconds(1)
+	}
+	require.True(t, w.attest(next, key, w.shares.slotAt(w.now)))
+	w.runSeconds(1)
+	require.NoError(t, w.check(failed, key, Block))
+	w.run(2)
+	require.ErrorIs(t, w.check(failed, key, Block), fsm.Refused(PodFailed))
+}
+
 func TestPodThatUsesAnOlderNodeWorks(t *testing.T) {
 	t.Parallel()
 	w := newPool(t, 24, 1, fsm.PoolLevel).withPods(2)
