@@ -3,11 +3,16 @@ package signerproxy
 import (
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/node/sleep"
 )
+
+// preferencesType is the type of the request in which a key names its fee recipient from Gloas on.
+const preferencesType = "PROPOSER_PREFERENCES"
 
 // clientRequest describes a request of the validator client after the cluster has answered it.
 type clientRequest struct {
@@ -19,6 +24,8 @@ type clientRequest struct {
 	// served is true if the cluster signed the message. It is also true if the cluster refused only because another pod of
 	// the pool had already signed a different message for the same duty.
 	served bool
+	// refused is true if the cluster answered that the message must not be signed.
+	refused bool
 	// teku is true if the request came from Teku.
 	teku bool
 }
@@ -32,6 +39,10 @@ func (s *sharer) sawRequest(r clientRequest) {
 	if attestation && r.served && s.waiting[r.key] {
 		s.waiting[r.key] = false
 	}
+	namesRecipient := r.kind == registrationType || r.kind == preferencesType
+	if namesRecipient && r.refused && has(s.loaded, r.key) {
+		s.refusedKeys[r.key] = true
+	}
 	if r.teku && has(s.loaded, r.key) {
 		s.reimport.observe(r, time.Duration(s.share.SecondsPerSlot)*time.Second, s.share.SlotsPerEpoch)
 	}
@@ -39,6 +50,15 @@ func (s *sharer) sawRequest(r clientRequest) {
 		s.lastRequest = time.Now()
 		s.setClientFault(nil)
 	}
+}
+
+// takeRefusedKeys returns the keys whose registration was refused since the last call.
+func (s *sharer) takeRefusedKeys() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	keys := slices.Collect(maps.Keys(s.refusedKeys))
+	clear(s.refusedKeys)
+	return keys
 }
 
 // publicKeys sends the pod's assigned keys to a client that polls for its keys. The client's first request makes the pod

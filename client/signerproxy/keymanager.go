@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -113,15 +114,19 @@ func (k *httpKeymanager) add(ctx context.Context, keys []string) error {
 		list[i] = remoteKey{key, k.signer}
 	}
 	// The status "duplicate" counts as a failure. The loader adds only keys that the client does not list as remote keys, so a
-	// duplicate is a key that the client has in another form, such as a local keystore.
+	// duplicate is a key that the client has in another form, such as a local keystore or a file that it has not loaded.
 	return k.change(ctx, http.MethodPost, map[string]any{"remote_keys": list}, keys, "imported")
 }
 
 func (k *httpKeymanager) remove(ctx context.Context, keys []string) error {
-	return k.change(ctx, http.MethodDelete, map[string]any{"pubkeys": keys}, keys, "deleted")
+	// Nimbus answers "not_found" if the key's file is already deleted, and unloads the key all the same.
+	return k.change(ctx, http.MethodDelete, map[string]any{"pubkeys": keys}, keys, "deleted", "not_found")
 }
 
-func (k *httpKeymanager) change(ctx context.Context, method string, body any, keys []string, success string) error {
+const duplicateAdvice = "if it has a keystore of this key, stop it, because the key can be slashed; " +
+	"if it is Nimbus with a remote_keystore.json that was written after its start, delete that file or restart Nimbus"
+
+func (k *httpKeymanager) change(ctx context.Context, method string, body any, keys []string, successes ...string) error {
 	var answer struct {
 		Data []struct{ Status, Message string }
 	}
@@ -132,9 +137,14 @@ func (k *httpKeymanager) change(ctx context.Context, method string, body any, ke
 		return fmt.Errorf("%s %s: the client answered for %d of %d keys", method, remoteKeysPath, len(answer.Data), len(keys))
 	}
 	for i, result := range answer.Data {
-		if !strings.EqualFold(result.Status, success) {
-			return fmt.Errorf("key %s was not %s: the client answered %.20q: %.300s", keys[i], success, result.Status, result.Message)
+		status := strings.ToLower(result.Status)
+		if slices.Contains(successes, status) {
+			continue
 		}
+		if status == "duplicate" {
+			result.Message = duplicateAdvice
+		}
+		return fmt.Errorf("key %s was not %s: the client answered %.20q: %.300s", keys[i], successes[0], result.Status, result.Message)
 	}
 	return nil
 }

@@ -127,6 +127,7 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 	l.settings.track(l.own, share.Keys)
 	var addErr error
 	if missing := without(share.Keys, l.own); len(missing) > 0 {
+		l.settings.doubt(missing...)
 		addErr = l.add(ctx, missing)
 		changed = true
 		// Queue the new keys for a check of their settings, such as the fee recipient. Do so even if add failed, because the
@@ -146,9 +147,13 @@ func (l *loader) load(ctx context.Context) (changed bool, err error) {
 		return false, nil
 	}
 	before := len(l.own)
-	// A failed removal is only logged, because the extra keys do not stop the client from signing with its assigned keys.
-	l.removeFault.set(l.log, l.remove(ctx, extra, share.ShareVersion))
+	removeErr := l.remove(ctx, extra, share.ShareVersion)
 	err = l.list(ctx)
+	if removeErr == nil && has(l.own, extra[0]) {
+		removeErr = fmt.Errorf("the client still lists key %s after its removal: restart the client", extra[0])
+	}
+	// A failed removal is only logged, because the extra keys do not stop the client from signing with its assigned keys.
+	l.removeFault.set(l.log, removeErr)
 	return len(l.own) < before, err
 }
 

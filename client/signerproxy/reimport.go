@@ -99,6 +99,7 @@ func (l *loader) importAgain(ctx context.Context) (tried bool) {
 	}
 	l.reimportFault.set(l.log, nil)
 	l.log.Info("key imported again, so that Teku schedules all duties", "key", key)
+	l.settings.doubt(key)
 	l.settings.check(key)
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -56,6 +56,9 @@ func (s setting) equal(client, pool string) bool {
 // configurer applies the pool's fee recipient, gas limit and graffiti to the client's keys. It reads each value first, to
 // avoid needless writes. Most clients save the settings of all keys at each write, and some refuse to write a value that
 // their own configuration file sets.
+//
+// But a client can use another value than it returns. Vero returns its defaults for a key that was removed and added again, and
+// uses the key's former values. So the values of a key are written once whatever the client returns (see doubt).
 type configurer struct {
 	*sharer
 
@@ -79,6 +82,10 @@ type settingState struct {
 	// unchecked and retries are queues of keys. failed has the error of each key in retries.
 	unchecked, retries []string
 	failed             map[string]error
+	// doubted has the keys whose value must be written even if the client returns the right one.
+	doubted map[string]bool
+	// written has the keys for which the client may remember a value from this proxy, including keys that were removed since.
+	written map[string]bool
 	// shown is the failed key whose error is reported on behalf of all failed keys. The same key is used for as long as it
 	// fails, so that the log does not repeat the error for each key.
 	shown string
@@ -92,7 +99,10 @@ type settingState struct {
 func newConfigurer(s *sharer) *configurer {
 	c := &configurer{sharer: s, inherited: map[string]bool{}}
 	for name := range settingCount {
-		c.states[name] = settingState{setting: name, failed: map[string]error{}, fault: fault{what: name.String() + " update"}}
+		c.states[name] = settingState{
+			setting: name, failed: map[string]error{}, doubted: map[string]bool{}, written: map[string]bool{},
+			fault: fault{what: name.String() + " update"},
+		}
 	}
 	return c
 }
@@ -114,10 +124,13 @@ func (c *configurer) track(loaded, share []string) {
 		s.unchecked = slices.DeleteFunc(s.unchecked, removed)
 		s.retries = slices.DeleteFunc(s.retries, removed)
 		maps.DeleteFunc(s.failed, func(key string, _ error) bool { return removed(key) })
+		maps.DeleteFunc(s.doubted, func(key string, _ bool) bool { return removed(key) })
 	}
 	maps.DeleteFunc(c.inherited, func(key string, _ bool) bool { return removed(key) })
 	for _, key := range keys {
 		if !has(c.keys, key) {
+			// An earlier run of the proxy may have added the key and stopped. Only the fee recipient is worth a write for that.
+			c.states[feeRecipient].doubted[key] = true
 			c.check(key)
 		}
 	}
@@ -129,6 +142,31 @@ func (c *configurer) check(key string) {
 	for i := range c.states {
 		if s := &c.states[i]; (s.want != "" || len(s.former) > 0) && s.failed[key] == nil {
 			s.unchecked = append(s.unchecked, key)
+		}
+	}
+}
+
+// doubt makes the next check of these keys write their settings, whatever the client returns.
+func (c *configurer) doubt(keys ...string) {
+	for _, key := range keys {
+		for i := range c.states {
+			c.states[i].doubted[key] = true
+		}
+	}
+}
+
+// checkRefused queues the keys whose registration the cluster has refused. It waits until the queues are empty, so that a client
+// that keeps repeating its registrations cannot make them grow.
+func (c *configurer) checkRefused() {
+	for i := range c.states {
+		if len(c.states[i].unchecked) > 0 {
+			return
+		}
+	}
+	for _, key := range c.takeRefusedKeys() {
+		if has(c.keys, key) {
+			c.doubt(key)
+			c.check(key)
 		}
 	}
 }
@@ -156,6 +194,7 @@ func (c *configurer) configure(ctx context.Context, share wire.PoolShare) (progr
 	for i := range c.states {
 		c.states[i].setWant(wanted[i], c.keys)
 	}
+	c.checkRefused()
 	if c.rounds%sampleEvery == 0 && c.sampleDiffers(ctx) {
 		c.checkAll()
 	}
@@ -251,44 +290,60 @@ var errOtherValue = errors.New("change it in the client's own settings")
 // apply sets one setting of a key to the pool's value. If the pool no longer has a value, apply deletes the pool's earlier
 // value from the client.
 func (c *configurer) apply(ctx context.Context, s *settingState, key string) error {
+	if s.want == "" {
+		return c.deleteFormer(ctx, s, key)
+	}
 	value, readErr := c.read(ctx, s, key)
 	matches := func(pool string) bool { return s.setting.equal(value, pool) }
-	if s.want == "" {
-		if readErr != nil && statusOf(readErr) == 0 && !errors.Is(readErr, errNoValue) {
-			// The client did not answer, so the value may be the operator's own.
-			return fmt.Errorf("read the %s: %w", s.setting, readErr)
-		}
-		if readErr == nil && !slices.ContainsFunc(s.former, matches) {
-			return nil
-		}
-		// Prysm and Nimbus answer 404 if there is nothing to delete.
-		if err := c.keymanager.deleteSetting(ctx, key, s.setting); err != nil && statusOf(err) != http.StatusNotFound {
-			return fmt.Errorf("delete the %s: %w", s.setting, err)
-		}
-		return nil
-	}
 	equal := readErr == nil && matches(s.want)
+	needless := equal && !s.doubted[key]
 	if s.setting == feeRecipient {
-		c.inherited[key] = equal
+		c.inherited[key] = needless
 	}
-	if equal {
+	if needless {
 		return nil
 	}
 	if s.setting == graffiti && !slices.ContainsFunc(s.former, matches) {
 		c.prepareForGraffiti(ctx, key)
 	}
 	if err := c.keymanager.setSetting(ctx, key, s.setting, s.want); err != nil {
-		if readErr == nil {
+		if equal && statusOf(err) != 0 {
+			// Teku and Lodestar refuse to write a value that their proposer file sets. The key's next check tries again.
+			return nil
+		}
+		if readErr == nil && !equal {
 			return fmt.Errorf("set the %s to %q instead of %.100q: %w", s.setting, s.want, value, err)
 		}
 		return fmt.Errorf("set the %s to %q: %w", s.setting, s.want, err)
 	}
+	s.written[key] = true
+	delete(s.doubted, key)
 	// Read the value back, because a client can accept a value and still prefer the one in its configuration file.
 	value, readErr = c.read(ctx, s, key)
 	s.readable = readErr == nil
 	if readErr == nil && !matches(s.want) {
 		return fmt.Errorf("set the %s to %q: the client still uses %.100q for key %s: %w", s.setting, s.want, value, key, errOtherValue)
 	}
+	return nil
+}
+
+// deleteFormer deletes a key's setting from the client, unless the operator has set it.
+func (c *configurer) deleteFormer(ctx context.Context, s *settingState, key string) error {
+	value, err := c.read(ctx, s, key)
+	if err != nil && statusOf(err) == 0 && !errors.Is(err, errNoValue) {
+		// The client did not answer, so the value may be the operator's own.
+		return fmt.Errorf("read the %s: %w", s.setting, err)
+	}
+	isFormer := slices.ContainsFunc(s.former, func(pool string) bool { return s.setting.equal(value, pool) })
+	mayHideFormer := s.doubted[key] && s.written[key]
+	if err == nil && !isFormer && !mayHideFormer {
+		return nil
+	}
+	// Prysm and Nimbus answer 404 if there is nothing to delete.
+	if err := c.keymanager.deleteSetting(ctx, key, s.setting); err != nil && statusOf(err) != http.StatusNotFound {
+		return fmt.Errorf("delete the %s: %w", s.setting, err)
+	}
+	delete(s.written, key)
 	return nil
 }
 

@@ -40,16 +40,43 @@ func TestOnlyTheChangedSettingIsWritten(t *testing.T) {
 	l.requireSettings("0xfee", "70", "hello")
 }
 
-func TestDefaultFeeRecipientIsWrittenOnlyBeforeTheFirstGraffiti(t *testing.T) {
+func TestSettingsOfAnAddedKeyAreWrittenOnceWhateverTheClientReturns(t *testing.T) {
+	t.Parallel()
+	l := newConfiguredLoader(t, "0xa")
+	l.client.defaults = [settingCount]string{"0xfee", "60", "hello"}
+	require.Equal(t, []string{"add [0xa]", "set 0xa fee recipient", "set 0xa gas limit", "set 0xa graffiti"}, l.steps(100))
+	l.restartProxy("lido")
+	l.client.failCalls(errClientSilent, "set ")
+	l.steps(1)
+	require.ErrorIs(t, l.clientFault.err, errClientSilent)
+	l.client.fail = nil
+	require.Equal(t, []string{"set 0xa fee recipient"}, l.steps(100))
+}
+
+func TestOnlyARefusedRegistrationWritesTheSettingsAgain(t *testing.T) {
+	t.Parallel()
+	l := newConfiguredLoader(t, "0xa", "0xb")
+	l.steps(1)
+	for _, kind := range []string{registrationType, preferencesType} {
+		for range 3 {
+			l.sawRequest(clientRequest{key: "0xa", kind: kind, refused: true})
+			l.sawRequest(clientRequest{key: "0xb", kind: kind})
+			l.sawRequest(clientRequest{key: "0xb", kind: attestationType, refused: true})
+			l.sawRequest(clientRequest{key: "0xc", kind: kind, refused: true})
+		}
+		require.Equal(t, []string{"set 0xa fee recipient", "set 0xa gas limit", "set 0xa graffiti"}, l.steps(100))
+	}
+}
+
+func TestDefaultFeeRecipientIsWrittenBeforeTheFirstGraffiti(t *testing.T) {
 	t.Parallel()
 	l := newSteppedLoader(t, "0xa")
 	l.client.defaults[feeRecipient] = "0xfee"
 	l.share.FeeRecipient = "0xfee"
-	require.Equal(t, []string{"add [0xa]"}, l.steps(1))
 	l.share.Graffiti = "hello"
-	require.Equal(t, []string{"set 0xa fee recipient", "set 0xa graffiti"}, l.steps(1))
-	l.restartProxy("lido")
 	l.steps(1)
+	clear(l.client.values)
+	require.Equal(t, []string{"set 0xa fee recipient", "set 0xa graffiti"}, l.steps(sampleEvery))
 	l.share.Graffiti = "bye"
 	require.Equal(t, []string{"set 0xa graffiti"}, l.steps(1))
 }
@@ -65,9 +92,9 @@ func TestSettingsAreRestoredWithoutNeedlessWrites(t *testing.T) {
 		event         func(*steppedLoader)
 		steps, writes int
 	}{
-		"proxy restart":                     {func(l *steppedLoader) { l.restartProxy("lido") }, 100, 0},
+		"proxy restart":                     {func(l *steppedLoader) { l.restartProxy("lido") }, 100, 3},
 		"one failed request":                {outage, 100, 0},
-		"restart that loses keys":           {func(l *steppedLoader) { l.client.keys = nil }, 1, 1},
+		"restart that loses keys":           {func(l *steppedLoader) { l.client.keys = nil }, 1, 10},
 		"restart that loses settings":       {func(l *steppedLoader) { outage(l); clear(l.client.values) }, 1, 9},
 		"quick restart that loses all":      {func(l *steppedLoader) { l.client.keys = nil; clear(l.client.values) }, 1, 10},
 		"quick restart that loses settings": {func(l *steppedLoader) { clear(l.client.values) }, sampleEvery, 9},

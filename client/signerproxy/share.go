@@ -94,6 +94,8 @@ type sharer struct {
 	loadedVersion, leaderVersion string
 	// attested is true if the client has requested an attestation since the last successful report.
 	attested bool
+	// refusedKeys has the loaded keys whose registration was refused, until their settings are queued to be written again.
+	refusedKeys map[string]bool
 	// reimport is the state of a workaround for Teku, which gives a new key sync committee duties only after a second import.
 	reimport reimport
 	// lastRequest is the time of the client's last request. It is set only for a client that polls.
@@ -109,6 +111,7 @@ func newSharer(p *Proxy, cfg ShareConfig) (s *sharer, err error) {
 		share:       wire.PoolShare{SecondsPerSlot: 12, SlotsPerEpoch: 32},
 		clientFault: fault{what: "key loading", err: errNoPoll}, answerFault: fault{what: "share request", err: errNoAnswer},
 	}
+	s.refusedKeys = map[string]bool{}
 	s.post = p.postReport
 	s.reimport.lastSync = map[string]time.Time{}
 	if cfg.Pool != "" {

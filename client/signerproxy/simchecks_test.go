@@ -26,7 +26,9 @@ func (s *simulation) checkRemoval(p *simPod, key string) {
 		k := other.client.keys[key]
 		// The leader cannot know yet of a pod that was killed, or whose client has stopped, within the last two slots.
 		justHit := other.stopped+2 >= s.slot && other.client.down
-		return other != p && (justHit || k != nil && !other.ended && s.lately(k.attested) && (!syncs || s.lately(k.synced)))
+		attests := k != nil && !other.ended && s.lately(k.attested)
+		serves := attests && k.proposesFrom <= s.nextBlock && (!syncs || s.lately(k.synced))
+		return other != p && (justHit || serves)
 	}
 	if !slices.ContainsFunc(s.pods, covers) {
 		s.failf("key %.8s is removed from %s before it is covered", key, p.id.GetName())

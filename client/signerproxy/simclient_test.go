@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 )
 
@@ -17,15 +16,16 @@ const (
 	simTeku       = "teku"
 	simNimbus     = "nimbus"
 	simLodestar   = "lodestar"
+	simVero       = "vero"
 )
 
 var (
-	simClients      = []string{simPrysm, simLighthouse, simTeku, simNimbus, simLodestar}
+	simClients      = []string{simPrysm, simLighthouse, simTeku, simNimbus, simLodestar, simVero}
 	errClientIsDown = errors.New("connection refused")
 )
 
-// simClient is a model of a validator client and its keymanager API. The delays are the longest that the clients' sources allow.
-// Its methods lock the simulation.
+// simClient is a model of a validator client and its keymanager API. The delays are the longest that runs of the clients
+// showed, or that their sources allow. Its methods lock the simulation.
 type simClient struct {
 	sim  *simulation
 	name string
@@ -37,12 +37,16 @@ type simClient struct {
 	indexKnown map[string]uint64
 	// syncsFrom is the first slot in which the client signs sync messages with any key.
 	syncsFrom uint64
-	pod       *simPod
+	// lateSlot is a slot for which Lodestar fetches the attestation duties too late.
+	lateSlot uint64
+	// used has the settings of single keys, and reported what the keymanager API says of them.
+	used, reported map[keySetting]string
+	pod            *simPod
 }
 
 // simKey is a key in a client. Its numbers are slots.
 type simKey struct {
-	added, attestsFrom, syncsFrom uint64
+	added, attestsFrom, proposesFrom, syncsFrom uint64
 	// attested and synced are those of the last answered messages, or 0.
 	attested, synced uint64
 }
@@ -72,11 +76,16 @@ func (c *simClient) add(_ context.Context, keys []string) error {
 	slot := c.sim.slot
 	from := c.firstSlotOfNewKey()
 	syncsFrom := from
+	proposesFrom := from
 	switch {
+	case c.name == simNimbus && len(c.keys) > 0:
+		// Nimbus keeps the proposals that it has for the epoch in which it looks the key up.
+		proposesFrom = nextEpochStart(from - 1)
 	case c.name == simTeku && len(c.indexKnown) > 0:
 		syncsFrom = never
 	case c.name == simLodestar && len(c.keys) > 0 && !c.sim.gentle:
 		c.syncsFrom = slot + simSlots
+		c.lateSlot = from
 	}
 	for _, key := range keys {
 		if c.keys[key] == nil {
@@ -85,6 +94,7 @@ func (c *simClient) add(_ context.Context, keys []string) error {
 			c.keys[key] = &simKey{added: slot}
 		}
 		c.keys[key].attestsFrom = from
+		c.keys[key].proposesFrom = proposesFrom
 		c.keys[key].syncsFrom = syncsFrom
 	}
 	if c.name == simTeku {
@@ -94,12 +104,18 @@ func (c *simClient) add(_ context.Context, keys []string) error {
 	return nil
 }
 
+func nextEpochStart(slot uint64) uint64 { return slot - slot%simSlots + simSlots }
+
 func (c *simClient) firstSlotOfNewKey() uint64 {
 	slot := c.sim.slot
 	epochStart := slot - slot%simSlots
 	switch {
-	case len(c.keys) == 0 && len(c.indexKnown) == 0, c.name == simLighthouse, c.name == simNimbus:
+	case c.name == simVero:
+		return nextEpochStart(slot + 1) // It looks keys up when an epoch's last slot begins.
+	case len(c.keys) == 0 && len(c.indexKnown) == 0, c.name == simLighthouse:
 		return slot + 2
+	case c.name == simNimbus:
+		return slot + 3
 	case c.name == simPrysm:
 		return epochStart + simSlots
 	case c.name == simLodestar:
@@ -109,9 +125,11 @@ func (c *simClient) firstSlotOfNewKey() uint64 {
 	}
 }
 
-// restart makes the client forget its keys.
+// restart makes the client forget its keys and their settings.
 func (c *simClient) restart() {
 	clear(c.keys)
+	clear(c.used)
+	clear(c.reported)
 	clear(c.indexKnown)
 	c.listed = nil
 }
@@ -125,6 +143,7 @@ func (c *simClient) recalculateDuties() {
 		}
 		if slot >= c.indexKnown[key] {
 			k.attestsFrom = min(k.attestsFrom, slot)
+			k.proposesFrom = min(k.proposesFrom, slot)
 			k.syncsFrom = min(k.syncsFrom, slot)
 		}
 	}
@@ -140,19 +159,14 @@ func (c *simClient) remove(_ context.Context, keys []string) error {
 		// A key that is imported again loses its duties, but not the record of what it has signed.
 		if c.name == simTeku && c.pod.isGiven(key) {
 			c.keys[key].attestsFrom = never
+			c.keys[key].proposesFrom = never
 			c.keys[key].syncsFrom = never
 			continue
 		}
 		c.sim.checkRemoval(c.pod, key)
 		delete(c.keys, key)
+		c.forgetSettings(key)
 	}
 	c.listed = nil
 	return nil
 }
-
-// The simulated pool has no settings.
-func (*simClient) getSetting(context.Context, string, setting) (string, error) {
-	return "", &statusError{status: http.StatusNotFound}
-}
-func (*simClient) setSetting(context.Context, string, setting, string) error { return nil }
-func (*simClient) deleteSetting(context.Context, string, setting) error      { return nil }

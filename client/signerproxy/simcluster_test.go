@@ -56,9 +56,14 @@ type simulation struct {
 	leaderSince uint64
 	stopLeader  func()
 	pods        []*simPod
+	// nextBlock is the first slot whose block is still to be proposed.
+	nextBlock uint64
 	// blackout means that no beacon node works.
 	blackout bool
-	// missed counts the attestations and sync messages that no pod has signed.
+	// settings has the pool's values, which were last changed in the slot settingsSince.
+	settings      [settingCount]string
+	settingsSince uint64
+	// missed counts the blocks, attestations and sync messages that no pod has signed.
 	missed  int
 	history []string
 }
@@ -98,6 +103,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	s.active = s.keys[:len(s.keys)-s.random.IntN(2)]
 	s.syncing = s.active[:len(s.active)/4]
 	s.createPool()
+	s.setSettings(ownSettings)
 	for i := range s.nodes {
 		s.restartNode(i)
 	}
@@ -177,7 +183,10 @@ func (s *simulation) startPod(clientName string, bad bool) *simPod {
 		id: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}, node: s.random.IntN(len(s.nodes)), bad: bad, disturbed: s.slot,
 		imports: map[string]int{},
 	}
-	p.client = &simClient{sim: s, pod: p, name: clientName, keys: map[string]*simKey{}, indexKnown: map[string]uint64{}}
+	p.client = &simClient{
+		sim: s, pod: p, name: clientName, keys: map[string]*simKey{}, indexKnown: map[string]uint64{},
+		used: map[keySetting]string{}, reported: map[keySetting]string{},
+	}
 	cfg := ShareConfig{Pool: simPool, Node: strconv.Itoa(s.random.IntN(3)), KeymanagerURL: "http://127.0.0.1:1", SignerURL: simSignerURL}
 	if s.groups != nil {
 		cfg.Group = s.groups[s.random.IntN(len(s.groups))]
@@ -240,6 +249,7 @@ func (s *simulation) report(ctx context.Context, p *simPod, r wire.PoolPodReport
 	share := wire.PoolShare{
 		ShareVersion: got.ShareVersion, LoadedVersion: got.LoadedVersion, Ready: got.Ready, Reason: got.Reason, Covered: got.Covered,
 		SecondsPerSlot: got.SecondsPerSlot, SlotsPerEpoch: got.SlotsPerEpoch,
+		FeeRecipient: got.FeeRecipient, GasLimit: int64(got.GasLimit), Graffiti: got.Graffiti,
 	}
 	for _, key := range got.Keys {
 		share.Keys = append(share.Keys, key.String())
@@ -262,6 +272,7 @@ type simRequest struct {
 
 // doDuties lets every client do the duties of the slot, and tells the leader what the nodes have answered.
 func (s *simulation) doDuties() {
+	s.proposeBlock()
 	var votes []simRequest
 	for i, key := range s.active {
 		attests := uint64(i*3+int(s.slot/simSlots))%simSlots == s.slot%simSlots
@@ -280,14 +291,17 @@ func (s *simulation) doDuties() {
 				s.answer(r, true)
 				synced = true
 			}
-			if attests && s.slot >= k.attestsFrom {
+			if attests && s.slot >= k.attestsFrom && s.slot != p.client.lateSlot {
 				if r, allowed := s.allow(p, key, shares.Attestation); allowed {
 					votes = append(votes, r)
 				}
 			}
 		}
-		if !synced || attests && len(votes) == before {
-			s.miss(key)
+		if !synced {
+			s.miss(key, "a sync message")
+		}
+		if attests && len(votes) == before {
+			s.miss(key, "an attestation")
 		}
 	}
 	s.decide(votes)
@@ -296,17 +310,18 @@ func (s *simulation) doDuties() {
 	}
 }
 
-func (s *simulation) miss(key string) {
+func (s *simulation) miss(key, duty string) {
 	s.missed++
 	if s.gentle {
-		s.failf("key %.8s missed a duty", key)
+		s.failf("key %.8s missed %s", key, duty)
 	}
 }
 
-// allow checks a request as the pod's node does. Only a pause may refuse a key that the client has.
+// allow checks a request as the pod's node does. Only a pause may refuse a key that the client has, except for the
+// block of a failed pod.
 func (s *simulation) allow(p *simPod, key string, kind shares.Kind) (r simRequest, allowed bool) {
 	r = simRequest{shares.Request{Pod: p.id, Key: s.parsed[key], Kind: kind}, p, key}
-	if kind == shares.Attestation {
+	if kind == shares.Attestation || kind == shares.Block {
 		r.Slot = s.slot
 		r.Root[0] = byte(s.random.IntN(2)) // Beacon nodes can have different heads.
 	}
@@ -315,7 +330,7 @@ func (s *simulation) allow(p *simPod, key string, kind shares.Kind) (r simReques
 	if errors.Is(err, shares.ErrAskLeader) {
 		err = s.leader.Check(view, &r.Request)
 	}
-	if err != nil && !errors.Is(err, fsm.Refused(fsm.Paused)) {
+	if err != nil && !errors.Is(err, fsm.Refused(fsm.Paused)) && !errors.Is(err, fsm.Refused(shares.PodFailed)) {
 		s.failf("%s has key %.8s, and is refused: %v", p.id.GetName(), key, err)
 	}
 	if err == nil {
@@ -341,7 +356,7 @@ func (s *simulation) decide(votes []simRequest) {
 		if refusal == nil || refusal.Code == fsm.LostRace {
 			s.answer(votes[i], refusal == nil)
 		} else {
-			s.miss(votes[i].key) // The keys were imported, so their first attestations are below the low watermark.
+			s.miss(votes[i].key, "an attestation") // The keys were imported, so their first attestations are below the low watermark.
 		}
 	}
 }

@@ -41,6 +41,42 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// TestSimulatedScaling scales each client up, changes the pool's settings, and scales down in each slot of an epoch. With real
+// clients, these steps lost a block (Nimbus) and paid a former address (Vero).
+func TestSimulatedScaling(t *testing.T) {
+	t.Parallel()
+	for _, client := range simClients {
+		for slot := range uint64(simSlots) {
+			t.Run(fmt.Sprint(client, "-", slot), func(t *testing.T) {
+				t.Parallel()
+				synctest.Test(t, func(t *testing.T) {
+					h := &history{simulation: newSimulation(t, slot), seen: new(sightings)}
+					defer h.end()
+					h.playScaling(client, slot)
+				})
+			})
+		}
+	}
+}
+
+func (h *history) playScaling(client string, stopSlot uint64) {
+	for range h.copies {
+		h.change(func() { h.startPod(client, false) })
+	}
+	h.settle("the start")
+	h.change(func() {
+		h.gentle = true
+		h.startPod(client, false)
+	})
+	h.settle("scaling up")
+	h.change(func() { h.setSettings([]int{noSettings, defaultSettings}[stopSlot%2]) })
+	for h.slot%simSlots != stopSlot {
+		h.runSlot()
+	}
+	h.change(func() { h.stopPod(h.pods[h.copies]) })
+	h.settle("scaling down")
+}
+
 // sightings counts the situations in which a check could have failed.
 type sightings struct{ histories, unserved, recoveries atomic.Int64 }
 
@@ -89,7 +125,7 @@ func (h *history) runSlot() {
 	start := h.genesis.Add(time.Duration(h.slot)*simSlotTime + time.Millisecond)
 	h.change(func() {
 		for _, p := range h.pods {
-			if !p.ended && (!h.asks(p) || p.paused) {
+			if !p.ended && (!h.asks(p) || p.paused || h.slot == p.client.lateSlot) {
 				p.disturbed = h.slot
 			}
 		}
@@ -108,7 +144,7 @@ func (h *history) runSlot() {
 	})
 }
 
-// disturb starts about one fault in each of eight epochs, and changes the leader now and then.
+// disturb starts about one fault in each of eight epochs, and changes the leader and the pool's settings now and then.
 func (h *history) disturb(fault func()) {
 	for range 8 * simSlots {
 		if h.random.IntN(simSlots) == 0 {
@@ -116,6 +152,9 @@ func (h *history) disturb(fault func()) {
 		}
 		if h.random.IntN(5*simSlots) == 0 {
 			h.changeLeader()
+		}
+		if h.random.IntN(3*simSlots) == 0 {
+			h.change(func() { h.setSettings(h.random.IntN(ownSettings + 2)) })
 		}
 		h.runSlot()
 	}
