@@ -63,9 +63,9 @@ func (f *folder) removeRevoked(
 // pruneDefinitions cleans up Lighthouse's list of validators: it removes the entries of retired keys that no longer have a
 // keystore. Lighthouse never removes such entries itself, and does not start while they exist. Every run calls this, because
 // an earlier run may have been killed before this step.
-func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []validator.PublicKey) error {
+func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []validator.PublicKey) (pruned bool, err error) {
 	if found.manifest == nil {
-		return nil
+		return false, nil
 	}
 	gone := map[validator.PublicKey]bool{}
 	for _, key := range slices.Concat(found.manifest.Revoked, ended) {
@@ -78,11 +78,11 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 		delete(gone, key.name())
 	}
 	if len(gone) == 0 {
-		return nil
+		return false, nil
 	}
 	file, all, err := clientconfig.ReadDefinitions(f.path)
 	if err != nil {
-		return err
+		return false, err
 	}
 	file.Root.Content = nil
 	for _, d := range all {
@@ -91,16 +91,16 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 		}
 	}
 	if len(file.Root.Content) == len(all) {
-		return nil
+		return false, nil
 	}
 	data, err := file.Encode()
 	if err == nil {
 		err = atomicfile.Write(f.at(clientconfig.DefinitionsFile), data)
 	}
 	if err != nil {
-		return fmt.Errorf("remove retired keys from Lighthouse's validators: %w", err)
+		return false, fmt.Errorf("remove retired keys from Lighthouse's validators: %w", err)
 	}
-	return nil
+	return true, nil
 }
 
 // removeFile removes a file and syncs the change. It also removes the file's folder if the folder is named after a key and

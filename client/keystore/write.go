@@ -22,6 +22,8 @@ type Result struct {
 	// Ended counts the keys of exited validators (Options.Ended) that were left in the folder. Revoked counts the keys that
 	// were removed because they must not sign (Options.Revoked).
 	Ended, Revoked int
+	// Repaired is true if the mode of a file or folder was corrected, or retired keys were removed from Lighthouse's list.
+	Repaired bool
 }
 
 // Write writes keys to a folder in the layout of a validator client. It writes either all of them or none, as the package
@@ -120,8 +122,10 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 			return Result{}, err
 		}
 	}
+	pruned := false
 	if layout == Lighthouse {
-		if err := f.pruneDefinitions(found, keys, options.Ended); err != nil {
+		pruned, err = f.pruneDefinitions(found, keys, options.Ended)
+		if err != nil {
 			return Result{}, err
 		}
 	}
@@ -131,7 +135,8 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 		}
 	}
 	ended := found.staying(layout, options.Ended, len(need) > 0)
-	return Result{Written: len(need), Kept: len(keys) - len(need), Ended: len(ended), Revoked: len(revoked)}, nil
+	repaired := pruned || len(found.modes) > 0
+	return Result{Written: len(need), Kept: len(keys) - len(need), Ended: len(ended), Revoked: len(revoked), Repaired: repaired}, nil
 }
 
 // add encrypts and writes the missing keys (need), together with a manifest that lists all keys. If it fails, it rolls the

@@ -17,7 +17,6 @@ import (
 
 	"github.com/keysteward/keysteward/client/internal/clientconfig"
 	"github.com/keysteward/keysteward/client/keystore"
-	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -93,7 +92,7 @@ func Write(dir string, layout keystore.Layout, url string, keys []validator.Publ
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return fmt.Errorf("create folder: %w", err)
 		}
-		if err := atomicfile.Write(path, content); err != nil {
+		if _, err := clientconfig.WriteChanged(path, content); err != nil {
 			return fmt.Errorf("write %s: %w", path, err)
 		}
 	}

@@ -40,24 +40,25 @@ var proposerOptions = map[string]proposerNames{
 // Write adds the settings to the validator client's files in dir. The folder must already be set up for these keys in the
 // given layout. If remote is true, the folder is set up for the remote signer instead of keystores. Write returns the path
 // of the options file that must be passed to the validator client. The path is empty if the client needs no such file.
-func (p Proposer) Write(dir, layout string, remote bool, keys []validator.PublicKey) (options string, err error) {
+// It also reports whether it has changed a file.
+func (p Proposer) Write(dir, layout string, remote bool, keys []validator.PublicKey) (options string, changed bool, err error) {
 	switch {
 	case p == Proposer{}:
 	case layout == "lighthouse":
-		err = p.lighthouse(dir, keys)
+		changed, err = p.lighthouse(dir, keys)
 	case layout == "nimbus":
-		err = p.nimbus(dir, keys)
+		changed, err = p.nimbus(dir, keys)
 	default:
 		options = filepath.Join(dir, ProposerFile)
 		if remote {
 			options = filepath.Join(dir, RemoteSignerFile)
 		}
-		err = p.options(options, layout)
+		changed, err = p.options(options, layout)
 	}
 	if err != nil {
-		return "", fmt.Errorf("write the pool's fee recipient and gas limit: %w", err)
+		return "", false, fmt.Errorf("write the pool's fee recipient and gas limit: %w", err)
 	}
-	return options, nil
+	return options, changed, nil
 }
 
 func (p Proposer) set(mapping *yaml.Node, names proposerNames) {
@@ -73,10 +74,10 @@ func (p Proposer) set(mapping *yaml.Node, names proposerNames) {
 	}
 }
 
-func (p Proposer) options(path, layout string) error {
+func (p Proposer) options(path, layout string) (changed bool, err error) {
 	file, err := Read(path, yaml.MappingNode)
 	if err != nil {
-		return err
+		return false, err
 	}
 	for other, names := range proposerOptions {
 		if other != layout {
@@ -92,14 +93,14 @@ func (p Proposer) options(path, layout string) error {
 // lighthouse writes the fee recipient and gas limit into Lighthouse's validator_definitions.yml. If a key has no entry there
 // yet, one is created, as Lighthouse would do. New entries have absolute paths, because Lighthouse resolves relative paths
 // against its working directory.
-func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) error {
+func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) (changed bool, err error) {
 	file, all, err := ReadDefinitions(dir)
 	if err != nil {
-		return err
+		return false, err
 	}
 	dir, err = filepath.Abs(dir)
 	if err != nil {
-		return err
+		return false, err
 	}
 	entries := map[validator.PublicKey][]*yaml.Node{}
 	for _, d := range all {
@@ -120,7 +121,7 @@ func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) error {
 	return file.write()
 }
 
-func (p Proposer) nimbus(dir string, keys []validator.PublicKey) error {
+func (p Proposer) nimbus(dir string, keys []validator.PublicKey) (changed bool, err error) {
 	files := map[string]string{}
 	if p.FeeRecipient != "" {
 		files["suggested_fee_recipient.hex"] = p.FeeRecipient
@@ -130,26 +131,32 @@ func (p Proposer) nimbus(dir string, keys []validator.PublicKey) error {
 	}
 	for _, key := range keys {
 		for name, text := range files {
-			if err := writeChanged(filepath.Join(dir, "validators", key.String(), name), []byte(text+"\n")); err != nil {
-				return err
+			wrote, err := WriteChanged(filepath.Join(dir, "validators", key.String(), name), []byte(text+"\n"))
+			if err != nil {
+				return false, err
 			}
+			changed = changed || wrote
 		}
 	}
-	return nil
+	return changed, nil
 }
 
-func (f *File) write() error {
+func (f *File) write() (changed bool, err error) {
 	data, err := f.Encode()
 	if err != nil {
-		return err
+		return false, err
 	}
-	return writeChanged(f.path, data)
+	return WriteChanged(f.path, data)
 }
 
-// writeChanged writes a file only if its content differs. This saves two syncs per file at each restart of a pod.
-func writeChanged(path string, data []byte) error {
-	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
-		return nil
+// WriteChanged writes a file only if its content or its mode differs. This saves two syncs per file at each restart of a pod,
+// and leaves a running client's lock on the file in place.
+func WriteChanged(path string, data []byte) (changed bool, err error) {
+	info, err := os.Stat(path)
+	private := err == nil && info.Mode().Perm() == 0o600
+	old, err := os.ReadFile(path)
+	if err == nil && private && bytes.Equal(old, data) {
+		return false, nil
 	}
-	return atomicfile.Write(path, data)
+	return true, atomicfile.Write(path, data)
 }

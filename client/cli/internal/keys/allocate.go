@@ -255,14 +255,15 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 		err = preparePrysmData(f.out)
 	}
 	m.Close()
-	if err == nil {
-		err = f.writeProposer(cmd.OutOrStdout(), set.Allocation)
+	if err != nil {
+		return err
 	}
+	settingsWritten, err := f.writeProposer(cmd.OutOrStdout(), set.Allocation)
 	if err != nil {
 		return err
 	}
 	if !f.Quiet {
-		f.report(cmd.OutOrStdout(), set.Allocation, result)
+		f.report(cmd.OutOrStdout(), set.Allocation, result, settingsWritten)
 	}
 	if result.Kept > 0 {
 		f.reportKeptSettings(cmd, p, set.Allocation.PodUID, m)
@@ -356,12 +357,13 @@ func (p plan) write(ctx context.Context, a *kit.App, dir string, set *client.Key
 }
 
 // writeProposer adds the pool's fee recipient and gas limit to the folder with the keys.
-func (f *allocateFlags) writeProposer(w io.Writer, held wire.Allocation) error {
+func (f *allocateFlags) writeProposer(w io.Writer, held wire.Allocation) (changed bool, err error) {
 	keys, err := publicKeys(held.Keys)
 	if err != nil {
-		return err
+		return false, err
 	}
-	file, err := clientconfig.Proposer{FeeRecipient: held.FeeRecipient, GasLimit: held.GasLimit}.Write(f.out, f.layout, f.remoteSigner, keys)
+	settings := clientconfig.Proposer{FeeRecipient: held.FeeRecipient, GasLimit: held.GasLimit}
+	file, changed, err := settings.Write(f.out, f.layout, f.remoteSigner, keys)
 	if file != "" && !f.Quiet {
 		flag := "--config-file"
 		if f.layout == string(keystore.Lodestar) {
@@ -370,7 +372,7 @@ func (f *allocateFlags) writeProposer(w io.Writer, held wire.Allocation) error {
 		fmt.Fprintf(w, "start %s with %s=%s, and without flags for fee recipient and gas limit, which would replace the pool's\n",
 			f.layout, flag, file)
 	}
-	return err
+	return changed, err
 }
 
 // mustNotSign adds instructions to an error about keys that the pod has lost. Choosing another folder is not enough,
@@ -411,7 +413,25 @@ func (f *allocateFlags) heldText(a wire.Allocation) string {
 	return held
 }
 
-func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.Result) {
+// otherChanges says what a run has changed that neither wrote nor removed a keystore.
+func (f *allocateFlags) otherChanges(result keystore.Result, settingsWritten bool) string {
+	var changes []string
+	if result.Repaired {
+		changes = append(changes, "files repaired in "+f.out)
+	}
+	if f.slashingProtection != "" {
+		changes = append(changes, "slashing protection written to "+f.slashingProtection)
+	}
+	if settingsWritten {
+		changes = append(changes, "the pool's fee recipient and gas limit written to "+f.out+": restart the validator if it is running")
+	}
+	if len(changes) == 0 {
+		return f.out + " is up to date"
+	}
+	return strings.Join(changes, "; ")
+}
+
+func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.Result, settingsWritten bool) {
 	if f.importsIntoPrysm() {
 		fmt.Fprintf(w, "give Prysm --datadir=%s --enable-minimal-slashing-protection, for the import and for the start: "+
 			"otherwise it ignores the file or can disable keys\n", filepath.Join(f.out, keystore.PrysmData))
@@ -424,7 +444,7 @@ func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.R
 	}
 	held := f.heldText(a)
 	if result.Written+result.Revoked == 0 {
-		fmt.Fprintf(w, "%s; %s is up to date\n", held, f.out)
+		fmt.Fprintf(w, "%s; %s\n", held, f.otherChanges(result, settingsWritten))
 		return
 	}
 	fmt.Fprintf(w, "%s; %s written to %s for %s", held, format.Plural(result.Written, "keystore"), f.out, f.layout)

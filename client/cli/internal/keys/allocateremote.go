@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/client/remotekeys"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // defaultSignerURL is where keysteward signer-proxy listens.
@@ -48,15 +49,26 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 	if err != nil {
 		return err
 	}
+	lacking := 0
+	if f.layout == string(keystore.Nimbus) {
+		lacking, err = remotekeys.AwaitNimbus(cmd.Context(), f.out, keys)
+		if err != nil {
+			return err
+		}
+	}
 	if err := remotekeys.Write(f.out, keystore.Layout(f.layout), f.signerURL, keys); err != nil {
 		return err
 	}
 	m.Close()
-	if err := f.writeProposer(cmd.OutOrStdout(), *held); err != nil {
+	if _, err := f.writeProposer(cmd.OutOrStdout(), *held); err != nil {
 		return err
 	}
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s with the remote signer; %s has the configuration for %s\n", f.heldText(*held), f.out, f.layout)
+	}
+	if lacking > 0 {
+		m.Say(fmt.Sprintf("warning: Nimbus is running without %s, which no signer-proxy with --keymanager-url has added: restart Nimbus",
+			format.Plural(lacking, "new key")))
 	}
 	if f.layout == string(keystore.Lodestar) {
 		m.Say(lodestarWarning)
