@@ -185,6 +185,9 @@ func (p *pod) start() *pod {
 	p.Proxy, err = New(p.config)
 	require.NoError(p, err)
 	p.sharer.every = time.Millisecond
+	// A stalled machine must not make a request fail or arrive twice.
+	p.totalTime = time.Minute
+	p.tryTime = time.Minute
 	listener, err := new(net.ListenConfig).Listen(p.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(p, err)
 	var ctx context.Context

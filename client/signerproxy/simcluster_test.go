@@ -81,6 +81,8 @@ type simPod struct {
 	attested, disturbed uint64
 	// stopped is the slot in which the client last went down or restarted.
 	stopped uint64
+	// reconnects is the slot from which the client uses a beacon node that has returned.
+	reconnects uint64
 	// imports counts how often each key was added.
 	imports map[string]int
 }
@@ -259,7 +261,8 @@ func (s *simulation) report(ctx context.Context, p *simPod, r wire.PoolPodReport
 
 // asks reports whether the pod's client sends requests that the cluster can read.
 func (s *simulation) asks(p *simPod) bool {
-	return !p.ended && !p.client.down && !p.bad && !p.noBeacon && !s.blackout
+	hasBeacon := !p.noBeacon && !s.blackout && s.slot >= p.reconnects
+	return !p.ended && !p.client.down && !p.bad && hasBeacon
 }
 
 // simRequest is a request that a node has allowed.

@@ -219,7 +219,11 @@ func (h *history) anyFault() {
 	case 4:
 		h.during("all beacon nodes are down", &h.blackout, func(bool) {})
 	default:
-		h.during("the beacon node of "+p.id.GetName()+" is down", &p.noBeacon, func(bool) {})
+		h.during("the beacon node of "+p.id.GetName()+" is down", &p.noBeacon, func(bool) {
+			if p.client.name == simPrysm {
+				p.reconnects = h.slot + 4 // Over gRPC, Prysm took up to 44 s to return.
+			}
+		})
 	}
 }
 
