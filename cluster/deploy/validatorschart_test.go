@@ -23,24 +23,28 @@ var validatorClients = map[string]struct {
 	repository, builder string
 	// beaconNodes are the arguments for the beacon nodes http://a and http://b.
 	beaconNodes []string
-	// ran is true if the client was run with the chart's arguments.
+	// ran is true if the client was run with Keysteward.
 	ran bool
 }{
 	"lighthouse": {
 		repository: "sigp/lighthouse", builder: "--builder-proposals",
-		beaconNodes: []string{"--beacon-nodes=http://a,http://b"},
+		beaconNodes: []string{"--beacon-nodes=http://a,http://b"}, ran: true,
 	},
 	"teku": {
 		repository: "consensys/teku", builder: "--validators-builder-registration-default-enabled=true",
 		beaconNodes: []string{"--beacon-node-api-endpoint=http://a,http://b"},
 	},
 	"prysm": {
-		repository: "prysm-validator", builder: "--enable-builder",
-		beaconNodes: []string{"--beacon-rpc-provider=http://a,http://b"}, ran: true,
+		repository: "gcr.io/offchainlabs/prysm/validator", builder: "--enable-builder",
+		beaconNodes: []string{"--beacon-rest-api-provider=http://a,http://b"}, ran: true,
 	},
 	"nimbus": {
 		repository: "statusim/nimbus-validator-client", builder: "--payload-builder=true",
-		beaconNodes: []string{"--beacon-node=http://a", "--beacon-node=http://b"},
+		beaconNodes: []string{"--beacon-node=http://a", "--beacon-node=http://b"}, ran: true,
+	},
+	"vero": {
+		repository: "ghcr.io/serenita-org/vero", builder: "--use-external-builder",
+		beaconNodes: []string{"--beacon-node-urls=http://a,http://b"}, ran: true,
 	},
 	"lodestar": {
 		repository: "chainsafe/lodestar", builder: "--builder",
@@ -58,8 +62,7 @@ const (
 // validatorsHelm runs a helm command for the validators' chart, with the required values and the given ones.
 func validatorsHelm(t *testing.T, values []string, command ...string) (string, error) {
 	t.Helper()
-	const prysmImage = "clients.prysm.image=prysm-validator:v7.1.6" // The chart has none.
-	args := slices.Concat(command, []string{"lido", "validators/chart", "--set", requiredValues, "--set", prysmImage})
+	args := slices.Concat(command, []string{"lido", "validators/chart", "--set", requiredValues})
 	for _, value := range values {
 		args = append(args, "--set", value)
 	}
@@ -122,7 +125,7 @@ func TestValidatorsChart(t *testing.T) {
 			}
 			if client != "lighthouse" { // which has it in its data folder
 				_, tokenFile, _ := strings.Cut(proxy.Args[len(proxy.Args)-2], "--keymanager-token-file=/")
-				require.Regexp(t, "ile=/"+tokenFile+" ", args)
+				require.Regexp(t, "ile(-path)?=/"+tokenFile+" ", args)
 			}
 			for _, m := range validator.VolumeMounts {
 				require.NotContains(t, []string{"token", "ca"}, m.Name, "only the sidecar authenticates")
@@ -149,6 +152,18 @@ func TestValidatorsChartDefaults(t *testing.T) {
 func TestTekuHasItsKeymanagerOnLoopback(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, validatorPod(t, "client=teku").Containers[0].Args, "--validator-api-interface=127.0.0.1")
+}
+
+func TestPrysmUsesRESTOnlyForURLs(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, validatorPod(t, "client=prysm").Containers[0].Args, "--enable-beacon-rest-api")
+	require.NotContains(t, validatorsNotes(t, "client=prysm", twoBeaconNodes), "gRPC")
+	grpc := validatorPod(t, "client=prysm,beaconNode=http-beacon:4000").Containers[0].Args
+	require.Contains(t, grpc, "--beacon-rpc-provider=http-beacon:4000")
+	require.NotContains(t, strings.Join(grpc, " "), "rest-api")
+	text, err := validatorsChart(t, "client=prysm,beaconNode=,beaconNodes={a:4000,http://b}")
+	require.Error(t, err)
+	require.Contains(t, text, "mix REST and gRPC")
 }
 
 func TestValidatorsChartTurnsBuildersOn(t *testing.T) {
@@ -198,7 +213,7 @@ func TestValidatorsNotesSayWhatWasNeverRun(t *testing.T) {
 			t.Parallel()
 			notes := validatorsNotes(t, "client="+client)
 			require.Contains(t, notes, client+" was never run with this chart")
-			require.Equal(t, want.ran, strings.Contains(notes, "An earlier version ran with"), notes)
+			require.Equal(t, want.ran, strings.Contains(notes, "The client itself has run"), notes)
 			require.Contains(t, notes, "Make the pool's fee recipient the default fee recipient of each beacon node")
 		})
 	}
@@ -211,6 +226,7 @@ func TestValidatorsNotesFollowTheValues(t *testing.T) {
 		"builder=true":                       "Connect each beacon node to MEV-Boost",
 		"group=site-a":                       "shared.groups",
 		"terminationGracePeriodSeconds=1200": "more than four epochs",
+		"client=prysm,beaconNode=a:4000":     "over gRPC",
 		ownClient:                            "own was never run",
 	} {
 		require.Contains(t, validatorsNotes(t, value), want)

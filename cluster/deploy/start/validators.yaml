@@ -2,9 +2,8 @@
 pool: main
 replicas: 3
 client: prysm # For other clients, see docs/shared-pools.md.
-image: "" # EDIT: the image of validator (not beacon-chain) from Prysm's installation guide. Version 7.1.6 was run
 network: hoodi # EDIT: as in keysteward.yaml
-beaconNode: beacon.ethereum.svc:4000 # EDIT: the gRPC API of your Prysm beacon node
+beaconNode: http://beacon.ethereum.svc:3500 # EDIT: the REST API of your beacon node
 feeRecipient: "0x…" # EDIT: as in pool.yaml
 networkPolicy: {enabled: true}
 keysteward:

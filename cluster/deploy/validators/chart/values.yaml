@@ -6,13 +6,14 @@ replicas: 3
 
 # One of `clients` below. To mix clients, install one release for each with the same pool.
 client: lighthouse
-# Replaces the image that `clients` has for the client. Required for Prysm. Like keysteward.image, it can end in @sha256:….
+# Replaces the image that `clients` has for the client. Like keysteward.image, it can end in @sha256:….
 image: ""
 imagePullSecrets: []
 network: hoodi
-# URL of a beacon node; for Prysm the HOST:PORT of its gRPC API. Required, unless `beaconNodes` is set.
+# URL of a beacon node's REST API. Required, unless `beaconNodes` is set. Prysm also takes the HOST:PORT of a gRPC API, to which
+# it is slow to reconnect. With two copies of each key, install two releases, each with its own `group` and beacon node.
 beaconNode: ""
-# Several beacon nodes, in place of `beaconNode`. The client switches to another one if one fails.
+# Several beacon nodes, in place of `beaconNode`. The client switches to another one if one fails; Vero needs most of them to agree.
 beaconNodes: []
 # Registers the validators with builders and proposes their blocks. The beacon nodes need MEV-Boost for that.
 builder: false
@@ -72,6 +73,7 @@ keysteward:
 # How each client starts without keys, with its keymanager API on 127.0.0.1:5062.
 #   args               templates, in which .Values.beaconNode has all beacon nodes, separated by commas
 #   flagPerBeaconNode  repeats an argument with .Values.beaconNode for each beacon node instead
+#   restArgs           are added if the beacon nodes are URLs with http:// or https://
 #   builderArgs        are added if `builder` is true
 #   tokenFile          is where the client writes that API's token. A client without one must poll its public keys at
 #                      http://127.0.0.1:9000
@@ -110,20 +112,21 @@ clients:
       - --log-destination=CONSOLE
     builderArgs: [--validators-builder-registration-default-enabled=true]
   prysm:
-    # Set `image` to the validator image that Prysm's installation guide names.
+    image: gcr.io/offchainlabs/prysm/validator:v7.1.6
     tokenFile: /data/keymanager/token
     args:
       - --{{ .Values.network }}
       - --accept-terms-of-use
       - --datadir=/data/prysm
       - --wallet-dir=/data/wallet
-      - --beacon-rpc-provider={{ .Values.beaconNode }}
+      - --beacon-{{ regexMatch "^https?://" .Values.beaconNode | ternary "rest-api" "rpc" }}-provider={{ .Values.beaconNode }}
       - --suggested-fee-recipient={{ .Values.feeRecipient }}
       - --validators-external-signer-url=http://127.0.0.1:9000
       - --rpc
       - --http-host=127.0.0.1
       - --http-port=5062
       - --keymanager-token-file=/data/keymanager/token
+    restArgs: [--enable-beacon-rest-api]
     builderArgs: [--enable-builder]
   nimbus:
     image: statusim/nimbus-validator-client:multiarch-v26.10.2
@@ -153,3 +156,16 @@ clients:
       - --keymanager.port=5062
       - --keymanager.tokenFile=/data/token
     builderArgs: [--builder]
+  vero:
+    image: ghcr.io/serenita-org/vero:v1.3.3
+    tokenFile: /data/token
+    args:
+      - --network={{ .Values.network }}
+      - --data-dir=/data/vero
+      - --beacon-node-urls={{ .Values.beaconNode }}
+      - --fee-recipient={{ .Values.feeRecipient }}
+      - --enable-keymanager-api
+      - --keymanager-api-address=127.0.0.1
+      - --keymanager-api-port=5062
+      - --keymanager-api-token-file-path=/data/token
+    builderArgs: [--use-external-builder]

@@ -1,5 +1,5 @@
 # The same with Prysm: kubectl apply -k cluster/deploy/validators/prysm
-# Set network, beacon node and fee recipient in the patch, and Prysm's validator image below. It never ran in a pod.
+# Set network, beacon node and fee recipient in the patch. It never ran in a pod.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: validators
@@ -8,4 +8,4 @@ resources:
 patches:
   - path: prysm.yaml
 images:
-  - {name: prysm-validator, newName: prysm-validator, newTag: v7.1.6}
+  - {name: prysm-validator, newName: gcr.io/offchainlabs/prysm/validator, newTag: v7.1.6}

@@ -13,6 +13,13 @@
 {{- end }}
 
 {{- $args := $client.args }}
+{{- $urls := regexFindAll "(^|,) *https?://" $all -1 }}
+{{- if and $client.restArgs $urls }}
+{{- if ne (len $urls) (len (splitList "," $all)) }}
+{{- fail (printf "the beacon nodes %s mix REST and gRPC: give all of them as URLs with http:// or https://" $all) }}
+{{- end }}
+{{- $args = concat $args $client.restArgs }}
+{{- end }}
 {{- if .Values.builder }}
 {{- $missing := printf "builder is true, but the client has no flags for it: set clients.%s.builderArgs" .Values.client }}
 {{- $args = concat $args (required $missing $client.builderArgs) }}
