@@ -5,27 +5,25 @@ package chaintest
 import (
 	"crypto/ecdsa"
 	"math/big"
-	"path/filepath"
+	"net/http"
 	"slices"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	goethereum "github.com/ethereum/go-ethereum"
 	"github.com/ethereum/go-ethereum/common"
-	"github.com/ethereum/go-ethereum/core"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/crypto"
-	"github.com/ethereum/go-ethereum/eth/ethconfig"
-	"github.com/ethereum/go-ethereum/ethclient/simulated"
-	"github.com/ethereum/go-ethereum/node"
+	"github.com/ethereum/go-ethereum/ethclient"
 	"github.com/ethereum/go-ethereum/params"
+	"github.com/ethereum/go-ethereum/rpc"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// SimulatedChainID is the chain ID of every ethclient/simulated backend.
+// SimulatedChainID is the chain ID of every Chain.
 const SimulatedChainID = 1337
 
 // ContractAddress is the address of the deposit contract on Hoodi.
@@ -34,9 +32,8 @@ var ContractAddress = params.HoodiChainConfig.DepositContractAddress
 // Chain is an execution client with the real deposit contract. Front serves it over HTTP.
 type Chain struct {
 	t       testing.TB
-	Backend *simulated.Backend
-	Client  simulated.Client
-	Socket  string
+	Backend *Backend
+	Client  *ethclient.Client
 	Front   *Front
 }
 
@@ -48,32 +45,35 @@ const (
 	PoorAccount  = RichAccounts
 )
 
-// NewChain starts a chain. The optional functions change the accounts of its genesis block.
+// NewChain starts a chain with the rules of mainnet. The optional functions change the accounts of its genesis block.
 func NewChain(t testing.TB, changes ...func(types.GenesisAlloc)) *Chain {
 	t.Helper()
-	c := &Chain{t: t}
-	alloc := types.GenesisAlloc{ContractAddress: core.DefaultHoodiGenesisBlock().Alloc[ContractAddress]}
-	for n := range RichAccounts {
-		alloc[crypto.PubkeyToAddress(AccountKey(n).PublicKey)] = types.Account{Balance: Ether(1_000_000)}
-	}
+	return NewChainAt(t, Osaka, changes...)
+}
+
+// NewChainAt is like [NewChain], with the rules of the given fork.
+func NewChainAt(t testing.TB, fork Fork, changes ...func(types.GenesisAlloc)) *Chain {
+	t.Helper()
+	genesis := newGenesis(fork)
 	for _, change := range changes {
-		change(alloc)
+		change(genesis.Alloc)
 	}
-	c.Socket = filepath.Join(t.TempDir(), "c")
-	require.Less(t, len(c.Socket), 100, "the path of a socket is too long")
-	c.Backend = simulated.NewBackend(alloc, func(nodeConf *node.Config, ethConf *ethconfig.Config) {
-		nodeConf.IPCPath = c.Socket
-		ethConf.Genesis.BaseFee = big.NewInt(params.GWei)
-		ethConf.TxPool.AccountSlots = 512
-		ethConf.Miner.Recommit = time.Minute // After this time, go-ethereum adds no more transactions to a block.
-		ethConf.TrieCleanCache = 1
-		ethConf.SnapshotCache = 0
-		ethConf.DatabaseCache = 1
+	backend := newBackend(t, genesis)
+	client, err := rpc.DialOptions(t.Context(), "http://127.0.0.1", rpc.WithHTTPClient(&http.Client{Transport: backend}))
+	require.NoError(t, err)
+	return &Chain{t: t, Backend: backend, Client: ethclient.NewClient(client), Front: NewFront(t, backend)}
+}
+
+// InVirtualTime runs a test with a new chain in a bubble of package synctest. The chain is outside the bubble, so time stands
+// still while a request is answered.
+func InVirtualTime(t *testing.T, test func(t *testing.T, c *Chain)) {
+	t.Helper()
+	c := NewChain(t)
+	c.Front.server.Config.SetKeepAlivesEnabled(false) // An idle connection would stop the time too.
+	synctest.Test(t, func(t *testing.T) {
+		c.t = t
+		test(t, c)
 	})
-	t.Cleanup(func() { require.NoError(t, c.Backend.Close()) })
-	c.Client = c.Backend.Client()
-	c.Front = NewFront(t, c.Socket)
-	return c
 }
 
 // AccountKey returns the secret key of the account with this number.
@@ -145,14 +145,6 @@ func (c *Chain) Pay(key *ecdsa.PrivateKey, to common.Address, wei *big.Int, inpu
 	nonce, err := c.Client.PendingNonceAt(c.t.Context(), from)
 	require.NoError(c.t, err)
 	c.PayAt(key, nonce, to, wei, input)
-	if nonce > c.Nonce(from) {
-		return // The sender has an earlier pending transaction. go-ethereum may hold this one back until the next block.
-	}
-	// go-ethereum accepts a transaction first, and counts it as pending a moment later.
-	require.Eventually(c.t, func() bool {
-		next, err := c.Client.PendingNonceAt(c.t.Context(), from)
-		return err == nil && next > nonce
-	}, time.Minute, time.Millisecond, "the transaction with nonce %d of %s is not pending", nonce, from)
 }
 
 // PayAt sends a transaction signed by key, with this nonce.

@@ -1,10 +1,8 @@
 package chaintest
 
 import (
-	"bytes"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -19,6 +17,7 @@ import (
 // the connection.
 type Front struct {
 	URL    string
+	server *httptest.Server
 	mu     sync.Mutex
 	before func(methods []string) bool
 	after  func(methods []string) bool
@@ -34,8 +33,8 @@ type Call struct {
 	Params []json.RawMessage `json:"params"`
 }
 
-// NewFront serves JSON-RPC over HTTP and forwards it to the client at a socket.
-func NewFront(t testing.TB, socket string) *Front {
+// NewFront serves JSON-RPC over HTTP and forwards it to the backend.
+func NewFront(t testing.TB, backend *Backend) *Front {
 	t.Helper()
 	f := &Front{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -47,14 +46,18 @@ func NewFront(t testing.TB, socket string) *Front {
 		if before, _ := f.hooks(); before != nil && !before(methods) {
 			panic(http.ErrAbortHandler)
 		}
-		answer, err := f.forward(socket, body)
-		if _, after := f.hooks(); err != nil || after != nil && !after(methods) {
+		answer, err := f.forward(backend, body)
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		if _, after := f.hooks(); after != nil && !after(methods) {
 			panic(http.ErrAbortHandler)
 		}
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(answer)
 	}))
 	t.Cleanup(server.Close)
+	f.server = server
 	f.URL = server.URL
 	return f
 }
@@ -88,7 +91,7 @@ func (f *Front) Changing(change func(call Call, result json.RawMessage) json.Raw
 }
 
 // forward sends a request to the client, and injects the faults that were set with Refusing, Changing and Prune.
-func (f *Front) forward(socket string, body []byte) (json.RawMessage, error) {
+func (f *Front) forward(backend *Backend, body []byte) (json.RawMessage, error) {
 	f.mu.Lock()
 	refuse := f.refuse
 	change := f.change
@@ -96,8 +99,9 @@ func (f *Front) forward(socket string, body []byte) (json.RawMessage, error) {
 	f.mu.Unlock()
 	var batch []map[string]json.RawMessage
 	var calls []Call
-	if refuse == nil && change == nil && pruned == 0 || json.Unmarshal(body, &batch) != nil || json.Unmarshal(body, &calls) != nil {
-		return forward(socket, body)
+	faultless := refuse == nil && change == nil && pruned == 0
+	if faultless || json.Unmarshal(body, &batch) != nil || json.Unmarshal(body, &calls) != nil {
+		return backend.answer(body)
 	}
 	byID := make(map[string]Call)
 	for i, call := range calls {
@@ -110,7 +114,7 @@ func (f *Front) forward(socket string, body []byte) (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, err := forward(socket, body)
+	answer, err := backend.answer(body)
 	var results []map[string]json.RawMessage
 	if err != nil || json.Unmarshal(answer, &results) != nil {
 		return answer, err
@@ -143,21 +147,6 @@ func methodsOf(body []byte) []string {
 		methods[i] = m.Method
 	}
 	return slices.Compact(methods)
-}
-
-// forward sends one JSON value to the client's socket and returns the response.
-func forward(socket string, body []byte) (json.RawMessage, error) {
-	conn, err := net.Dial("unix", socket) //nolint:noctx // the socket exists, or the test fails
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	if _, err := conn.Write(bytes.TrimSpace(body)); err != nil {
-		return nil, err
-	}
-	var answer json.RawMessage
-	err = json.NewDecoder(conn).Decode(&answer)
-	return answer, err
 }
 
 // Forget filters the responses to eth_getLogs: a log is removed if keep returns false for it.

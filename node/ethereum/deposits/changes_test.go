@@ -75,27 +75,29 @@ func (s *scene) paidETH(key []byte) (amounts []uint64) {
 // A block's header commits to the requests that the system contracts pass to the beacon chain (EIP-7685).
 func TestRequestsReachTheBeaconChain(t *testing.T) {
 	t.Parallel()
-	s, key := stakedScene(t, chaintest.NewChain(t), 1)
-	target := slices.Repeat([]byte{7}, fsm.PubkeyLength)
-	for id, c := range map[string]struct {
-		op   *fsmpb.StakeOperation
-		kind byte
-		rest []byte // amounts are little endian here
-	}{
-		"withdrawal": {
-			&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_WITHDRAWAL, AmountGwei: 0x0102}, 1, []byte{2, 1, 0, 0, 0, 0, 0, 0},
-		},
-		"exit":          {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT}, 1, make([]byte, 8)},
-		"consolidation": {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Target: target}, 2, target},
-	} {
-		c.op.Pubkey = key
-		s.planChange(id, c.op)
-		change := s.completeChange(id, fsmpb.StakeChange_STATE_FINAL)
-		header, err := s.Client.HeaderByNumber(t.Context(), new(big.Int).SetUint64(change.GetBlockNumber()))
-		require.NoError(t, err)
-		require.Equal(t, types.CalcRequestsHash([][]byte{slices.Concat([]byte{c.kind}, s.address().Bytes(), key, c.rest)}),
-			*header.RequestsHash, id)
-	}
+	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
+		s, key := stakedScene(t, c, 1)
+		target := slices.Repeat([]byte{7}, fsm.PubkeyLength)
+		for id, c := range map[string]struct {
+			op   *fsmpb.StakeOperation
+			kind byte
+			rest []byte // amounts are little endian here
+		}{
+			"withdrawal": {
+				&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_WITHDRAWAL, AmountGwei: 0x0102}, 1, []byte{2, 1, 0, 0, 0, 0, 0, 0},
+			},
+			"exit":          {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT}, 1, make([]byte, 8)},
+			"consolidation": {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Target: target}, 2, target},
+		} {
+			c.op.Pubkey = key
+			s.planChange(id, c.op)
+			change := s.completeChange(id, fsmpb.StakeChange_STATE_FINAL)
+			header, err := s.Client.HeaderByNumber(t.Context(), new(big.Int).SetUint64(change.GetBlockNumber()))
+			require.NoError(t, err)
+			require.Equal(t, types.CalcRequestsHash([][]byte{slices.Concat([]byte{c.kind}, s.address().Bytes(), key, c.rest)}),
+				*header.RequestsHash, id)
+		}
+	})
 }
 
 // The client rejects the first attempt, so the steps include a replacement.
@@ -159,22 +161,24 @@ func topUpWithFault(t *testing.T, c *chaintest.Chain, fault string, step int) (r
 
 func TestTopUpSharesNoncesWithDepositsAndSurvivesAReorg(t *testing.T) {
 	t.Parallel()
-	s, key := stakedScene(t, chaintest.NewChain(t), 1)
-	s.cfg.Confirmations = 3
-	s.planChange("x", topUpOf(key, 5))
-	s.Ask("b", 1)
-	d := s.controller()
-	leader := s.Begin()
-	start := s.Head().Hash()
-	require.NoError(t, d.pass(t.Context(), leader))
-	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
-	require.EqualValues(t, 3, s.Count())
-	s.reorg(start, 2)
-	require.EqualValues(t, 1, s.Count())
-	s.completeChange("x", fsmpb.StakeChange_STATE_FINAL)
-	require.Equal(t, []uint64{64, 5}, s.paidETH(key))
-	require.NotNil(t, s.Machine.View().Allocation("default", "b"))
+	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
+		s, key := stakedScene(t, c, 1)
+		s.cfg.Confirmations = 3
+		s.planChange("x", topUpOf(key, 5))
+		s.Ask("b", 1)
+		d := s.controller()
+		leader := s.Begin()
+		start := s.Head().Hash()
+		require.NoError(t, d.pass(t.Context(), leader))
+		s.mine()
+		require.NoError(t, d.pass(t.Context(), leader))
+		require.EqualValues(t, 3, s.Count())
+		s.reorg(start, 2)
+		require.EqualValues(t, 1, s.Count())
+		s.completeChange("x", fsmpb.StakeChange_STATE_FINAL)
+		require.Equal(t, []uint64{64, 5}, s.paidETH(key))
+		require.NotNil(t, s.Machine.View().Allocation("default", "b"))
+	})
 }
 
 func TestChangeWhoseNonceIsTakenIsNeverRepeated(t *testing.T) {

@@ -20,28 +20,30 @@ const patience = 30 * time.Second
 
 func TestOneDepositPerKey(t *testing.T) {
 	t.Parallel()
-	s := freshScene(t, chaintest.NewChain(t), 1)
-	s.Ask("a", 12)
-	s.Ask("b", 8)
-	d := s.controller()
-	leader := s.Begin()
+	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
+		s := freshScene(t, c, 1)
+		s.Ask("a", 12)
+		s.Ask("b", 8)
+		d := s.controller()
+		leader := s.Begin()
 
-	require.NoError(t, d.pass(t.Context(), leader))
-	require.Equal(t, map[fsmpb.DepositState]int{
-		fsmpb.DepositState_DEPOSIT_STATE_SENT: 16, fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 4,
-	}, s.States(), "status %s", s.Detail())
+		require.NoError(t, d.pass(t.Context(), leader))
+		require.Equal(t, map[fsmpb.DepositState]int{
+			fsmpb.DepositState_DEPOSIT_STATE_SENT: 16, fsmpb.DepositState_DEPOSIT_STATE_PLANNED: 4,
+		}, s.States(), "status %s", s.Detail())
 
-	s.runUntilStable(d, leader)
-	s.requirePaid(20)
-	require.Empty(t, s.Status())
-	require.Len(t, s.Machine.View().Allocation("default", "a").GetKeys(), 12)
-	require.Len(t, s.Machine.View().Allocation("default", "b").GetKeys(), 8)
-	for deposit := range s.Machine.View().Deposits(nil) {
-		key := s.Machine.View().Key(deposit.GetPubkey())
-		credentials, err := s.cfg.Withdrawal.credentials(mustSeed(t, s), key.GetIndex())
-		require.NoError(t, err)
-		require.Equal(t, credentials[:], deposit.GetCredentials())
-	}
+		s.runUntilStable(d, leader)
+		s.requirePaid(20)
+		require.Empty(t, s.Status())
+		require.Len(t, s.Machine.View().Allocation("default", "a").GetKeys(), 12)
+		require.Len(t, s.Machine.View().Allocation("default", "b").GetKeys(), 8)
+		for deposit := range s.Machine.View().Deposits(nil) {
+			key := s.Machine.View().Key(deposit.GetPubkey())
+			credentials, err := s.cfg.Withdrawal.credentials(mustSeed(t, s), key.GetIndex())
+			require.NoError(t, err)
+			require.Equal(t, credentials[:], deposit.GetCredentials())
+		}
+	})
 }
 
 func mustSeed(t *testing.T, s *scene) *validator.Seed {
@@ -85,31 +87,33 @@ func TestGenerateManyKeys(t *testing.T) {
 // Run handles requests that arrive while it runs, and ends with its context.
 func TestRun(t *testing.T) {
 	t.Parallel()
-	registry := prometheus.NewPedanticRegistry()
-	s := freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Metrics = registry })
-	d := s.controller()
-	leader := s.Begin()
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	ended := make(chan error, 1)
-	go func() { ended <- d.Run(ctx, leader) }()
-	for n, pod := range []string{"a", "b"} {
-		s.Ask(pod, 2)
-		require.Eventually(t, func() bool {
-			s.mine()
-			return s.States()[fsmpb.DepositState_DEPOSIT_STATE_FINAL] == 2*(n+1)
-		}, patience, time.Millisecond)
-	}
-	require.InDelta(t, 1, testutil.ToFloat64(d.metrics.Up), 0)
-	require.Positive(t, testutil.ToFloat64(d.metrics.balance))
-	problems, err := testutil.GatherAndLint(registry)
-	require.NoError(t, err)
-	require.Empty(t, problems)
+	chaintest.InVirtualTime(t, func(t *testing.T, c *chaintest.Chain) {
+		registry := prometheus.NewPedanticRegistry()
+		s := freshScene(t, c, 1, func(cfg *Config) { cfg.Metrics = registry })
+		d := s.controller()
+		leader := s.Begin()
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		ended := make(chan error, 1)
+		go func() { ended <- d.Run(ctx, leader) }()
+		for n, pod := range []string{"a", "b"} {
+			s.Ask(pod, 2)
+			require.Eventually(t, func() bool {
+				s.mine()
+				return s.States()[fsmpb.DepositState_DEPOSIT_STATE_FINAL] == 2*(n+1)
+			}, 100*s.cfg.Poll, s.cfg.Poll)
+		}
+		require.InDelta(t, 1, testutil.ToFloat64(d.metrics.Up), 0)
+		require.Positive(t, testutil.ToFloat64(d.metrics.balance))
+		problems, err := testutil.GatherAndLint(registry)
+		require.NoError(t, err)
+		require.Empty(t, problems)
 
-	stop()
-	require.NoError(t, <-ended)
-	require.Zero(t, testutil.CollectAndCount(d.metrics.balance), "a follower has values of the leader")
-	s.requirePaid(4)
+		stop()
+		require.NoError(t, <-ended)
+		require.Zero(t, testutil.CollectAndCount(d.metrics.balance), "a follower has values of the leader")
+		s.requirePaid(4)
+	})
 }
 
 // A status whose text changes in every pass is not proposed in every pass.

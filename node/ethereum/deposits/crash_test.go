@@ -213,7 +213,7 @@ func TestLeaderIsPausedAtAnyStep(t *testing.T) { //nolint:tparallel // the steps
 		}()
 		<-x.sprung
 
-		s.cfg.RPC = []string{chaintest.NewFront(t, s.Socket).URL}
+		s.cfg.RPC = []string{chaintest.NewFront(t, s.Backend).URL}
 		s.runUntilStable(s.controller(), s.Begin())
 		s.requirePaid(len(s.Machine.View().Allocation("default", "a").GetKeys()))
 

@@ -43,7 +43,7 @@ func TestNoDepositsWhileEventsAreMissing(t *testing.T) {
 			t.Parallel()
 			now := time.Unix(0, 0)
 			s := newScene(t, c, number, func(cfg *Config) { cfg.Now = func() time.Time { return now } })
-			f := chaintest.NewFront(t, s.Socket)
+			f := chaintest.NewFront(t, s.Backend)
 			s.cfg.RPC = []string{f.URL}
 			f.Forget(test.keep)
 			f.Refusing(func(call chaintest.Call) bool { return test.most > 0 && blocksAsked(call) > test.most })
@@ -142,7 +142,7 @@ func TestStartBlock(t *testing.T) {
 				cfg.StartBlock = test.start
 				cfg.UnusedBefore = test.word
 			})
-			f := chaintest.NewFront(t, s.Socket)
+			f := chaintest.NewFront(t, s.Backend)
 			s.cfg.RPC = []string{f.URL}
 			if test.keep != nil {
 				f.Forget(test.keep)

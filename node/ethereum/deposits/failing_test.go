@@ -15,24 +15,25 @@ import (
 
 func TestRepeatedErrorIsReported(t *testing.T) {
 	t.Parallel()
-	c := chaintest.NewChain(t)
-	s := newScene(t, c, 1, func(cfg *Config) { cfg.Poll = 20 * time.Millisecond })
-	s.Ask("x", 2)
-	d := s.controller()
-	leader := s.Begin()
-	var broken atomic.Bool
-	broken.Store(true)
-	leader.Before = func(cmd *fsmpb.Command) bool { return cmd.GetSignDeposits() == nil || !broken.Load() }
-	ctx, stop := context.WithCancel(t.Context())
-	done := make(chan struct{})
-	go func() { defer close(done); _ = d.Run(ctx, leader) }()
-	defer func() { stop(); <-done }()
+	chaintest.InVirtualTime(t, func(t *testing.T, c *chaintest.Chain) {
+		s := newScene(t, c, 1, func(cfg *Config) { cfg.Poll = 20 * time.Millisecond })
+		s.Ask("x", 2)
+		d := s.controller()
+		leader := s.Begin()
+		var broken atomic.Bool
+		broken.Store(true)
+		leader.Before = func(cmd *fsmpb.Command) bool { return cmd.GetSignDeposits() == nil || !broken.Load() }
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan struct{})
+		go func() { defer close(done); _ = d.Run(ctx, leader) }()
+		defer func() { stop(); <-done }()
 
-	require.Eventually(t, func() bool { return s.Status() == string(waiting.Failing) }, patience, time.Millisecond)
-	require.Contains(t, s.Detail(), "log 2 signed deposits")
-	broken.Store(false)
-	require.Eventually(t, func() bool {
-		c.Backend.Commit()
-		return s.Status() == "" && len(s.Events()) == 2
-	}, patience, 5*time.Millisecond)
+		require.Eventually(t, func() bool { return s.Status() == string(waiting.Failing) }, 100*s.cfg.Poll, s.cfg.Poll)
+		require.Contains(t, s.Detail(), "log 2 signed deposits")
+		broken.Store(false)
+		require.Eventually(t, func() bool {
+			c.Backend.Commit()
+			return s.Status() == "" && len(s.Events()) == 2
+		}, 100*s.cfg.Poll, s.cfg.Poll)
+	})
 }

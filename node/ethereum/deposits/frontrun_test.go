@@ -44,33 +44,35 @@ func (f *failingSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, 
 
 func TestFrontRunKeyIsRetiredAndStopsDeposits(t *testing.T) {
 	t.Parallel()
-	s := racingScene(t, fsm.FeatureLevel, func(s *scene) { s.toppedUp(0); s.deposited(0) })
-	key := s.pubkey(0)
-	d := s.controller()
-	crashing := &failingSession{Session: s.Begin()}
-	for i := 0; !crashing.failed; i++ {
-		require.Less(t, i, 20, "no key was retired")
-		s.mine()
-		_ = d.pass(t.Context(), crashing)
-	}
-	require.Nil(t, s.Machine.View().Allocation("default", "a"))
+	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
+		s := racingScene(t, fsm.FeatureLevel, func(s *scene) { s.toppedUp(0); s.deposited(0) })
+		key := s.pubkey(0)
+		d := s.controller()
+		crashing := &failingSession{Session: s.Begin()}
+		for i := 0; !crashing.failed; i++ {
+			require.Less(t, i, 20, "no key was retired")
+			s.mine()
+			_ = d.pass(t.Context(), crashing)
+		}
+		require.Nil(t, s.Machine.View().Allocation("default", "a"))
 
-	s.runUntilStable(s.controller(), s.Begin())
-	view := s.Machine.View()
-	require.NoError(t, view.Check())
-	require.Equal(t, fsm.RetiredForeign, view.Key(key[:]).GetRetiredReason())
-	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, view.Deposit(key[:]).GetState())
-	require.Nil(t, view.Allocation("default", "a"))
-	require.Equal(t, string(waiting.Stopped), s.Status())
-	require.Contains(t, s.Detail(), "front-run")
-	require.EqualValues(t, 1, s.Nonce(s.address()), "another key of the same seed was paid for")
+		s.runUntilStable(s.controller(), s.Begin())
+		view := s.Machine.View()
+		require.NoError(t, view.Check())
+		require.Equal(t, fsm.RetiredForeign, view.Key(key[:]).GetRetiredReason())
+		require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, view.Deposit(key[:]).GetState())
+		require.Nil(t, view.Allocation("default", "a"))
+		require.Equal(t, string(waiting.Stopped), s.Status())
+		require.Contains(t, s.Detail(), "front-run")
+		require.EqualValues(t, 1, s.Nonce(s.address()), "another key of the same seed was paid for")
 
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
-		ChainId: chaintest.SimulatedChainID, Account: s.address().Bytes(), Nonce: 1,
-	}}})
-	s.runUntilStable(s.controller(), s.Begin())
-	next := s.pubkey(1)
-	require.Equal(t, [][]byte{next[:]}, s.Machine.View().Allocation("default", "a").GetKeys())
+		s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
+			ChainId: chaintest.SimulatedChainID, Account: s.address().Bytes(), Nonce: 1,
+		}}})
+		s.runUntilStable(s.controller(), s.Begin())
+		next := s.pubkey(1)
+		require.Equal(t, [][]byte{next[:]}, s.Machine.View().Allocation("default", "a").GetKeys())
+	})
 }
 
 func TestOnlyAValidEarlierDepositRetiresAKey(t *testing.T) {

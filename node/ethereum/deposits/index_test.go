@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -19,41 +18,43 @@ import (
 
 func TestFollowerUpdatesItsIndex(t *testing.T) {
 	t.Parallel()
-	registry := prometheus.NewPedanticRegistry()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Metrics = registry })
-	s.History(2)
-	d := s.controller()
-	require.Equal(t, depositindex.Status{}, d.Index().Status())
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	ended := make(chan error, 1)
-	go func() { ended <- d.Index().Run(ctx, s.Machine.View) }()
-	want := depositindex.Status{NextBlock: 3, Head: 2, Events: 2, Complete: true}
-	require.Eventually(t, func() bool { return d.Index().Status() == want }, patience, time.Millisecond)
-	s.History(1)
-	want = depositindex.Status{NextBlock: 4, Head: 3, Events: 3, Complete: true}
-	// the same key again, in another block
-	require.Eventually(t, func() bool { return d.Index().Status() == want }, patience, time.Millisecond)
-	require.NoError(t, testutil.GatherAndCompare(registry, strings.NewReader(`
+	chaintest.InVirtualTime(t, func(t *testing.T, c *chaintest.Chain) {
+		registry := prometheus.NewPedanticRegistry()
+		s := newScene(t, c, 1, func(cfg *Config) { cfg.Metrics = registry })
+		s.History(2)
+		d := s.controller()
+		require.Equal(t, depositindex.Status{}, d.Index().Status())
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		ended := make(chan error, 1)
+		go func() { ended <- d.Index().Run(ctx, s.Machine.View) }()
+		want := depositindex.Status{NextBlock: 3, Head: 2, Events: 2, Complete: true}
+		require.Eventually(t, func() bool { return d.Index().Status() == want }, 100*s.cfg.Poll, s.cfg.Poll)
+		s.History(1)
+		want = depositindex.Status{NextBlock: 4, Head: 3, Events: 3, Complete: true}
+		// the same key again, in another block
+		require.Eventually(t, func() bool { return d.Index().Status() == want }, 100*s.cfg.Poll, s.cfg.Poll)
+		require.NoError(t, testutil.GatherAndCompare(registry, strings.NewReader(`
 # HELP keysteward_deposit_events_next_block First block that is not in this node's deposit index.
 # TYPE keysteward_deposit_events_next_block gauge
 keysteward_deposit_events_next_block 4
 `), "keysteward_deposit_events_next_block"))
-	problems, err := testutil.GatherAndLint(registry)
-	require.NoError(t, err)
-	require.Empty(t, problems)
+		problems, err := testutil.GatherAndLint(registry)
+		require.NoError(t, err)
+		require.Empty(t, problems)
 
-	s.Front.Refusing(func(call chaintest.Call) bool { return call.Method == "eth_chainId" })
-	require.Eventually(t, func() bool { return d.Index().Status().Code == waiting.ChainUnreachable }, patience, time.Millisecond)
-	require.False(t, d.Index().Status().Complete)
-	stop()
-	require.NoError(t, <-ended)
-	require.NoError(t, d.Index().Close())
-	_, err = d.Index().Seen([48]byte{1})
-	w := (*waiting.Reason)(nil)
-	require.ErrorAs(t, err, &w)
-	require.Equal(t, waiting.IndexFailed, w.Code)
-	require.Contains(t, w.Detail, "not open")
+		s.Front.Refusing(func(call chaintest.Call) bool { return call.Method == "eth_chainId" })
+		require.Eventually(t, func() bool { return d.Index().Status().Code == waiting.ChainUnreachable }, 100*s.cfg.Poll, s.cfg.Poll)
+		require.False(t, d.Index().Status().Complete)
+		stop()
+		require.NoError(t, <-ended)
+		require.NoError(t, d.Index().Close())
+		_, err = d.Index().Seen([48]byte{1})
+		w := (*waiting.Reason)(nil)
+		require.ErrorAs(t, err, &w)
+		require.Equal(t, waiting.IndexFailed, w.Code)
+		require.Contains(t, w.Detail, "not open")
+	})
 }
 
 func TestNothingIsSignedWhileTheIndexFails(t *testing.T) {

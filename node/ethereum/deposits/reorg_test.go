@@ -43,36 +43,37 @@ func (s *scene) confirm(d *Controller, in Session) {
 
 func TestDepositIsSentAgainAfterAReorg(t *testing.T) {
 	t.Parallel()
-	var log bytes.Buffer
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
-		cfg.Confirmations = 3
-		cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
-	})
-	s.Ask("a", 2)
-	d := s.controller()
-	leader := s.Begin()
-	start := s.Head().Hash()
-	require.NoError(t, d.pass(t.Context(), leader))
-	s.mine()
-	s.mine() // go-ethereum may hold a sender's second transaction back for one block.
-	require.NoError(t, d.pass(t.Context(), leader))
-	require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_MINED])
+	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
+		var log bytes.Buffer
+		s := newScene(t, c, 1, func(cfg *Config) {
+			cfg.Confirmations = 3
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		})
+		s.Ask("a", 2)
+		d := s.controller()
+		leader := s.Begin()
+		start := s.Head().Hash()
+		require.NoError(t, d.pass(t.Context(), leader))
+		s.mine()
+		require.NoError(t, d.pass(t.Context(), leader))
+		require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_MINED])
 
-	s.reorg(start, 3)
-	require.Zero(t, s.Count())
-	require.NoError(t, d.pass(t.Context(), leader))
-	require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT])
-	s.confirm(d, leader)
-	s.requirePaid(2)
-	require.Empty(t, s.Status())
-	for deposit := range s.Machine.View().Deposits(nil) {
-		for _, message := range []string{"deposit included", "deposit finalized"} {
-			line := fmt.Sprintf(`msg="%s" pubkey=0x%x transaction=0x`, message, deposit.GetPubkey())
-			require.Equal(t, 1, strings.Count(log.String(), line), "%s once per deposit: %s", message, log.String())
+		s.reorg(start, 3)
+		require.Zero(t, s.Count())
+		require.NoError(t, d.pass(t.Context(), leader))
+		require.Equal(t, 2, s.States()[fsmpb.DepositState_DEPOSIT_STATE_SENT])
+		s.confirm(d, leader)
+		s.requirePaid(2)
+		require.Empty(t, s.Status())
+		for deposit := range s.Machine.View().Deposits(nil) {
+			for _, message := range []string{"deposit included", "deposit finalized"} {
+				line := fmt.Sprintf(`msg="%s" pubkey=0x%x transaction=0x`, message, deposit.GetPubkey())
+				require.Equal(t, 1, strings.Count(log.String(), line), "%s once per deposit: %s", message, log.String())
+			}
+			require.Contains(t, log.String(), fmt.Sprintf(`msg="deposit finalized" pubkey=0x%x transaction=0x%x block=%d`,
+				deposit.GetPubkey(), deposit.GetTxHash(), deposit.GetBlockNumber()))
 		}
-		require.Contains(t, log.String(), fmt.Sprintf(`msg="deposit finalized" pubkey=0x%x transaction=0x%x block=%d`,
-			deposit.GetPubkey(), deposit.GetTxHash(), deposit.GetBlockNumber()))
-	}
+	})
 }
 
 func TestReorgMovesADepositToAnotherBlock(t *testing.T) {

@@ -46,31 +46,33 @@ func (s *scene) attempts() []*types.Transaction {
 
 func TestStuckDepositIsReplaced(t *testing.T) {
 	t.Parallel()
-	s, d, leader := stuckScene(t)
-	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
-	require.Len(t, s.only().GetAttempts(), 1, "not so soon")
-	s.mine()
-	require.NoError(t, d.pass(t.Context(), leader))
-	attempts := s.attempts()
-	require.Len(t, attempts, 2)
-	first := attempts[0]
-	second := attempts[1]
-	require.Equal(t, first.Nonce(), second.Nonce())
-	require.Equal(t, first.Data(), second.Data())
-	require.Equal(t, first.Value(), second.Value())
-	require.Equal(t, first.To(), second.To())
-	for _, fee := range []func(*types.Transaction) *big.Int{(*types.Transaction).GasFeeCap, (*types.Transaction).GasTipCap} {
-		least := new(big.Int).Div(new(big.Int).Mul(fee(first), big.NewInt(1125)), big.NewInt(1000))
-		require.GreaterOrEqual(t, fee(second).Cmp(least), 0, "%s after %s", fee(second), fee(first))
-	}
-	require.NoError(t, d.pass(t.Context(), leader))
-	require.Len(t, s.only().GetAttempts(), 2, "the second gets its time")
+	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {
+		s, d, leader := stuckScene(t)
+		s.mine()
+		require.NoError(t, d.pass(t.Context(), leader))
+		require.Len(t, s.only().GetAttempts(), 1, "not so soon")
+		s.mine()
+		require.NoError(t, d.pass(t.Context(), leader))
+		attempts := s.attempts()
+		require.Len(t, attempts, 2)
+		first := attempts[0]
+		second := attempts[1]
+		require.Equal(t, first.Nonce(), second.Nonce())
+		require.Equal(t, first.Data(), second.Data())
+		require.Equal(t, first.Value(), second.Value())
+		require.Equal(t, first.To(), second.To())
+		for _, fee := range []func(*types.Transaction) *big.Int{(*types.Transaction).GasFeeCap, (*types.Transaction).GasTipCap} {
+			least := new(big.Int).Div(new(big.Int).Mul(fee(first), big.NewInt(1125)), big.NewInt(1000))
+			require.GreaterOrEqual(t, fee(second).Cmp(least), 0, "%s after %s", fee(second), fee(first))
+		}
+		require.NoError(t, d.pass(t.Context(), leader))
+		require.Len(t, s.only().GetAttempts(), 2, "the second gets its time")
 
-	s.Front.Refusing(nil)
-	s.runUntilStable(d, leader)
-	require.Equal(t, second.Hash().Bytes(), s.only().GetTxHash())
-	s.requirePaid(1)
+		s.Front.Refusing(nil)
+		s.runUntilStable(d, leader)
+		require.Equal(t, second.Hash().Bytes(), s.only().GetTxHash())
+		s.requirePaid(1)
+	})
 }
 
 // The client has the first transaction in its pool.

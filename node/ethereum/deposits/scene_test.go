@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"context"
 	"crypto/ecdsa"
-	"errors"
 	"math/big"
 	"testing"
 	"time"
 
-	"github.com/ethereum/go-ethereum"
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/crypto"
@@ -114,24 +112,8 @@ func (s *scene) runUntilStable(d *Controller, in Session) {
 	s.t.Fatalf("not stable after 100 passes: %v, %s", s.States(), s.Detail())
 }
 
-// mine adds a block, and waits until the client can read receipts. go-ethereum begins to index
-// transactions with the first block, and returns errors meanwhile, so that a pass would do nothing.
-func (s *scene) mine() {
-	s.t.Helper()
-	head := s.Backend.Commit()
-	announced := time.Now()
-	require.Eventually(s.t, func() bool {
-		_, err := s.Client.TransactionReceipt(s.t.Context(), common.Hash{1})
-		indexed := errors.Is(err, ethereum.NotFound)
-		if !indexed && time.Since(announced) > time.Second {
-			// The indexer ignores a new head while it is still busy with the genesis block, and then waits for the next one.
-			// A fork at the head announces that block again, and changes nothing else.
-			s.t.Logf("receipts cannot be read (%v), so the head is announced again: %v", err, s.Backend.Fork(head))
-			announced = time.Now()
-		}
-		return indexed
-	}, patience, time.Millisecond)
-}
+// mine adds a block.
+func (s *scene) mine() { s.Backend.Commit() }
 
 // requirePaid checks that all n deposits are final, that the chain has exactly one valid
 // DepositEvent per key, and that only deposits used the account's nonces.

@@ -106,25 +106,27 @@ func TestNoSpareKeys(t *testing.T) {
 
 func TestRunReplacesSpareKeys(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
-		cfg.SpareKeys = 2
-		cfg.Poll = 50 * time.Millisecond
+	chaintest.InVirtualTime(t, func(t *testing.T, c *chaintest.Chain) {
+		s := newScene(t, c, 1, func(cfg *Config) {
+			cfg.SpareKeys = 2
+			cfg.Poll = 50 * time.Millisecond
+		})
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		ended := make(chan error, 1)
+		d := s.controller()
+		leader := s.Begin()
+		go func() { ended <- d.Run(ctx, leader) }()
+		for _, pod := range []string{"a", "b"} {
+			require.Eventually(t, func() bool {
+				s.mine()
+				return s.Machine.View().Spares() == fsm.Spares{Wanted: 2, Free: 2}
+			}, 100*s.cfg.Poll, s.cfg.Poll)
+			s.Ask(pod, 2)
+		}
+		stop()
+		require.NoError(t, <-ended)
 	})
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	ended := make(chan error, 1)
-	d := s.controller()
-	leader := s.Begin()
-	go func() { ended <- d.Run(ctx, leader) }()
-	for _, pod := range []string{"a", "b"} {
-		require.Eventually(t, func() bool {
-			s.mine()
-			return s.Machine.View().Spares() == fsm.Spares{Wanted: 2, Free: 2}
-		}, patience, time.Millisecond)
-		s.Ask(pod, 2)
-	}
-	stop()
-	require.NoError(t, <-ended)
 }
 
 func TestMissingSpareKeysAreWork(t *testing.T) {
