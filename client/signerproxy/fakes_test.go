@@ -182,12 +182,9 @@ func newPod(t *testing.T, keys ...string) *pod {
 
 func (p *pod) start() *pod {
 	var err error
-	p.Proxy, err = New(p.config)
+	p.Proxy, err = newPatient(p.config)
 	require.NoError(p, err)
 	p.sharer.every = time.Millisecond
-	// A stalled machine must not make a request fail or arrive twice.
-	p.totalTime = time.Minute
-	p.tryTime = time.Minute
 	listener, err := new(net.ListenConfig).Listen(p.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(p, err)
 	var ctx context.Context

@@ -99,6 +99,11 @@ type Proxy struct {
 // New returns a proxy for the configured nodes. It does not connect to them yet.
 func New(cfg Config) (*Proxy, error) {
 	cfg.Client.DialTimeout = dialTime
+	return open(cfg)
+}
+
+// open is New with the dial timeout of cfg.Client.
+func open(cfg Config) (*Proxy, error) {
 	nodes, transport, err := cfg.Client.Open()
 	if err != nil {
 		return nil, err
@@ -196,11 +201,13 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), p.totalTime)
 	defer cancel()
 	a, err := p.ask(ctx, r, body, m)
-	lostRace := err == nil && a.status == http.StatusPreconditionFailed && bytes.Contains(a.body, []byte("lost race"))
+	signed := err == nil && a.status == http.StatusOK
+	refused := err == nil && a.status == http.StatusPreconditionFailed
+	lostRace := refused && bytes.Contains(a.body, []byte("lost race"))
 	if p.sharer != nil && r.Method == http.MethodPost {
 		p.sharer.sawRequest(clientRequest{
 			key: "0x" + strings.TrimPrefix(strings.ToLower(r.PathValue("identifier")), "0x"), kind: m.kind, slot: m.slot,
-			served: lostRace || err == nil && a.status == http.StatusOK, teku: strings.HasPrefix(r.UserAgent(), tekuAgent),
+			served: signed || lostRace, refused: refused, teku: strings.HasPrefix(r.UserAgent(), tekuAgent),
 		})
 	}
 	if err != nil {

@@ -91,6 +91,9 @@ func TestSigningRequestsAreCountedByResult(t *testing.T) {
 		t.Run(result, func(t *testing.T) {
 			t.Parallel()
 			p := newProxy(t, "uid", "token", start(t, answer).URL)
+			if result == "unanswered" {
+				p.totalTime = 50 * time.Millisecond
+			}
 			send(p, http.MethodPost, signPath, "{}")
 			page := httptest.NewRecorder()
 			p.Health().ServeHTTP(page, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
@@ -107,9 +110,21 @@ func tokenFile(t *testing.T, token string) string {
 	return name
 }
 
+// newPatient returns a proxy whose time limits outlast a stall of the machine.
+func newPatient(cfg Config) (*Proxy, error) {
+	cfg.Client.DialTimeout = time.Minute
+	p, err := open(cfg)
+	if err != nil {
+		return nil, err
+	}
+	p.tryTime = time.Minute
+	p.totalTime = time.Minute
+	return p, nil
+}
+
 func newProxy(t *testing.T, podUID, token string, nodes ...string) *Proxy {
 	t.Helper()
-	p, err := New(Config{
+	p, err := newPatient(Config{
 		Client: client.Config{Servers: nodes, TokenFile: tokenFile(t, token)}, PodUID: podUID, Logger: slog.New(slog.DiscardHandler),
 	})
 	require.NoError(t, err)
@@ -171,7 +186,6 @@ func TestAnotherNodeIsAsked(t *testing.T) {
 			second := start(t, status(http.StatusOK, "0xsignature"))
 			p := newProxy(t, "", "token", first.URL, second.URL)
 			p.tryTime = 50 * time.Millisecond
-			p.totalTime = time.Minute
 			for range 3 {
 				w := send(p, http.MethodPost, signPath, "{}")
 				p.tryTime = time.Minute // On a busy machine, the working node must not count as silent.
@@ -191,8 +205,6 @@ func TestDeadNodeIsLeftBeforeTheNextAnswers(t *testing.T) {
 	dead := start(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	next := start(t, func(http.ResponseWriter, *http.Request) { asked <- struct{}{}; <-elected })
 	p := newProxy(t, "", "token", dead.URL, next.URL)
-	p.tryTime = time.Minute
-	p.totalTime = time.Minute
 	var all sync.WaitGroup
 	for range 2 {
 		all.Go(func() { assert.Equal(t, http.StatusOK, send(p, http.MethodPost, signPath, "{}").Code) })
@@ -208,8 +220,6 @@ func TestRefusalIsFinal(t *testing.T) {
 	first := start(t, status(http.StatusPreconditionFailed, "slashable"))
 	second := start(t, status(http.StatusOK, "0xsignature"))
 	p := newProxy(t, "", "token", first.URL, second.URL)
-	p.tryTime = time.Minute
-	p.totalTime = time.Minute
 	require.Equal(t, http.StatusPreconditionFailed, send(p, http.MethodPost, signPath, "{}").Code)
 	require.Zero(t, second.requests.Load())
 }
@@ -217,9 +227,15 @@ func TestRefusalIsFinal(t *testing.T) {
 func TestFailureOfAllNodes(t *testing.T) {
 	t.Parallel()
 	failing := start(t, status(http.StatusServiceUnavailable, "sealed"))
-	quiet := start(t, silent)
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	quiet := start(t, func(w http.ResponseWriter, r *http.Request) {
+		giveUp()
+		silent(w, r)
+	})
 	p := newProxy(t, "", "token", failing.URL, quiet.URL)
-	w := send(p, http.MethodPost, signPath, "{}")
+	w := httptest.NewRecorder()
+	p.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, signPath, strings.NewReader("{}")))
 	require.Equal(t, http.StatusInternalServerError, w.Code, "Prysm reads other codes as a signature")
 	require.Equal(t, "sealed", w.Body.String(), "unchanged")
 
@@ -282,7 +298,6 @@ func TestSlowNodeIsStillHeardAfterOthersWereAsked(t *testing.T) {
 	})
 	p := newProxy(t, "", "token", waiting.URL, start(t, silent).URL, failing.URL)
 	p.tryTime = time.Millisecond
-	p.totalTime = time.Minute
 	require.Equal(t, "0xsignature", send(p, http.MethodPost, signPath, "{}").Body.String())
 	require.Equal(t, int64(1), waiting.requests.Load())
 }

@@ -114,3 +114,18 @@ func (e exchange) replaySetting(t *testing.T, k *httpKeymanager) {
 		require.Contains(t, e.Answer, `"`+field+`":"`+value+`"`)
 	}
 }
+
+func TestRecordedRefusalsOfRegistrationsAreNoticed(t *testing.T) {
+	t.Parallel()
+	for _, e := range readExchanges(t, "vero-1.3.3-refused") {
+		keys := []string{path.Base(e.URL)}
+		p := newPod(t)
+		p.leader.signature = status(e.Status, e.Answer)
+		proxy, err := newPatient(p.config)
+		require.NoError(t, err)
+		t.Cleanup(proxy.transport.CloseIdleConnections)
+		proxy.sharer.setLoaded(keys)
+		require.Regexp(t, "^412 ", p.request(proxy, e.Method, e.URL, string(e.Request)))
+		require.Equal(t, keys, proxy.sharer.takeRefusedKeys())
+	}
+}

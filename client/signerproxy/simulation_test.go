@@ -16,12 +16,19 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+const defaultHistories = 100
+
 var histories = flag.Int("histories", defaultHistories, "number of histories in TestSimulation")
 
 // TestSimulation runs seeded histories of a shared pool, and checks the invariants of package shares in each. One history is
 // repeated with -run 'TestSimulation/^SEED$'.
 func TestSimulation(t *testing.T) {
 	t.Parallel()
+	simulate(t, 0, *histories)
+}
+
+func simulate(t *testing.T, firstSeed, endSeed int) {
+	t.Helper()
 	var seen sightings
 	t.Cleanup(func() {
 		t.Logf("%d histories: %d slots with unserved keys, %d recoveries of failed pods", seen.histories.Load(), seen.unserved.Load(),
@@ -29,7 +36,7 @@ func TestSimulation(t *testing.T) {
 		require.GreaterOrEqual(t, seen.unserved.Load(), seen.histories.Load()/100, "the histories must reach the checks")
 		require.GreaterOrEqual(t, seen.recoveries.Load(), seen.histories.Load()/100, "the histories must reach the checks")
 	})
-	for seed := range *histories {
+	for seed := firstSeed; seed < endSeed; seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

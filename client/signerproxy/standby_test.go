@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -47,13 +46,11 @@ func TestNextNodeHasAConnectionAndTheTokenBeforeItIsNeeded(t *testing.T) {
 	first := startGreeted(t)
 	second := startGreeted(t)
 	third := startGreeted(t)
-	p, err := New(Config{Logger: slog.New(slog.DiscardHandler), Client: client.Config{
+	p, err := newPatient(Config{Logger: slog.New(slog.DiscardHandler), Client: client.Config{
 		Servers: []string{first.URL, second.URL, third.URL}, TokenFile: tokenFile(t, "token"),
 		CA: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Certificate().Raw}),
 	}})
 	require.NoError(t, err)
-	p.tryTime = time.Minute
-	p.totalTime = time.Minute
 	defer p.transport.CloseIdleConnections()
 	ctx, stop := context.WithCancel(t.Context())
 	var standby sync.WaitGroup

@@ -1,5 +1,0 @@
-//go:build !race && integration
-
-package signerproxy
-
-const defaultHistories = 2000
