@@ -112,6 +112,7 @@ clients:
       - --log-destination=CONSOLE
     builderArgs: [--validators-builder-registration-default-enabled=true]
   prysm:
+    # From the Gloas fork on, this version cannot sign blocks remotely.
     image: gcr.io/offchainlabs/prysm/validator:v7.1.6
     tokenFile: /data/keymanager/token
     args:
