@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -50,7 +51,7 @@ func (f *fakeClock) pauses() []time.Duration {
 func connect(t *testing.T, cluster *clienttest.Cluster, change ...func(*Config)) (*Client, *fakeClock) {
 	t.Helper()
 	clock := &fakeClock{now: time.Unix(1_700_000_000, 0)}
-	config := Config{Servers: cluster.URLs(), Token: clienttest.Token, Clock: clock}
+	config := Config{Servers: cluster.URLs(), Token: clienttest.Token, Clock: clock, Dial: porttest.Dialer(t)}
 	for _, c := range change {
 		c(&config)
 	}

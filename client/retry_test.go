@@ -17,6 +17,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 func ask(pod string, keys int64) wire.AllocationRequest {
@@ -253,21 +254,23 @@ func TestContextEndsRetries(t *testing.T) {
 
 func TestSlowServer(t *testing.T) {
 	t.Parallel()
-	cluster := clienttest.Start(t, 2)
-	released := make(chan struct{})
-	cluster.Intercept = func(node int, _ http.ResponseWriter, r *http.Request) bool {
-		if node == 0 {
-			select {
-			case <-released:
-			case <-r.Context().Done():
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster := clienttest.Start(t, 2)
+		released := make(chan struct{})
+		cluster.Intercept = func(node int, _ http.ResponseWriter, r *http.Request) bool {
+			if node == 0 {
+				select {
+				case <-released:
+				case <-r.Context().Done():
+				}
 			}
+			return node == 0
 		}
-		return node == 0
-	}
-	c, _ := connect(t, cluster, func(config *Config) { config.RequestTimeout = 200 * time.Millisecond })
-	_, err := c.Cluster(t.Context())
-	close(released)
-	require.NoError(t, err, "the other server answers")
+		c, _ := connect(t, cluster, func(config *Config) { config.RequestTimeout = 200 * time.Millisecond })
+		_, err := c.Cluster(t.Context())
+		close(released)
+		require.NoError(t, err, "the other server answers")
+	})
 }
 
 func TestAnswersAreBounded(t *testing.T) {

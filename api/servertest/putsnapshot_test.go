@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -177,10 +178,12 @@ func TestRestoreOfUnknownOutcome(t *testing.T) {
 // older member rejects a restore.
 func TestRestoreNeedsFeatureLevel(t *testing.T) {
 	t.Parallel()
-	h, v := sealing(t)
-	h.change(func(c *api.Config) { c.Operation.Restorer = restore.New(t.TempDir(), nil) })
-	_, file := h.snapshot(v, "/v1/snapshot")
-	requireProblem(t, h.restore(file, "?forceOlder=true"), http.StatusConflict, problem.FeatureLevel, "")
+	synctest.Test(t, func(t *testing.T) {
+		h, v := sealing(t)
+		h.change(func(c *api.Config) { c.Operation.Restorer = restore.New(t.TempDir(), nil) })
+		_, file := h.snapshot(v, "/v1/snapshot")
+		requireProblem(t, h.restore(file, "?forceOlder=true"), http.StatusConflict, problem.FeatureLevel, "")
+	})
 }
 
 // A follower redirects before it reads the file.

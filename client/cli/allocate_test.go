@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // files returns the content of every file below a folder.
@@ -110,23 +111,25 @@ func TestAllocateMoreAndFewer(t *testing.T) {
 
 func TestAllocateKeepsItsUID(t *testing.T) {
 	t.Parallel()
-	cluster := clienttest.Start(t, 1)
-	cluster.PendingFor = -1
-	dir := t.TempDir()
-	got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku", "--timeout", "1s")...)
-	require.Equal(t, ExitPending, got.code, got.err)
-	require.Contains(t, got.err, "1 of 1 keys pending")
-	raw, err := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile))
-	require.NoError(t, err)
-	minted := strings.TrimSuffix(string(raw), "\n")
-	require.Regexp(t, `^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, minted)
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster := clienttest.Start(t, 1)
+		cluster.PendingFor = -1
+		dir := t.TempDir()
+		got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku", "--timeout", "1s")...)
+		require.Equal(t, ExitPending, got.code, got.err)
+		require.Contains(t, got.err, "1 of 1 keys pending")
+		raw, err := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile))
+		require.NoError(t, err)
+		minted := strings.TrimSuffix(string(raw), "\n")
+		require.Regexp(t, `^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, minted)
 
-	cluster.PendingFor = 0
-	require.Zero(t, at(cluster).run(t, allocateArgs(dir, "a", "1", "teku")...).code)
-	require.Equal(t, minted, cluster.Allocation("default", "a").PodUID)
-	info, err := os.Stat(filepath.Join(dir, keystore.PodUIDFile))
-	require.NoError(t, err)
-	require.Equal(t, fs.FileMode(0o600), info.Mode().Perm())
+		cluster.PendingFor = 0
+		require.Zero(t, at(cluster).run(t, allocateArgs(dir, "a", "1", "teku")...).code)
+		require.Equal(t, minted, cluster.Allocation("default", "a").PodUID)
+		info, err := os.Stat(filepath.Join(dir, keystore.PodUIDFile))
+		require.NoError(t, err)
+		require.Equal(t, fs.FileMode(0o600), info.Mode().Perm())
+	})
 }
 
 func TestAllocateWithPasswordAndUID(t *testing.T) {
@@ -189,26 +192,28 @@ func TestAllocateChecksFirst(t *testing.T) {
 
 func TestAllocateRejectsFolderOfOtherPod(t *testing.T) {
 	t.Parallel()
-	cluster := clienttest.Start(t, 1)
-	sh := at(cluster)
-	dir := t.TempDir()
-	require.Zero(t, sh.run(t, allocateArgs(dir, "a", "1", "teku", "--pod-uid", "1")...).code)
-	before := files(t, dir)
-	asked := len(cluster.Requests())
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster := clienttest.Start(t, 1)
+		sh := at(cluster)
+		dir := t.TempDir()
+		require.Zero(t, sh.run(t, allocateArgs(dir, "a", "1", "teku", "--pod-uid", "1")...).code)
+		before := files(t, dir)
+		asked := len(cluster.Requests())
 
-	got := sh.run(t, allocateArgs(dir, "b", "1", "teku")...)
-	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "belongs to pod default/a, not to default/b")
-	got = sh.run(t, allocateArgs(dir, "a", "1", "nimbus")...)
-	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "layout of teku, not nimbus")
-	require.Len(t, cluster.Requests(), asked, "nothing was sent")
-	require.Equal(t, before, files(t, dir))
+		got := sh.run(t, allocateArgs(dir, "b", "1", "teku")...)
+		require.Equal(t, ExitFailure, got.code)
+		require.Contains(t, got.err, "belongs to pod default/a, not to default/b")
+		got = sh.run(t, allocateArgs(dir, "a", "1", "nimbus")...)
+		require.Equal(t, ExitFailure, got.code)
+		require.Contains(t, got.err, "layout of teku, not nimbus")
+		require.Len(t, cluster.Requests(), asked, "nothing was sent")
+		require.Equal(t, before, files(t, dir))
 
-	// Another UID under the same name gets nothing while the first one holds keys.
-	got = sh.run(t, allocateArgs(t.TempDir(), "a", "1", "teku", "--timeout", "1s")...)
-	require.Equal(t, ExitPending, got.code, got.err)
-	require.Contains(t, got.err, "(other-uid)")
+		// Another UID under the same name gets nothing while the first one holds keys.
+		got = sh.run(t, allocateArgs(t.TempDir(), "a", "1", "teku", "--timeout", "1s")...)
+		require.Equal(t, ExitPending, got.code, got.err)
+		require.Contains(t, got.err, "(other-uid)")
+	})
 }
 
 func TestReplacedPodUsesItsVolume(t *testing.T) {
@@ -311,20 +316,24 @@ func TestAllocateFails(t *testing.T) {
 	})
 	t.Run("no server", func(t *testing.T) {
 		t.Parallel()
-		sh := shell{env: map[string]string{"KEYSTEWARD_SERVER": closedPort(t)}}
-		got := sh.run(t, allocateArgs(t.TempDir(), "a", "1", "teku", "--timeout", "1s")...)
-		require.Equal(t, ExitUnknown, got.code)
-		require.Contains(t, got.err, "; trying again")
+		porttest.InVirtualTime(t, func(t *testing.T) {
+			sh := shell{env: map[string]string{"KEYSTEWARD_SERVER": closedPort(t)}}
+			got := sh.run(t, allocateArgs(t.TempDir(), "a", "1", "teku", "--timeout", "1s")...)
+			require.Equal(t, ExitUnknown, got.code)
+			require.Contains(t, got.err, "; trying again")
+		})
 	})
 	t.Run("outcome unknown", func(t *testing.T) {
 		t.Parallel()
-		cluster := clienttest.Start(t, 1)
-		cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-			return r.Method == http.MethodPost && refuse(503, "outcome-unknown", "the leader was lost")(node, w, r)
-		}
-		got := at(cluster).run(t, allocateArgs(t.TempDir(), "a", "1", "teku", "--timeout", "1s")...)
-		require.Equal(t, ExitUnknown, got.code)
-		require.Contains(t, got.err, "repeating the request is safe")
+		porttest.InVirtualTime(t, func(t *testing.T) {
+			cluster := clienttest.Start(t, 1)
+			cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+				return r.Method == http.MethodPost && refuse(503, "outcome-unknown", "the leader was lost")(node, w, r)
+			}
+			got := at(cluster).run(t, allocateArgs(t.TempDir(), "a", "1", "teku", "--timeout", "1s")...)
+			require.Equal(t, ExitUnknown, got.code)
+			require.Contains(t, got.err, "repeating the request is safe")
+		})
 	})
 	t.Run("interrupted", func(t *testing.T) {
 		t.Parallel()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // heard cancels a context when a text is written.
@@ -40,7 +41,7 @@ func hear(t *testing.T, text string, args ...string) string {
 	errs := &heard{text: text, end: cancel}
 	a := &kit.App{
 		Version: "v1", Now: time.Now, Command: func() string { return kit.CommandName }, Terminal: func(io.Writer) bool { return false },
-		LookupEnv: func(string) (string, bool) { return "", false },
+		LookupEnv: func(string) (string, bool) { return "", false }, Dial: porttest.Dialer(t),
 	}
 	root := root(a)
 	root.SetArgs(args)
@@ -67,43 +68,49 @@ func TestCommandsReportThatNoServerAnswers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			args := append(args, "--server", server, "--token-file", token)
-			got := hear(t, "trying again", args...)
-			require.Contains(t, got, "no server could answer: "+server+": connection refused; trying again")
+			porttest.InVirtualTime(t, func(t *testing.T) {
+				args := append(args, "--server", server, "--token-file", token)
+				got := hear(t, "trying again", args...)
+				require.Contains(t, got, "no server could answer: "+server+": connection refused; trying again")
 
-			quick := shell{}.run(t, append(args, "--timeout", "300ms")...)
-			require.Equal(t, ExitUnknown, quick.code, quick.err)
-			require.Equal(t, 1, strings.Count(quick.err, "; trying again until --timeout 300ms ends\n"), quick.err)
-			require.Contains(t, quick.err, " in time: "+server+": connection refused\n", "without a second timeout")
-			require.Contains(t, quick.err, "keysteward: check that the servers are running and that --server ")
-			quick = shell{}.run(t, append(args, "--timeout", "300ms", "--quiet")...)
-			require.Equal(t, ExitUnknown, quick.code, quick.err)
-			require.NotContains(t, quick.err, "trying again")
+				quick := shell{}.run(t, append(args, "--timeout", "300ms")...)
+				require.Equal(t, ExitUnknown, quick.code, quick.err)
+				require.Equal(t, 1, strings.Count(quick.err, "; trying again until --timeout 300ms ends\n"), quick.err)
+				require.Contains(t, quick.err, " in time: "+server+": connection refused\n", "without a second timeout")
+				require.Contains(t, quick.err, "keysteward: check that the servers are running and that --server ")
+				quick = shell{}.run(t, append(args, "--timeout", "300ms", "--quiet")...)
+				require.Equal(t, ExitUnknown, quick.code, quick.err)
+				require.NotContains(t, quick.err, "trying again")
+			})
 		})
 	}
 }
 
 func TestCommandsReportASilentServer(t *testing.T) {
 	t.Parallel()
-	cluster := clienttest.Start(t, 1)
-	cluster.Intercept = func(_ int, _ http.ResponseWriter, r *http.Request) bool {
-		<-r.Context().Done()
-		return true
-	}
-	got := hear(t, "trying again", "keys", "list", "--server", cluster.URLs()[0], "--token-file", cluster.TokenFile())
-	require.Contains(t, got, "still waiting: "+cluster.URLs()[0]+": no answer yet; ", "before the request times out")
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster := clienttest.Start(t, 1)
+		cluster.Intercept = func(_ int, _ http.ResponseWriter, r *http.Request) bool {
+			<-r.Context().Done()
+			return true
+		}
+		got := hear(t, "trying again", "keys", "list", "--server", cluster.URLs()[0], "--token-file", cluster.TokenFile())
+		require.Contains(t, got, "still waiting: "+cluster.URLs()[0]+": no answer yet; ", "before the request times out")
+	})
 }
 
 func TestCommandsReportThatThereIsNoLeader(t *testing.T) {
 	t.Parallel()
-	cluster := clienttest.Start(t, 2)
-	cluster.Lead(-1)
-	got := hear(t, "trying again", "keys", "list", "--server", strings.Join(cluster.URLs(), ","), "--token-file", cluster.TokenFile())
-	require.Contains(t, got, "no leader: "+cluster.URLs()[0]+": ")
-	require.Contains(t, got, cluster.URLs()[1])
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster := clienttest.Start(t, 2)
+		cluster.Lead(-1)
+		got := hear(t, "trying again", "keys", "list", "--server", strings.Join(cluster.URLs(), ","), "--token-file", cluster.TokenFile())
+		require.Contains(t, got, "no leader: "+cluster.URLs()[0]+": ")
+		require.Contains(t, got, cluster.URLs()[1])
 
-	quick := at(cluster).run(t, "keys", "list", "--timeout", "3s", "--quiet", "--server", cluster.URLs()[0]+","+closedPort(t))
-	require.Equal(t, ExitUnknown, quick.code)
-	require.Regexp(t, `^keysteward: keys: no leader in time: `+cluster.URLs()[0]+
-		`: [^\n]+\nkeysteward: see keysteward cluster status for unreachable members\n$`, quick.err)
+		quick := at(cluster).run(t, "keys", "list", "--timeout", "3s", "--quiet", "--server", cluster.URLs()[0]+","+closedPort(t))
+		require.Equal(t, ExitUnknown, quick.code)
+		require.Regexp(t, `^keysteward: keys: no leader in time: `+cluster.URLs()[0]+
+			`: [^\n]+\nkeysteward: see keysteward cluster status for unreachable members\n$`, quick.err)
+	})
 }

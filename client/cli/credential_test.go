@@ -21,6 +21,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 const credentialEU = "credential --project shop --cloud web --ref eu"
@@ -75,44 +76,51 @@ func TestCredential(t *testing.T) {
 
 func TestCredentialWithUnreachableCluster(t *testing.T) {
 	t.Parallel()
-	cluster, sh := instantiated(t)
-	first := sh.do(t, credentialEU)
-	const now = credentialEU + " --cache-for 1ns --timeout 1s"
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster, sh := instantiated(t)
+		first := sh.do(t, credentialEU)
+		const now = credentialEU + " --cache-for 1ns --timeout 1s"
+		time.Sleep(time.Millisecond) //nolint:forbidigo // virtual time: the cached answer expires
 
-	cluster.Kill(0)
-	cluster.Kill(1)
-	got := sh.run(t, strings.Fields(now)...)
-	require.Zero(t, got.code, got.err)
-	require.Empty(t, got.err)
-	require.Equal(t, execCredential(t, first).Status.ClientKeyData, execCredential(t, got.out).Status.ClientKeyData, "the server is away")
+		cluster.Kill(0)
+		cluster.Kill(1)
+		got := sh.run(t, strings.Fields(now)...)
+		require.Zero(t, got.code, got.err)
+		require.Empty(t, got.err)
+		require.Equal(t, execCredential(t, first).Status.ClientKeyData, execCredential(t, got.out).Status.ClientKeyData, "the server is away")
 
-	got = sh.run(t, strings.Fields("credential --project shop --cloud web --ref us --timeout 1s")...)
-	require.Equal(t, ExitUnknown, got.code)
-	require.Empty(t, got.out)
-	require.Contains(t, got.err, "no server could answer")
+		got = sh.run(t, strings.Fields("credential --project shop --cloud web --ref us --timeout 1s")...)
+		require.Equal(t, ExitUnknown, got.code)
+		require.Empty(t, got.out)
+		require.Contains(t, got.err, "no server could answer")
+	})
 }
 
 func TestCredentialOfATerminatedCloud(t *testing.T) {
 	t.Parallel()
-	cluster, sh := instantiated(t)
-	sh.do(t, credentialEU)
-	const now = credentialEU + " --cache-for 1ns --timeout 2s"
-	cluster.Await(-1, wire.WaitReason{Code: "signer-silent", Message: "not yet"})
-	sh.do(t, "clouds rotate-key shop web")
-	got := sh.run(t, strings.Fields(now)...)
-	require.Equal(t, ExitPending, got.code, got.err)
-	require.Empty(t, got.out, "the old certificate is invalid")
-	require.Contains(t, got.err, "signer-silent")
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster, sh := instantiated(t)
+		sh.do(t, credentialEU)
+		const now = credentialEU + " --cache-for 1ns --timeout 2s"
+		time.Sleep(time.Millisecond) //nolint:forbidigo // virtual time: the cached answer expires
+		cluster.Await(-1, wire.WaitReason{Code: "signer-silent", Message: "not yet"})
+		sh.do(t, "clouds rotate-key shop web")
+		got := sh.run(t, strings.Fields(now)...)
+		require.Equal(t, ExitPending, got.code, got.err)
+		require.Empty(t, got.out, "the old certificate is invalid")
+		require.Contains(t, got.err, "signer-silent")
 
-	cluster.Await(0, wire.WaitReason{})
-	sh.do(t, credentialEU, "clouds terminate shop web --wait")
-	got = sh.run(t, strings.Fields(credentialEU+" --cache-for 1ns --timeout 30s")...) // without an answer the old one is used
-	require.Equal(t, ExitFailure, got.code)
-	require.Empty(t, got.out)
-	require.Contains(t, got.err, "wrong-state")
-	files, err := filepath.Glob(filepath.Join(sh.env["XDG_CACHE_HOME"], "keysteward", "credentials", "*.json"))
-	require.NoError(t, err)
-	require.Empty(t, files)
+		cluster.Await(0, wire.WaitReason{})
+		sh.do(t, credentialEU, "clouds terminate shop web --wait")
+		time.Sleep(time.Millisecond)                                                      //nolint:forbidigo // as above
+		got = sh.run(t, strings.Fields(credentialEU+" --cache-for 1ns --timeout 30s")...) // without an answer the old one is used
+		require.Equal(t, ExitFailure, got.code)
+		require.Empty(t, got.out)
+		require.Contains(t, got.err, "wrong-state")
+		files, err := filepath.Glob(filepath.Join(sh.env["XDG_CACHE_HOME"], "keysteward", "credentials", "*.json"))
+		require.NoError(t, err)
+		require.Empty(t, files)
+	})
 }
 
 // asPlugin makes the test binary the keysteward command.

@@ -20,6 +20,8 @@ import (
 )
 
 // startOnTerminal runs a command as a process with a terminal of its own, which ends with the returned file.
+//
+// Its test must run alone. Until it calls exec, the child shares the locks that other tests hold on folders.
 func startOnTerminal(t *testing.T, args ...string) (_ *os.Process, master *os.File, ended <-chan struct{}) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -45,8 +47,7 @@ func startOnTerminal(t *testing.T, args ...string) (_ *os.Process, master *os.Fi
 	return cmd.Process, master, done
 }
 
-func TestWatchOutlivesSIGHUPButNotItsTerminal(t *testing.T) {
-	t.Parallel()
+func TestWatchOutlivesSIGHUPButNotItsTerminal(t *testing.T) { //nolint:paralleltest // see startOnTerminal
 	var requests atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)
@@ -69,8 +70,7 @@ func TestWatchOutlivesSIGHUPButNotItsTerminal(t *testing.T) {
 	}
 }
 
-func TestServiceOutlivesItsTerminal(t *testing.T) {
-	t.Parallel()
+func TestServiceOutlivesItsTerminal(t *testing.T) { //nolint:paralleltest // see startOnTerminal
 	signer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	address := porttest.Reserve(t).String()
 	t.Cleanup(signer.Close)

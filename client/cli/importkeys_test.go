@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // foreignKey returns a key that the fake cluster does not derive.
@@ -189,19 +190,21 @@ func TestKeysImportChecksPermissionBeforeDecrypting(t *testing.T) {
 
 func TestInterruptedKeysImport(t *testing.T) {
 	t.Parallel()
-	cluster := clienttest.Start(t, 1)
-	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-		if r.Method != http.MethodPost {
-			return false
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster := clienttest.Start(t, 1)
+		cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+			if r.Method != http.MethodPost {
+				return false
+			}
+			clienttest.Problem(w, http.StatusServiceUnavailable, "outcome-unknown", "who knows")
+			return true
 		}
-		clienttest.Problem(w, http.StatusServiceUnavailable, "outcome-unknown", "who knows")
-		return true
-	}
-	dir := newFolder(t)
-	dir.put("a.json", encrypted(t, foreignKey(t, 1)))
-	report, got := at(cluster).report(t, dir.path, "--password-file", passwordFile(t), "--timeout", "1s")
-	require.Equal(t, ExitUnknown, got.code, got.err)
-	require.Equal(t, []string{"a.json: not known"}, results(report, dir.path))
+		dir := newFolder(t)
+		dir.put("a.json", encrypted(t, foreignKey(t, 1)))
+		report, got := at(cluster).report(t, dir.path, "--password-file", passwordFile(t), "--timeout", "1s")
+		require.Equal(t, ExitUnknown, got.code, got.err)
+		require.Equal(t, []string{"a.json: not known"}, results(report, dir.path))
+	})
 }
 
 func TestKeysConfirmStopped(t *testing.T) {

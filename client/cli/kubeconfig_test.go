@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/clouds"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // instantiated returns the cluster of described, with the cloud instantiated.
@@ -45,49 +46,53 @@ func TestKubeconfigToStandardOutput(t *testing.T) {
 
 func TestKubeconfigWaits(t *testing.T) {
 	t.Parallel()
-	cluster, sh := described(t)
-	sh.do(t, "clouds instantiate shop web")
-	cluster.Await(1, wire.WaitReason{Code: "signer-silent", Message: "it is approved, and the signer is silent"})
-	got := sh.run(t, "kubeconfig", "get", "shop", "web", "eu")
-	require.Zero(t, got.code, got.err)
-	require.Equal(t, "waiting for cluster eu: certificate: it is approved, and the signer is silent (signer-silent)\n", got.err)
-	require.Contains(t, got.out, "client-key-data")
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster, sh := described(t)
+		sh.do(t, "clouds instantiate shop web")
+		cluster.Await(1, wire.WaitReason{Code: "signer-silent", Message: "it is approved, and the signer is silent"})
+		got := sh.run(t, "kubeconfig", "get", "shop", "web", "eu")
+		require.Zero(t, got.code, got.err)
+		require.Equal(t, "waiting for cluster eu: certificate: it is approved, and the signer is silent (signer-silent)\n", got.err)
+		require.Contains(t, got.out, "client-key-data")
 
-	sh.do(t, "clouds rotate-key shop web")
-	sh.terminal = true
-	got = sh.run(t, "kubeconfig", "get", "shop", "web")
-	require.Zero(t, got.code, got.err)
-	require.Contains(t, got.err, "\r\x1b[Kwaiting for cluster eu and 1 other: certificate: ")
-	require.True(t, strings.HasSuffix(got.err, "\r\x1b[K"), "the line is cleared")
+		sh.do(t, "clouds rotate-key shop web")
+		sh.terminal = true
+		got = sh.run(t, "kubeconfig", "get", "shop", "web")
+		require.Zero(t, got.code, got.err)
+		require.Contains(t, got.err, "\r\x1b[Kwaiting for cluster eu and 1 other: certificate: ")
+		require.True(t, strings.HasSuffix(got.err, "\r\x1b[K"), "the line is cleared")
+	})
 }
 
 func TestKubeconfigErrors(t *testing.T) {
 	t.Parallel()
-	cluster, sh := described(t)
-	got := sh.run(t, "kubeconfig", "get", "shop", "web", "eu")
-	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "wrong-state")
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster, sh := described(t)
+		got := sh.run(t, "kubeconfig", "get", "shop", "web", "eu")
+		require.Equal(t, ExitFailure, got.code)
+		require.Contains(t, got.err, "wrong-state")
 
-	cluster.Await(-1, wire.WaitReason{Code: "cluster-unreachable", Message: "no route"})
-	sh.do(t, "clouds instantiate shop web")
-	// The timeouts must outlast the first answer. Without one, the exit code is rightly ExitUnknown.
-	for _, args := range []string{"kubeconfig get shop web eu --no-wait", "kubeconfig get shop web eu --timeout 3s"} {
-		got = sh.run(t, strings.Fields(args)...)
-		require.Empty(t, got.out)
+		cluster.Await(-1, wire.WaitReason{Code: "cluster-unreachable", Message: "no route"})
+		sh.do(t, "clouds instantiate shop web")
+		// The timeouts must outlast the first answer. Without one, the exit code is rightly ExitUnknown.
+		for _, args := range []string{"kubeconfig get shop web eu --no-wait", "kubeconfig get shop web eu --timeout 3s"} {
+			got = sh.run(t, strings.Fields(args)...)
+			require.Empty(t, got.out)
+			require.Equal(t, ExitPending, got.code, got.err)
+			require.Contains(t, got.err, "cluster eu waits for certificate: no route (cluster-unreachable)")
+		}
+		got = sh.run(t, "clouds", "update", "shop", "web", "--wait", "--timeout", "3s")
 		require.Equal(t, ExitPending, got.code, got.err)
-		require.Contains(t, got.err, "cluster eu waits for certificate: no route (cluster-unreachable)")
-	}
-	got = sh.run(t, "clouds", "update", "shop", "web", "--wait", "--timeout", "3s")
-	require.Equal(t, ExitPending, got.code, got.err)
-	require.Contains(t, got.err, "still Instantiating: cluster eu waits for certificate: no route (cluster-unreachable)")
+		require.Contains(t, got.err, "still Instantiating: cluster eu waits for certificate: no route (cluster-unreachable)")
 
-	cluster.Await(0, wire.WaitReason{Code: "denied", Message: "an approver said no"})
-	got = sh.run(t, "clouds", "update", "shop", "web", "--wait")
-	require.Equal(t, ExitFailure, got.code, got.err)
-	require.Contains(t, got.err, "is InstantiateFailed: cluster eu: an approver said no (denied)")
-	got = sh.run(t, "kubeconfig", "get", "shop", "web", "eu")
-	require.Equal(t, ExitFailure, got.code)
-	require.Contains(t, got.err, "an approver said no")
+		cluster.Await(0, wire.WaitReason{Code: "denied", Message: "an approver said no"})
+		got = sh.run(t, "clouds", "update", "shop", "web", "--wait")
+		require.Equal(t, ExitFailure, got.code, got.err)
+		require.Contains(t, got.err, "is InstantiateFailed: cluster eu: an approver said no (denied)")
+		got = sh.run(t, "kubeconfig", "get", "shop", "web", "eu")
+		require.Equal(t, ExitFailure, got.code)
+		require.Contains(t, got.err, "an approver said no")
+	})
 }
 
 func TestKubeconfigToAFile(t *testing.T) {

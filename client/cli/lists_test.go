@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // refuse answers everything with a problem.
@@ -38,7 +39,7 @@ func stocked(t *testing.T) *clienttest.Cluster {
 // giveKeys has the cluster give keys to a pod.
 func giveKeys(t *testing.T, cluster *clienttest.Cluster, pod string, keys int64) {
 	t.Helper()
-	c, err := client.New(client.Config{Servers: cluster.URLs(), Token: clienttest.Token})
+	c, err := client.New(client.Config{Servers: cluster.URLs(), Token: clienttest.Token, Dial: porttest.Dialer(t)})
 	require.NoError(t, err)
 	defer c.Close()
 	a, _, err := c.Allocate(t.Context(), wire.AllocationRequest{Namespace: "default", Pod: pod, PodUID: "uid", Keys: keys}, 0)

@@ -107,6 +107,7 @@ func (s shell) run(t *testing.T, args ...string) said {
 		Terminal:  func(io.Writer) bool { return s.terminal },
 		LookupEnv: func(name string) (string, bool) { value, found := s.env[name]; return value, found },
 		Proc:      cmp.Or(s.proc, filepath.Join("testdata", "no-processes")), CompletionTimeout: time.Minute,
+		Dial: porttest.Dialer(t),
 	}
 	root := root(a)
 	var errs bytes.Buffer

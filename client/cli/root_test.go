@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 func TestUsageErrors(t *testing.T) {
@@ -242,12 +243,14 @@ func TestErrorsAreOneLineWithoutControlCharacters(t *testing.T) {
 
 func TestNoServerRunning(t *testing.T) {
 	t.Parallel()
-	sh := shell{env: map[string]string{"KEYSTEWARD_SERVER": closedPort(t)}}
-	for _, args := range []string{"keys list", "release --pod a", "assignments", "cluster status"} {
-		got := sh.run(t, append(strings.Fields(args), "--timeout", "2s")...)
-		require.Equal(t, ExitUnknown, got.code, got.err)
-		require.Contains(t, got.err, "no server could answer")
-	}
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		sh := shell{env: map[string]string{"KEYSTEWARD_SERVER": closedPort(t)}}
+		for _, args := range []string{"keys list", "release --pod a", "assignments", "cluster status"} {
+			got := sh.run(t, append(strings.Fields(args), "--timeout", "2s")...)
+			require.Equal(t, ExitUnknown, got.code, got.err)
+			require.Contains(t, got.err, "no server could answer")
+		}
+	})
 }
 
 func TestTokenErrors(t *testing.T) {

@@ -10,24 +10,27 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 func TestUnavailableBeaconNodeIsNamed(t *testing.T) {
 	t.Parallel()
-	cluster, key := staking(t)
-	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-		exit := strings.HasSuffix(r.URL.Path, "/exit")
-		if exit {
-			clienttest.Problem(w, http.StatusServiceUnavailable, "beacon-unavailable", "beacon node http://beacon:5052 failed")
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		cluster, key := staking(t)
+		cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+			exit := strings.HasSuffix(r.URL.Path, "/exit")
+			if exit {
+				clienttest.Problem(w, http.StatusServiceUnavailable, "beacon-unavailable", "beacon node http://beacon:5052 failed")
+			}
+			return exit
 		}
-		return exit
-	}
-	got := at(cluster).run(t, "keys", "exit", key, "--yes", "--timeout", "1s")
-	require.Equal(t, ExitUnknown, got.code)
-	require.Contains(t, got.err, "http://beacon:5052")
-	require.Contains(t, got.err, "check the beacon node")
-	require.NotContains(t, got.err, "no server could answer")
-	require.NotContains(t, got.err, "servers are running")
+		got := at(cluster).run(t, "keys", "exit", key, "--yes", "--timeout", "1s")
+		require.Equal(t, ExitUnknown, got.code)
+		require.Contains(t, got.err, "http://beacon:5052")
+		require.Contains(t, got.err, "check the beacon node")
+		require.NotContains(t, got.err, "no server could answer")
+		require.NotContains(t, got.err, "servers are running")
+	})
 }
 
 func TestWaitEndsWithWhatTheBeaconChainDid(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
+	"github.com/keysteward/keysteward/node/porttest"
 )
 
 // withOverviews returns a cluster whose nodes give these answers. Package cluster/test/scenarios tests real ones.
@@ -82,12 +83,14 @@ func TestStatusNeedsAttention(t *testing.T) {
 
 func TestStatusPrefersANodeWithALeader(t *testing.T) {
 	t.Parallel()
-	disconnected := wire.Overview{Attention: wire.Attention{Total: 1}}
-	sh := at(withOverviews(t, disconnected, wire.Overview{Cluster: wire.ClusterFigures{Leader: "a"}}))
-	require.Contains(t, sh.prints(t, "status"), "Healthy")
-	require.Empty(t, sh.prints(t, "status --quiet"))
-	require.Contains(t, at(withOverviews(t, disconnected)).run(t, "status", "--quiet").out, "no leader")
-	sh.rejects(t, "status --timeout 200ms --server "+closedPort(t), ExitUnknown, "no server could answer")
+	porttest.InVirtualTime(t, func(t *testing.T) {
+		disconnected := wire.Overview{Attention: wire.Attention{Total: 1}}
+		sh := at(withOverviews(t, disconnected, wire.Overview{Cluster: wire.ClusterFigures{Leader: "a"}}))
+		require.Contains(t, sh.prints(t, "status"), "Healthy")
+		require.Empty(t, sh.prints(t, "status --quiet"))
+		require.Contains(t, at(withOverviews(t, disconnected)).run(t, "status", "--quiet").out, "no leader")
+		sh.rejects(t, "status --timeout 200ms --server "+closedPort(t), ExitUnknown, "no server could answer")
+	})
 }
 
 func TestStatusDoesNotCallANewFailureHealthy(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -255,29 +256,27 @@ func TestNotBetterIsNotTaken(t *testing.T) {
 
 func TestExpiry(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	run := func(d time.Duration) string {
-		b.log.Reset()
-		b.clock.forward(d)
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan struct{})
-		go func() { defer close(done); b.source.Run(ctx) }()
-		// Run logs a change within a second.
-		deadline := time.Now().Add(1500 * time.Millisecond)
-		require.Eventually(t, func() bool { return time.Now().After(deadline) }, 10*time.Second, 10*time.Millisecond)
-		cancel()
-		<-done
-		return b.log.String()
-	}
-	require.Empty(t, run(0))
-	require.Contains(t, run(490*time.Hour), "expires-soon")
-	b.state(true, "expires-soon")
-	require.Empty(t, run(time.Hour), "it is not repeated all the time")
-	require.Contains(t, run(20*time.Hour), "level=ERROR")
-	b.state(false, "expired at")
-	b.authority.Write(t, b.dir, hosts, pkitest.Until(b.clock.read().Add(900*time.Hour)))
-	require.Contains(t, run(time.Second), "valid again")
-	b.state(true, "valid until")
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		run := func(d time.Duration) string {
+			b.log.Reset()
+			b.clock.forward(d)
+			// Run logs a change within a second.
+			ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+			defer cancel()
+			b.source.Run(ctx)
+			return b.log.String()
+		}
+		require.Empty(t, run(0))
+		require.Contains(t, run(490*time.Hour), "expires-soon")
+		b.state(true, "expires-soon")
+		require.Empty(t, run(time.Hour), "it is not repeated all the time")
+		require.Contains(t, run(20*time.Hour), "level=ERROR")
+		b.state(false, "expired at")
+		b.authority.Write(t, b.dir, hosts, pkitest.Until(b.clock.read().Add(900*time.Hour)))
+		require.Contains(t, run(time.Second), "valid again")
+		b.state(true, "valid until")
+	})
 }
 
 // A node starts with an expired certificate, which can be replaced while it runs.

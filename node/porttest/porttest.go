@@ -81,12 +81,20 @@ func newSocket() (int, error) {
 // NewUnstartedServer is like [httptest.NewUnstartedServer], but no other server gets the port after this one is closed.
 func NewUnstartedServer(tb testing.TB, handler http.Handler) *httptest.Server {
 	tb.Helper()
-	listener, err := new(net.ListenConfig).Listen(tb.Context(), "tcp", Reserve(tb).String())
-	require.NoError(tb, err)
 	server := httptest.NewUnstartedServer(handler)
 	require.NoError(tb, server.Listener.Close())
-	server.Listener = listener
+	server.Listener = listen(tb)
 	return server
+}
+
+func listen(tb testing.TB) net.Listener {
+	tb.Helper()
+	if n := networkOf(tb); n != nil {
+		return n.listen(Reserve(tb))
+	}
+	listener, err := new(net.ListenConfig).Listen(tb.Context(), "tcp", Reserve(tb).String())
+	require.NoError(tb, err)
+	return listener
 }
 
 // NewServer is like [NewUnstartedServer], and starts the server.

@@ -1,7 +1,9 @@
 package kit
 
 import (
+	"context"
 	"io"
+	"net"
 	"os"
 	"time"
 
@@ -22,6 +24,8 @@ type App struct {
 	Command func() string
 	// Proc is the path at which the proc file system is mounted.
 	Proc string
+	// Dial, if set, opens the connections to the servers.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// CompletionTimeout limits the requests for one shell completion. 0 selects the default.
 	CompletionTimeout time.Duration

@@ -97,7 +97,7 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 	}
 	config := client.Config{
 		Servers: n.Servers, TokenFile: n.TokenFile, CAFile: n.CAFile, CertFile: n.Cert, KeyFile: n.Key,
-		Token: n.Token, RetryFor: retryFor,
+		Token: n.Token, RetryFor: retryFor, Dial: a.Dial,
 		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd),
 	}
 	if n.Saved.Kubernetes.IsSet() {
