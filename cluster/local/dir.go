@@ -146,7 +146,9 @@ func (f *folder) in(elements ...string) string {
 // close releases the folder and its ports.
 func (f *folder) close() error {
 	f.claims.release()
-	if err := f.lock.Close(); err != nil {
+	// Closing is not enough: a child process that is just starting shares the lock until it calls exec.
+	unlocking := unix.Flock(int(f.lock.Fd()), unix.LOCK_UN)
+	if err := errors.Join(unlocking, f.lock.Close()); err != nil {
 		return fmt.Errorf("unlock %s: %w", f.path, err)
 	}
 	return nil

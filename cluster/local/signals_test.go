@@ -109,14 +109,13 @@ func TestKeystewardIsFound(t *testing.T) {
 	require.ErrorContains(t, err, "--keysteward")
 }
 
-func TestRunFailsCleanlyWhenNodesFail(t *testing.T) {
-	t.Parallel()
+func TestRunFailsCleanlyWhenNodesFail(t *testing.T) { //nolint:paralleltest // see freePorts
 	dir := t.TempDir()
 	var out bytes.Buffer
 	o := freePortOptions
 	o.Dir = dir
 	o.Nodes = 1
-	o.Keysteward = "/bin/false"
+	o.Keysteward = "false"
 	err := Run(t.Context(), o, &out, nil)
 	require.ErrorIs(t, err, ErrNode)
 	require.ErrorContains(t, err, "n1: exit code 1")
