@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -65,6 +66,48 @@ func TestLeaderIsKilledDuringDeposits(t *testing.T) {
 	}, patience, 10*time.Millisecond, "cluster.json has the new process ID")
 	l.awaitCaughtUp()
 	requireDepositedOnce(t, l.file().Chain, keys)
+	requireEveryNodeShows(t, l, keys)
+	requireFollowersRedirect(t, l)
+	requireEveryNodeSigns(t, l)
+}
+
+func requireEveryNodeShows(t *testing.T, l *launcherProcess, keys []string) {
+	t.Helper()
+	for _, n := range l.file().Nodes {
+		require.EventuallyWithT(t, func(c *assert.CollectT) { // once it has applied the allocations
+			status, page := ask(t, http.MethodGet, n.API+"/assignments", "", asJSON, nil)
+			require.Equal(c, http.StatusOK, status)
+			for _, key := range keys {
+				require.Contains(c, string(page), key)
+			}
+		}, patience, pollTime, n.ID)
+	}
+}
+
+func requireFollowersRedirect(t *testing.T, l *launcherProcess) {
+	t.Helper()
+	file := l.file()
+	want := []int{http.StatusOK, http.StatusTemporaryRedirect, http.StatusTemporaryRedirect}
+	require.EventuallyWithT(t, func(c *assert.CollectT) { // once all nodes know the leader
+		var statuses []int
+		for _, n := range file.Nodes {
+			status, _ := ask(t, http.MethodGet, n.API+"/v1/keys?consistency=linearizable", file.AdminTokenFile, asJSON, nil)
+			statuses = append(statuses, status)
+		}
+		assert.ElementsMatch(c, want, statuses)
+	}, patience, pollTime)
+}
+
+func requireEveryNodeSigns(t *testing.T, l *launcherProcess) {
+	t.Helper()
+	pod := newSigningPod(t, l.dir, "signer")
+	chain := pod.file.Beacon
+	slot := chain.Slot(time.Now())
+	for node := range pod.file.Nodes {
+		pod.signs(node, pod.keys[0], chain.Attestation(slot, 0))
+		refusal := pod.refused(node, pod.keys[0], chain.Attestation(slot, 1), http.StatusPreconditionFailed)
+		require.Contains(t, refusal, "could be slashed")
+	}
 }
 
 // depositsBegun counts deposits that the cluster has signed.

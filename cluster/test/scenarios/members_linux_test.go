@@ -48,9 +48,8 @@ type statefulSetTest struct {
 }
 
 const (
-	statefulSet     = "ks"
-	foundingMembers = 3
-	maxMembers      = 5
+	statefulSet = "ks"
+	maxMembers  = 5
 	// memberNet is the prefix of the nodes' addresses, .0 to .4.
 	memberNet = "127.0.90."
 )

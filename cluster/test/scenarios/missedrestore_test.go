@@ -19,7 +19,7 @@ func TestNodeThatMissedRestoreSignsNothing(t *testing.T) {
 	book := readRunbook(t)
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
-	pod := l.signingPod(t, "validator")
+	pod := newSigningPod(t, l.Path(), "validator")
 	old := 1
 	if strings.HasPrefix(l.awaitVoters(t, 3).Leader, nodeName(old)) {
 		old = 2

@@ -71,7 +71,7 @@ func TestSessionOnFollowerOutlastsLeaders(t *testing.T) {
 	l := newLauncher(t, 3, withTLS)
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
-	pod := l.signingPod(t, "pod")
+	pod := newSigningPod(t, l.Path(), "pod")
 	for node := range 3 {
 		pod.signs(node, pod.keys[0], pod.file.Beacon.Attestation(pod.epoch(0), 0))
 	}

@@ -64,7 +64,7 @@ func TestSignerServesPools(t *testing.T) {
 	l.Flags = func(int) []string { return []string{"--signer-operations", "--max-exits-per-day=1"} }
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
-	admin := l.signingPod(t, "fixed")
+	admin := newSigningPod(t, l.Path(), "fixed")
 	admin.requireShares()
 	admin.requireWebhookAtEveryNode()
 	admin.requireOperations(l)

@@ -12,101 +12,23 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/signerproxy"
-	"github.com/keysteward/keysteward/cluster/duties"
-	"github.com/keysteward/keysteward/cluster/local"
-	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // answerTime is how long validator clients wait at least.
 const answerTime = 3 * time.Second
-
-// signingPod is a pod whose keys stay in the cluster.
-type signingPod struct {
-	t          *testing.T
-	file       local.ClusterFile
-	tls        *tls.Config
-	name, user string
-	token      string
-	keys       []string
-}
-
-// signingPod allocates two keys to a new pod, and waits until every node lists them.
-func (l *launcher) signingPod(t *testing.T, name string) *signingPod {
-	t.Helper()
-	file, err := local.ReadClusterFile(l.Path())
-	require.NoError(t, err)
-	pod, err := local.NewValidatorPod(t.Context(), file, name)
-	require.NoError(t, err)
-	p := &signingPod{t: t, file: file, name: name, user: defaultNamespace + "/" + name + "/" + pod.UID, keys: pod.Keys}
-	p.tls, err = p.file.TLSConfig()
-	require.NoError(t, err)
-	token, err := os.ReadFile(p.file.AdminTokenFile)
-	require.NoError(t, err)
-	p.token = strings.TrimSpace(string(token))
-	for node := range file.Nodes {
-		client := p.client(node)
-		defer client.Close()
-		require.Eventually(t, func() bool { // once it has applied the allocation
-			keys, err := client.PublicKeys(t.Context())
-			return err == nil && slices.Equal(keys, p.keys)
-		}, patience, 10*time.Millisecond, "%s does not list the keys", nodeName(node))
-	}
-	return p
-}
-
-// client asks one node, from 0.
-func (p *signingPod) client(node int) *duties.Client {
-	return duties.New([]string{p.file.Nodes[node].Signer}, p.user, p.token, p.tls)
-}
-
-// signs checks the signature of a node.
-func (p *signingPod) signs(node int, key string, request []byte) {
-	p.t.Helper()
-	client := p.client(node)
-	defer client.Close()
-	signature, err := client.Sign(p.t.Context(), key, request)
-	require.NoError(p.t, err, "%s at %s", p.name, nodeName(node))
-	requireSignature(p.t, key, request, signature)
-}
-
-// refused returns the message with which a node refuses to sign.
-func (p *signingPod) refused(node int, key string, request []byte, status int) string {
-	p.t.Helper()
-	client := p.client(node)
-	defer client.Close()
-	_, err := client.Sign(p.t.Context(), key, request)
-	refused := new(duties.Refused)
-	require.ErrorAs(p.t, err, &refused, "%s at %s", p.name, nodeName(node))
-	require.Equal(p.t, status, refused.Status, refused.Message)
-	return refused.Message
-}
-
-func requireSignature(t *testing.T, key string, request []byte, signature string) {
-	t.Helper()
-	m, err := message.Parse(request, message.Network{SlotsPerEpoch: 32})
-	require.NoError(t, err)
-	pubkey, err := validator.ParsePublicKey(key)
-	require.NoError(t, err)
-	raw, err := hexutil.Decode(signature)
-	require.NoError(t, err)
-	require.True(t, validator.Signature(raw).Verify(pubkey, m.Root), "the signature %s is not valid", signature)
-}
 
 // health returns what a signer answers on /healthcheck.
 func (p *signingPod) health(node int) (status int, outcome string) {
@@ -136,7 +58,7 @@ func TestRemoteSignerMovesKeysAndStopsWithoutMajority(t *testing.T) {
 	l := newLauncher(t, 3, withTLS)
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
-	old := l.signingPod(t, "old")
+	old := newSigningPod(t, l.Path(), "old")
 	slot := old.epoch(0)
 	chain := old.file.Beacon
 	for node := range 3 {
@@ -150,7 +72,7 @@ func TestRemoteSignerMovesKeysAndStopsWithoutMajority(t *testing.T) {
 
 	out, err := l.keysteward(t, "release", "--pod", "old")
 	require.NoError(t, err, out)
-	next := l.signingPod(t, "next")
+	next := newSigningPod(t, l.Path(), "next")
 	require.Equal(t, old.keys, next.keys)
 	for node := range 3 {
 		require.Contains(t, next.refused(node, next.keys[0], chain.Attestation(slot, 1), http.StatusPreconditionFailed), "could be slashed",
@@ -259,7 +181,7 @@ func TestSealedNodeSignsNothing(t *testing.T) {
 	l := newLauncher(t, 3)
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
-	pod := l.signingPod(t, "validator")
+	pod := newSigningPod(t, l.Path(), "validator")
 	wrong := l.Path("wrong-kek")
 	right := l.KEK
 	writeNewKey(t, wrong)
