@@ -14,8 +14,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/kubernetes/scheme"
 	core "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/kubernetes/typed/core/v1/fake"
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/keysteward/keysteward/node/seal"
@@ -32,9 +33,17 @@ func plan() Plan {
 	}
 }
 
-func namespace() (*fake.Clientset, core.SecretInterface) {
-	clientset := fake.NewClientset()
-	return clientset, clientset.CoreV1().Secrets("ns")
+// fakeAPI has only the core group, because client-go's whole fake takes a minute to compile.
+type fakeAPI struct {
+	clienttesting.Fake
+	objects clienttesting.ObjectTracker
+}
+
+func namespace() (*fakeAPI, core.SecretInterface) {
+	api := &fakeAPI{objects: clienttesting.NewObjectTracker(scheme.Scheme, scheme.Codecs.UniversalDecoder())}
+	api.AddReactor("*", "*", clienttesting.ObjectReaction(api.objects))
+	group := fake.FakeCoreV1{Fake: &api.Fake}
+	return api, group.Secrets("ns")
 }
 
 func all(t *testing.T, secrets core.SecretInterface) map[string]corev1.Secret {
@@ -158,9 +167,9 @@ func TestLostKeyEncryptionKeyIsNotReplaced(t *testing.T) {
 // The run fails between the key and its record.
 func TestNextRunCompletesAnInterruptedOne(t *testing.T) {
 	t.Parallel()
-	clientset, secrets := namespace()
+	api, secrets := namespace()
 	fail := true
-	clientset.PrependReactor("create", "secrets", func(a clienttesting.Action) (bool, runtime.Object, error) {
+	api.PrependReactor("create", "secrets", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		created, ok := a.(clienttesting.CreateAction).GetObject().(*corev1.Secret)
 		return fail && ok && created.Name == "ks-init", nil, errors.New("the connection broke")
 	})
@@ -203,14 +212,14 @@ func TestSecretsCreatedMeanwhileAreUsed(t *testing.T) {
 	for _, name := range []string{"ks-kek", "ks-api-ca", "ks-api-tls"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			clientset, secrets := namespace()
-			clientset.PrependReactor("create", "secrets", func(a clienttesting.Action) (bool, runtime.Object, error) {
+			api, secrets := namespace()
+			api.PrependReactor("create", "secrets", func(a clienttesting.Action) (bool, runtime.Object, error) {
 				created, ok := a.(clienttesting.CreateAction).GetObject().(*corev1.Secret)
 				if !ok || created.Name != name {
 					return false, nil, nil
 				}
 				other := existing[name]
-				return false, nil, clientset.Tracker().Add(&other)
+				return false, nil, api.objects.Add(&other)
 			})
 			said, err := ensure(t, secrets, plan())
 			require.NoError(t, err)
@@ -324,8 +333,8 @@ func TestNothingIsCreatedIfAGivenSecretIsMissing(t *testing.T) {
 
 func TestMissingPermissionIsReported(t *testing.T) {
 	t.Parallel()
-	clientset, secrets := namespace()
-	clientset.PrependReactor("get", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {
+	api, secrets := namespace()
+	api.PrependReactor("get", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(corev1.Resource("secrets"), "ks-init", errors.New("no such right"))
 	})
 	_, err := ensure(t, secrets, plan())
