@@ -19,6 +19,9 @@ export GOFLAGS     := $(strip $(NO_DWARF) $(filter-out $(NO_DWARF) -buildvcs=% -
 
 GOLANGCI := go tool -modfile=scripts/tools/golangci-lint/go.mod golangci-lint
 
+# The build tags of all tests that are asked for.
+TEST_TAGS := integration,e2e,devnet,manyclouds,record
+
 .PHONY: help
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -40,29 +43,33 @@ test-fast: setup ## the tests of packages that start no process and write no fil
 	@scripts/test-fast $(ARGS)
 
 .PHONY: test
-test: setup ## the tests to run before a commit: all packages, and a cluster whose leader is killed
-	@scripts/apt-install swtpm swtpm
-	@scripts/tool keysteward keysteward-local >/dev/null
+test: setup ## go test ./...: needs no root, network or installed program; ARGS="-count=1 ./api/..." selects
 	@echo "testing (first run: a few minutes to compile the tests)"
 	@# `make lint` runs vet; here it would first check all dependencies.
-	@# Many tests wait for timeouts, so two more packages run at a time than there are processors.
-	@go test -vet=off -p $$(($$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 2)) -timeout 10m $(or $(ARGS),./...)
+	@# Clusters mostly wait for elections, so one more package runs at a time than there are processors.
+	@# Compilers and tests have small heaps, and would spend much of their time collecting garbage.
+	@GOGC=400 GOMEMLIMIT=2GiB go test -vet=off -p $$(($$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 1)) $(or $(ARGS),./...)
 
 .PHONY: test-more
-test-more: setup ## the long tests: crashes, chaos, upgrades, Kubernetes, data races, fuzzing
-	@scripts/test-more
+test-more: setup ## the long tests (root, Linux): crashes, chaos, upgrades, Kubernetes, the browser, data races; STEPS=race selects
+	@scripts/test-more $(STEPS)
+
+.PHONY: test-release
+test-release: ## what a release must pass beyond CI (root, Linux): e2e, fuzz, crash, chaos for DURATION (30m), chaos-broken
+	@$(MAKE) --no-print-directory -j1 e2e fuzz crash chaos chaos-broken DURATION='$(or $(DURATION),30m)'
 
 .PHONY: lint
-lint: setup ## check scripts, generated code, go.mod, style and architecture
+lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS
 	@scripts/shellcheck
 	@scripts/generate --check
 	@scripts/manifests --check
 	@go run ./scripts/onestep .
 	@echo "linting (first run: several minutes to compile the linter)"
-	@$(GOLANGCI) run --build-tags integration
+	@$(GOLANGCI) run --build-tags integration,e2e,devnet
 	@$(GOLANGCI) run --build-tags failpoints ./node/failpoint/...
-	@$(GOLANGCI) run --build-tags e2e ./cluster/deploy/e2e/... ./cluster/test/lodestar/...
-	@$(GOLANGCI) run --build-tags devnet ./cluster/test/devnet/...
+	@go vet -tags $(TEST_TAGS) ./...
+	@go run ./scripts/typecheck darwin/arm64 ./...
+	@go run ./scripts/typecheck darwin/arm64 -tags $(TEST_TAGS),failpoints ./...
 	@go mod tidy -diff >/dev/null || { echo "go.mod is not tidy: run 'make fix'" >&2; exit 1; }
 
 .PHONY: fix
@@ -140,16 +147,17 @@ e2e: setup ## test with a real validator client, then with the chart on a real K
 devnet devnet-test: export DEVNET_CLIENTS = $(CLIENTS)
 devnet devnet-test: export DEVNET_PRESET = $(PRESET)
 devnet devnet-test: export DEVNET_SLOT = $(SLOT)
+devnet devnet-test: export DEVNET_GLOAS = $(GLOAS)
 devnet devnet-test: export DEVNET_DIR ?= .devnet
 
 .PHONY: devnet
-devnet: setup ## start geth, Prysm and three nodes until Ctrl-C; CLIENTS=folder of Prysm, PRESET=minimal SLOT=3s
+devnet: setup ## start geth, Prysm and three nodes until Ctrl-C; CLIENTS=folder of Prysm, PRESET=minimal SLOT=3s GLOAS=epoch of that fork
 	@go build -o bin/keysteward-devnet ./cluster/test/devnet/keysteward-devnet
 	@exec bin/keysteward-devnet
 
 .PHONY: devnet-test
 devnet-test: setup ## walk a stake's life there, and judge the duties that the beacon chain saw; same variables, RUN=TestLife runs one
-	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run '$(or $(RUN),TestBadDays|TestConfirming|TestFigures|TestLife|TestPools|TestShared|TestTotalLoss|TestWatching)'
+	@cd cluster/test/devnet && go test -tags devnet -vet=off -count 1 -timeout 0 -v -run '$(or $(RUN),TestBadDays|TestConfirming|TestFigures|TestGloas|TestLife|TestPools|TestShared|TestTotalLoss|TestWatching)'
 
 .PHONY: setup
 setup: ## check the required programs
