@@ -227,6 +227,7 @@ func TestValidatorsNotesFollowTheValues(t *testing.T) {
 		"group=site-a":                       "shared.groups",
 		"terminationGracePeriodSeconds=1200": "more than four epochs",
 		"client=prysm,beaconNode=a:4000":     "over gRPC",
+		"client=prysm":                       "loses every block",
 		ownClient:                            "own was never run",
 	} {
 		require.Contains(t, validatorsNotes(t, value), want)
