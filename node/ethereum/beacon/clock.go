@@ -47,3 +47,6 @@ func (k slotClock) timeOf(slot uint64) time.Time {
 }
 
 func (k slotClock) startOf(epoch uint64) time.Time { return k.timeOf(epoch * k.perEpoch) }
+
+// epoch returns the length of an epoch.
+func (k slotClock) epoch() time.Duration { return k.startOf(1).Sub(k.genesis) }

@@ -31,13 +31,12 @@ const (
 var (
 	// ErrUnconfirmed means that too few beacon nodes confirm the vote. The request should not be repeated.
 	ErrUnconfirmed = errors.New("attestation not confirmed")
-	// ErrUndecided means that beacon nodes still wait for the slot's block, so the request should be repeated.
+	// ErrUndecided means that beacon nodes still wait for the slot's block, so the request can be repeated.
 	ErrUndecided = errors.New("attestation not confirmed yet")
 )
 
 const (
-	// maxWait is how long a signing request waits for the beacon nodes to confirm its vote. The value is below one second,
-	// because the pod's signer proxy tries another cluster node after waiting that long.
+	// maxWait is how long a beacon node may take to answer before it counts as silent.
 	maxWait = 500 * time.Millisecond
 	// earlySlots is the number of slots at the start of an epoch in which a late block can make honest nodes see different targets.
 	earlySlots = 2
@@ -94,8 +93,11 @@ type Confirmer struct {
 	Confirmation
 
 	cfg     Config
+	nodes   *nodes
 	clock   slotClock
 	metrics *confirmMetrics
+	// schedule has the deadlines within a slot. It is empty until a beacon node has served it.
+	schedule atomic.Pointer[schedule]
 	// confirmed caches the sources and targets on which enough beacon nodes agree. It is copied on write, so readers need no
 	// lock.
 	confirmed atomic.Pointer[[]confirmedVote]
@@ -127,7 +129,10 @@ func NewConfirmer(cfg Config, settings Confirmation, genesis time.Time, slot tim
 	if err := settings.Check(cfg.urls()); err != nil {
 		return nil, err
 	}
-	c := &Confirmer{Confirmation: settings, cfg: n.cfg, clock: slotClock{genesis, slot, slotsPerEpoch}, changed: make(chan struct{})}
+	c := &Confirmer{
+		Confirmation: settings, cfg: n.cfg, nodes: n, clock: slotClock{genesis, slot, slotsPerEpoch}, changed: make(chan struct{}),
+	}
+	c.schedule.Store(&schedule{})
 	c.confirmed.Store(new([]confirmedVote))
 	for i, node := range n.clients {
 		name := node.host
@@ -149,7 +154,8 @@ func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	for _, w := range c.witnesses {
 		asking.Go(func() { c.serve(ctx, w) })
 	}
-	halfEpoch := c.clock.startOf(1).Sub(c.clock.genesis) / 2
+	asking.Go(func() { c.followSchedule(ctx) })
+	halfEpoch := c.clock.epoch() / 2
 	offset := halfEpoch + c.clock.slot/2
 	for {
 		next := c.clock.startOf(c.clock.epochAt(now().Add(-offset)) + 1).Add(offset)
@@ -163,13 +169,53 @@ func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	asking.Wait()
 }
 
-// Confirm returns nil if the vote may be signed. Otherwise the error wraps [ErrUnconfirmed] or [ErrUndecided], or is that of the
-// context. The argument now is the time by which the cluster computes slots.
+// followSchedule reads the chain's configuration once per epoch, because an upgrade of the beacon nodes can schedule a fork.
+func (c *Confirmer) followSchedule(ctx context.Context) {
+	for {
+		err := c.nodes.try(ctx, func(node *client) error {
+			s, err := node.schedule(ctx)
+			if err == nil {
+				c.schedule.Store(s)
+			}
+			return err
+		})
+		pause := c.clock.epoch()
+		if err != nil {
+			pause = c.clock.slot
+		}
+		if sleep.For(ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+// Confirm returns nil if the vote may be signed, and an error that wraps [ErrUnconfirmed] if it must not be. While the beacon
+// nodes wait for the slot's block, Confirm waits too, because most validator clients do not repeat a request. If the context
+// ends first, the error wraps [ErrUndecided]. The argument now is the time by which the cluster computes slots.
 func (c *Confirmer) Confirm(ctx context.Context, v Vote, now time.Time) error {
 	if c.isConfirmed(v) {
 		c.metrics.confirmed.Inc()
 		return nil
 	}
+	began := time.Now()
+	for {
+		err := c.attempt(ctx, v, now.Add(time.Since(began)))
+		if !errors.Is(err, ErrUndecided) {
+			return err
+		}
+		if c.Mode == Warn {
+			c.metrics.undecided.Inc()
+			return nil
+		}
+		if sleep.For(ctx, pollInterval) != nil {
+			c.metrics.undecided.Inc()
+			return fmt.Errorf("%w: the beacon nodes have no block of slot %d, and its attestations are not due: %w", err, v.Slot, ctx.Err())
+		}
+	}
+}
+
+// attempt asks the beacon nodes, waits up to maxWait for their answers, and judges the vote.
+func (c *Confirmer) attempt(ctx context.Context, v Vote, now time.Time) error {
 	present := c.clock.slotAt(now)
 	c.askAll(now)
 	deadline := time.NewTimer(maxWait)
@@ -178,7 +224,7 @@ func (c *Confirmer) Confirm(ctx context.Context, v Vote, now time.Time) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("wait for beacon nodes: %w", ctx.Err())
+			return ErrUndecided
 		case <-deadline.C:
 			c.giveUpWaiting()
 			return c.decide(v, present, now)
@@ -282,12 +328,10 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 	}
 	refuses := opposed > 0 || c.Mode == Strict
 	premature := v.Slot/c.clock.perEpoch > present/c.clock.perEpoch
-	if premature || refuses && hopeful >= c.Needed || !refuses && unheard > 0 {
-		c.metrics.undecided.Inc()
-		if c.Mode == Warn {
-			return nil
-		}
-		return fmt.Errorf("%w: the beacon nodes have no block of slot %d, and its attestations are not due", ErrUndecided, v.Slot)
+	mayBeConfirmed := refuses && hopeful >= c.Needed
+	mayBeOpposed := !refuses && unheard > 0
+	if premature || mayBeConfirmed || mayBeOpposed {
+		return ErrUndecided
 	}
 	detail := c.explain(v, present)
 	if opposed > 0 {
@@ -343,9 +387,10 @@ func (c *Confirmer) compare(slot uint64) {
 	for _, w := range c.witnesses {
 		if v := c.voteOf(w, slot); v != nil {
 			w.dissents = !c.isConfirmed(*v) && slices.ContainsFunc(seen, func(other Vote) bool { return c.disagree(*v, other) })
-		} else if w.syncing && len(seen) > 0 {
+		} else if w.syncing && slices.ContainsFunc(seen, func(other Vote) bool { return other.Slot >= w.answeredSlot }) {
 			// Treat a syncing node as if it disagreed with the others. If most of the network follows an invalid chain, a
-			// correct node rejects that chain and may only report that it is syncing.
+			// correct node rejects that chain and may only report that it is syncing. An older vote shows no disagreement,
+			// because its node may have begun to sync too.
 			w.dissents = true
 		}
 	}

@@ -111,6 +111,8 @@ func (j *jury) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case behavior == isDown:
 		w.WriteHeader(http.StatusBadGateway)
+	case strings.HasSuffix(r.URL.Path, "/spec"):
+		fmt.Fprint(w, `{"data":{"GLOAS_FORK_EPOCH":"20","ATTESTATION_DUE_BPS_GLOAS":"2500"}}`)
 	case forVote:
 		v := j.voteFor(behavior)
 		fmt.Fprintf(w, `{"data":{"source":{"epoch":"%d","root":"0x%x"},"target":{"epoch":"%d","root":"0x%x"}}}`,
@@ -129,7 +131,9 @@ func (j *jury) voteFor(chain string) Vote {
 // vote returns the decision, and how long it took.
 func (j *jury) vote(chain string) (time.Duration, error) {
 	began := time.Now()
-	err := j.Confirm(j.t.Context(), j.voteFor(chain), began)
+	ctx, cancel := context.WithTimeout(j.t.Context(), 2400*time.Millisecond)
+	defer cancel()
+	err := j.Confirm(ctx, j.voteFor(chain), began)
 	return time.Since(began), err
 }
 
@@ -278,6 +282,31 @@ func TestDissentLastsUntilTheBeaconNodeAnswers(t *testing.T) {
 	}
 }
 
+func TestBeaconNodesThatBeginToSyncTogetherAreSilent(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
+		j.requireSigned(right, 0)
+		synctest.Wait()
+		j.become(isSyncing, isSyncing, isSyncing) // They say so in the middle of this epoch.
+		j.goTo(11, 5)
+		j.requireSigned(right, 0)
+		j.become(isDown, isDown, isDown)
+		j.goTo(12, 5)
+		j.requireSigned(right, 0)
+	})
+}
+
+func TestVoteWaitsForTheBlockUntilTheDeadlineOfItsFork(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
+		j.set(func() { j.blockAfter = 3300 * time.Millisecond })
+		j.goTo(19, 0)
+		j.requireSigned(right, 2300*time.Millisecond)
+		j.goTo(20, 0)
+		j.requireSigned(right, 2*time.Second)
+	})
+}
+
 func TestOnlyTheSourceCountsInTheFirstTwoSlots(t *testing.T) {
 	t.Parallel()
 	withJury(t, twoOfThree, []string{right, otherTarget, "ac"}, func(j *jury) {
@@ -312,7 +341,6 @@ func TestBeaconNodeIsAskedOnlyWithTheBlockOrWhenVotesAreDue(t *testing.T) {
 		j.set(func() { j.blockAfter = confirmSlot })
 		j.goTo(11, 0)
 		j.requireError(wrong, ErrUndecided)
-		<-time.After(2400 * time.Millisecond)
 		j.requireError(wrong, ErrUnconfirmed)
 		j.requireSigned(right, 0)
 		require.Equal(j.t, []time.Duration{4 * time.Second, 4 * time.Second, 4 * time.Second}, j.questions()[6:])
@@ -333,7 +361,9 @@ func TestLastAnswerStandsWhileABeaconNodeAwaitsTheBlock(t *testing.T) {
 func TestVoteOfTheNextEpochIsUndecided(t *testing.T) {
 	t.Parallel()
 	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
-		require.ErrorIs(j.t, j.Confirm(j.t.Context(), Vote{Slot: 11 * 32, Target: Checkpoint{Epoch: 11}}, time.Now()), ErrUndecided)
+		ctx, cancel := context.WithTimeout(j.t.Context(), time.Second)
+		defer cancel()
+		require.ErrorIs(j.t, j.Confirm(ctx, Vote{Slot: 11 * 32, Target: Checkpoint{Epoch: 11}}, time.Now()), ErrUndecided)
 	})
 }
 

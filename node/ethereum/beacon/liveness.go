@@ -3,8 +3,10 @@ package beacon
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 )
@@ -31,7 +33,7 @@ func (c *client) live(ctx context.Context, epoch uint64, indexes []uint64) (live
 				IsLive bool    `json:"is_live"`
 			} `json:"data"`
 		}](ctx, c, http.MethodPost, fmt.Sprint("/eth/v1/validator/liveness/", epoch), body)
-		if isUnsupported(err) {
+		if isUnsupported(err) || isTrackingOff(err) {
 			return live, nil
 		}
 		if err != nil {
@@ -44,4 +46,12 @@ func (c *client) live(ctx context.Context, epoch uint64, indexes []uint64) (live
 		}
 	}
 	return live, nil
+}
+
+var trackingOff = regexp.MustCompile(`(?i)liveness tracking (is )?(not enabled|disabled)`)
+
+// isTrackingOff recognizes the answer of Grandine without --track-liveness. Any other server error may hide a live validator.
+func isTrackingOff(err error) bool {
+	refused, is := errors.AsType[*statusError](err)
+	return is && refused.status == http.StatusInternalServerError && trackingOff.MatchString(refused.message)
 }

@@ -30,13 +30,15 @@ type witness struct {
 	// vote is the node's last answer. It is nil if there was none, or if the node has said since that it is syncing.
 	vote    *Vote
 	syncing bool
+	// answeredSlot is the slot of the latest query that has finished.
+	answeredSlot uint64
 	// silent is set when a query fails or takes too long, and cleared by the next answer. [Confirmer.Confirm] does not wait
 	// for a silent beacon node.
 	silent bool
 	// failure is the error of the latest query to the beacon node, or nil.
 	failure error
 	// dissents is true if this beacon node's last vote differed from another node's, and too few nodes agreed with it. It is
-	// also set if this node is syncing while others return votes.
+	// also set if this node is syncing while another returns a vote for the same or a later slot.
 	dissents bool
 }
 
@@ -44,6 +46,8 @@ type witness struct {
 type question struct {
 	slot uint64
 	due  time.Time
+	// timeout limits the query. After that long, the aggregates are due, and an answer helps no vote of the slot.
+	timeout time.Duration
 }
 
 // awaitsBlock reports whether the beacon node responds but still lacks the slot's block, so it is too early to ask for its vote.
@@ -55,7 +59,8 @@ func (w *witness) awaitsBlock() bool {
 // query in flight or were already asked in this slot.
 func (c *Confirmer) askAll(now time.Time) {
 	slot := c.clock.slotAt(now)
-	due := c.clock.timeOf(slot).Add(c.clock.slot / 3)
+	attestation, aggregate := c.schedule.Load().deadlines(slot/c.clock.perEpoch, c.clock.slot)
+	due := c.clock.timeOf(slot).Add(attestation)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range c.witnesses {
@@ -68,7 +73,7 @@ func (c *Confirmer) askAll(now time.Time) {
 		w.askedAt = time.Now()
 		w.nextSlot = slot + 1
 		w.lackedBlockAt = time.Time{}
-		w.questions <- question{slot, time.Now().Add(due.Sub(now))}
+		w.questions <- question{slot, time.Now().Add(due.Sub(now)), aggregate}
 	}
 }
 
@@ -102,7 +107,7 @@ func (c *Confirmer) serve(ctx context.Context, w *witness) {
 		case q := <-w.questions:
 			vote, err := c.ask(ctx, w, q)
 			c.change(func() {
-				w.record(vote, err)
+				w.record(q.slot, vote, err)
 				c.compare(q.slot)
 			})
 		}
@@ -113,7 +118,7 @@ func (c *Confirmer) serve(ctx context.Context, w *witness) {
 // attestations are due. Asking earlier would make validators vote for an old head, because Prysm caches its first answer of a
 // slot for all its clients.
 func (c *Confirmer) ask(ctx context.Context, w *witness, q question) (*Vote, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.clock.slot*2/3)
+	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
 	for {
 		head, err := w.client.syncedHead(ctx)
@@ -131,7 +136,8 @@ func (c *Confirmer) ask(ctx context.Context, w *witness, q question) (*Vote, err
 }
 
 // record stores the beacon node's answer or error, and marks the query as finished.
-func (w *witness) record(vote *Vote, err error) {
+func (w *witness) record(slot uint64, vote *Vote, err error) {
+	w.answeredSlot = slot
 	w.asking = false
 	w.failure = err
 	// A syncing beacon node counts against a vote, because it may have rejected the chain that the others follow. An offline
