@@ -3920,6 +3920,7 @@ components:
         activeEpoch: {type: integer, format: int64, description: "The key signed in this epoch, after it was confirmed to be stopped. It stays in quarantine."}
         pause: {$ref: "#/components/schemas/Pause"}
         duties: {$ref: "#/components/schemas/KeyDuties"}
+        depositQueue: {$ref: "#/components/schemas/QueuePlace"}
         holder: {$ref: "#/components/schemas/Pod"}
         pods:
           type: array
@@ -5307,6 +5308,7 @@ components:
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}
         duties: {$ref: "#/components/schemas/Duties"}
+        chain: {$ref: "#/components/schemas/ChainFigures"}
         chainDuties: {$ref: "#/components/schemas/ChainDuties"}
         confirmations: {type: array, items: {$ref: "#/components/schemas/Confirmation"}, description: "One for each reachable member with --confirm-attestations. Absent for limited callers."}
         signingRefusals: {type: array, items: {$ref: "#/components/schemas/SigningRefusals"}, description: "Most frequent first."}
@@ -5320,6 +5322,7 @@ components:
         pools: {type: array, items: {$ref: "#/components/schemas/Pool"}, description: "Absent if there is only the pool `default`."}
         counts: {type: object, additionalProperties: {type: integer, format: int64}, description: "Keys by state."}
         pods: {type: integer, description: "Pods that hold keys or are in a shared pool."}
+        brokenPods: {type: integer, description: "Those of them that are silent or have failed. Known for shared pools only."}
         waitingPods: {type: integer, description: "Pods with a pending request."}
         namespaces: {type: array, items: {$ref: "#/components/schemas/NamespaceFigures"}, description: "The 100 with the most keys, in that order."}
     NamespaceFigures:
@@ -5338,6 +5341,43 @@ components:
         counts: {type: object, additionalProperties: {type: integer, format: int64}, description: "Deposits that are not final, by state."}
         pending: {type: integer, format: int64, description: "Their sum."}
         waiting: {$ref: "#/components/schemas/Reason"}
+        queue: {$ref: "#/components/schemas/QueueFigures"}
+    QueueFigures:
+      type: object
+      additionalProperties: false
+      required: [keys, length]
+      description: "Keys without a validator whose deposit waits in the beacon chain's queue. Absent if there are none. Limited callers get those of their pools."
+      properties:
+        keys: {type: integer}
+        length: {type: integer, description: "Queued deposits of all parties."}
+        lastExpected: {type: string, format: date-time, description: "Estimate of when the last of the keys leaves the queue."}
+    QueuePlace:
+      type: object
+      additionalProperties: false
+      required: [place, length]
+      description: "Where the deposit of a key without a validator waits in the beacon chain's queue. Only in answers of the leader."
+      properties:
+        place: {type: integer, description: "1 is next."}
+        length: {type: integer, description: "Queued deposits of all parties."}
+        expected: {type: string, format: date-time, description: "Estimate of when the chain creates the validator."}
+    ChainFigures:
+      type: object
+      additionalProperties: false
+      description: "The beacon chain, as the leader last read it. Absent without a beacon node."
+      properties:
+        fork: {$ref: "#/components/schemas/Fork"}
+        scheduledForks: {type: array, items: {$ref: "#/components/schemas/Fork"}, description: "Those of the next 14 days."}
+        finalizedEpoch: {type: integer, format: int64, description: "Absent if it was not read within four epochs."}
+        notFinalizing: {type: boolean, description: "The chain is in an inactivity leak."}
+    Fork:
+      type: object
+      additionalProperties: false
+      required: [name, epoch, at, known]
+      properties:
+        name: {type: string}
+        epoch: {type: integer, format: int64}
+        at: {type: string, format: date-time}
+        known: {type: boolean, description: "Whether the version of the answering node knows the fork."}
     Money:
       type: object
       additionalProperties: false
@@ -5358,10 +5398,11 @@ components:
       type: object
       additionalProperties: false
       required: [signed, missed, hours]
-      description: "Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. A member counts from its start. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer."
+      description: "Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer."
       properties:
         signed: {type: integer, format: int64}
         missed: {type: integer, format: int64, description: "Requests without a signature."}
+        since: {type: string, format: date-time, description: "Start of the counts, if all members have restarted together within 24 hours."}
         silentKeys: {type: integer, description: "Keys of the remote signer without an attestation in two epochs. Counted while the chain's duties are unknown."}
         hours: {type: array, items: {$ref: "#/components/schemas/DutyHour"}, description: "24 hours, oldest first."}
     SigningRefusals:
@@ -5387,14 +5428,15 @@ components:
         missedAttestations: {type: integer, format: int64}
         proposed: {type: integer, format: int64}
         missedProposals: {type: integer, format: int64}
+        lostPayloads: {type: integer, format: int64, description: "Proposed blocks that earned no fees, because the chain lacks their payload."}
         syncMessages: {type: integer, format: int64, description: "Included sync committee messages, one for each seat and block."}
         missedSyncMessages: {type: integer, format: int64}
         paidElsewhere: {type: integer, format: int64, description: "Proposed blocks that paid another address than their pool's fee recipient."}
-        paymentUnknown: {type: integer, format: int64, description: "Proposed blocks with another fee recipient, for which a builder may have paid."}
+        paymentUnknown: {type: integer, format: int64, description: "Proposed blocks of which it is unknown whether they paid their pool."}
     MissReason:
       type: string
-      enum: [unassigned, paused, not-asked, refused, not-signed, late, outage, restore]
-      description: "Why attestations were missed, by what held in their slot; absent for keystores. outage: the cluster had no leader. not-signed, for a single key or a shared pool, is not-asked or refused. late: signed, but not included."
+      enum: [unassigned, paused, not-asked, refused, not-signed, late, outage, restore, starting, chain, builder, unknown]
+      description: "Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included."
     ChainDuties:
       type: object
       additionalProperties: false
@@ -5412,6 +5454,7 @@ components:
         poolDays: {type: array, items: {$ref: "#/components/schemas/PoolDay"}, description: "By name. Each hour counts up to 32 pools."}
         upcoming: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "In this epoch and the next."}
         missedProposals: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "The last 64 within 24 hours."}
+        lostPayloads: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "The last 64 blocks within 24 hours that earned no fees, because the chain lacks their payload."}
         paidElsewhere: {type: array, items: {$ref: "#/components/schemas/Proposal"}, description: "The last 64 blocks within 24 hours that paid another address than their pool's fee recipient."}
     PoolDay:
       type: object
@@ -5474,6 +5517,8 @@ components:
         pool: {type: string}
         namespace: {type: string}
         pod: {type: string}
+        why: {$ref: "#/components/schemas/MissReason"}
+        refusal: {type: string, description: "The signer's reason, if why is refused."}
         paidTo: {type: string, description: "Only in paidElsewhere: the block's fee recipient."}
         owedTo: {type: string, description: "Only in paidElsewhere: the pool's fee recipient."}
     KeyDuties:

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
@@ -28,7 +27,7 @@ func (s *snapshot) lostBlockItems(view *fsm.View) (items []item) {
 		if s.at.Sub(missed.At) > blockMemory {
 			continue
 		}
-		for _, m := range s.signersOf(view, missed.Slot) {
+		for _, m := range s.losersOf(view, missed.Slot) {
 			if lost[m] == nil {
 				pods = append(pods, m)
 			}
@@ -36,11 +35,16 @@ func (s *snapshot) lostBlockItems(view *fsm.View) (items []item) {
 		}
 	}
 	for _, m := range pods {
-		if view.FirstPause(fsm.TargetsOfPod(m.GetPod(), view.PoolName(m.GetPool()))) == nil {
-			items = append(items, lostBlockItem(m.GetPod(), lost[m]))
-		}
+		items = append(items, lostBlockItem(m.GetPod(), lost[m]))
 	}
 	return items
+}
+
+// losersOf returns the pods that got the signature of a missed block, and are not paused.
+func (s *snapshot) losersOf(view *fsm.View, slot uint64) []*fsmpb.PoolPod {
+	return slices.DeleteFunc(s.signersOf(view, slot), func(m *fsmpb.PoolPod) bool {
+		return view.FirstPause(fsm.TargetsOfPod(m.GetPod(), view.PoolName(m.GetPool()))) != nil
+	})
 }
 
 // signersOf returns the pods that got a block signature for the slot from any member. It skips pods that have left their pool.
@@ -98,19 +102,10 @@ func (s *snapshot) mispaidItems() (items []item) {
 			continue
 		}
 		named[b.Holder] = true
-		object := b.Pool
-		subject := "Pool " + b.Pool
-		if b.Pod != "" {
-			object = b.Namespace + "/" + b.Pod
-			subject = object
-		}
-		items = append(items, item{
-			code: "block-paid-elsewhere", object: object, since: b.At, title: subject + " pays fees to another address",
-			text: fmt.Sprintf("Its block of slot %d has the fee recipient %s, and does not end with a payment to %s, that of pool %s.",
-				b.Slot, b.PaidTo, b.OwedTo, b.Pool),
-			action:   "Correct the fee recipient in the validator client, its beacon node and its builder, before the next block.",
-			concerns: func(c *access.Caller) bool { return seesHolder(c, b.Holder) },
-		})
+		it := holderItem("block-paid-elsewhere", b.Holder, b.At, "pays fees to another address")
+		it.text = fmt.Sprintf("Its block of slot %d paid %s instead of %s, the fee recipient of pool %s.", b.Slot, b.PaidTo, b.OwedTo, b.Pool)
+		it.action = "Correct the fee recipient in the validator client, its beacon node and its builder, before the next block."
+		items = append(items, it)
 	}
 	return items
 }

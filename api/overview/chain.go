@@ -41,6 +41,9 @@ type silence struct {
 // the remote signer's signing history instead, and warns about pods that have stopped attesting.
 func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	next.chain = s.cfg.Reports.Chain()
+	if next.chain != nil {
+		next.outlook = outlookAt(next.chain.Outlook, next.at, s.cfg.Epoch)
+	}
 	if next.chain != nil && next.chain.Problem != "" {
 		items = append(items, item{
 			code: "duties-unknown", title: "Duties cannot be read from the chain", grace: s.cfg.Epoch,
@@ -59,6 +62,7 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 		old := next.chain
 		next.chain = &beacon.Summary{
 			Epoch: old.Epoch, Began: old.Began, Ended: old.Ended, Hours: old.Hours, Missed: old.Missed, Mispaid: old.Mispaid,
+			WithoutPayload: old.WithoutPayload, Streaks: old.Streaks,
 		}
 	}
 	if epoch := uint64(max(0, next.at.Sub(s.cfg.Genesis)/s.cfg.Epoch)); epoch != s.silence.epoch && epoch >= 2 {
@@ -120,7 +124,7 @@ func seesHolder(c *access.Caller, h beacon.Holder) bool {
 	return c.HasPool(h.Pool) || h.Pod != "" && c.InPool(h.Pool) && c.Sees(h.Namespace, h.Pod)
 }
 
-func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
+func (s *snapshot) chainDuties(view *fsm.View, c *access.Caller) (d wire.ChainDuties) {
 	if s.chain == nil || s.chain.Epoch == 0 {
 		return d
 	}
@@ -138,13 +142,10 @@ func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
 		}
 		return list
 	}
-	proposals := func(all []beacon.Proposal, after time.Time) (list []wire.Proposal) {
+	proposals := func(all []beacon.Proposal, after time.Time, convert func(beacon.Proposal) wire.Proposal) (list []wire.Proposal) {
 		for _, p := range all {
 			if seesHolder(c, p.Holder) && p.At.After(after) {
-				list = append(list, wire.Proposal{
-					Pool: p.Pool, Namespace: p.Namespace, Pod: p.Pod, Slot: httpserver.Int(p.Slot), At: p.At, Pubkey: p.Pubkey,
-					PaidTo: p.PaidTo, OwedTo: p.OwedTo,
-				})
+				list = append(list, convert(p))
 			}
 		}
 		return list
@@ -152,9 +153,10 @@ func (s *snapshot) chainDuties(c *access.Caller) (d wire.ChainDuties) {
 	first := s.at.UTC().Truncate(time.Hour).Add(-(hoursOfDay - 1) * time.Hour)
 	d.Pools = groups(s.chain.Pools)
 	d.Pods = groups(s.chain.Pods)
-	d.Upcoming = proposals(s.chain.Upcoming, s.at)
-	d.MissedProposals = proposals(s.chain.Missed, first)
-	d.PaidElsewhere = proposals(s.mispaid(), first)
+	d.Upcoming = proposals(s.chain.Upcoming, s.at, proposalOf)
+	d.MissedProposals = proposals(s.chain.Missed, first, func(p beacon.Proposal) wire.Proposal { return s.explain(view, p, noBlock) })
+	d.LostPayloads = proposals(s.chain.WithoutPayload, first, func(p beacon.Proposal) wire.Proposal { return s.explain(view, p, noPayload) })
+	d.PaidElsewhere = proposals(s.mispaid(), first, proposalOf)
 	d.PoolDays = s.poolDays(c, first)
 	if !c.Limited() {
 		s.addDay(&d, first)

@@ -178,24 +178,14 @@ func (s *Service) money(f *fsmpb.Funds) wire.Money {
 	return m
 }
 
-func (s *snapshot) duties() (d wire.Duties) {
-	const hours = 24
-	d.SilentKeys = s.silent
-	first := s.at.UTC().Truncate(time.Hour).Add(-(hours - 1) * time.Hour)
-	for _, r := range s.reports {
-		for i := len(d.Hours); r.Signer && i < hours; i++ {
-			d.Hours = append(d.Hours, wire.DutyHour{Start: first.Add(time.Duration(i) * time.Hour)})
-		}
-		for _, h := range r.Duties {
-			if i := int(h.Start.Sub(first) / time.Hour); i >= 0 && i < len(d.Hours) {
-				d.Signed += h.Signed
-				d.Missed += h.Missed
-				d.Hours[i].Signed += h.Signed
-				d.Hours[i].Missed += h.Missed
-			}
+// brokenPods counts the caller's pods of shared pools that are silent or have failed.
+func brokenPods(view *fsm.View, caller *access.Caller) (n int) {
+	for m := range view.AllPoolPods() {
+		if isBroken(m) && caller.Sees(m.GetPod().GetNamespace(), m.GetPod().GetName()) {
+			n++
 		}
 	}
-	return d
+	return n
 }
 
 // commits merges the members' commit times of the last hour. If a minute had two leaders, it uses the slower times.

@@ -48,10 +48,11 @@ type Service struct {
 	node   httpserver.Node
 	shares *shares.Shares
 
-	mu      sync.Mutex
-	last    *snapshot
-	history history
-	silence silence
+	mu         sync.Mutex
+	last       *snapshot
+	history    history
+	silence    silence
+	recipients beacon.RecipientChanges
 	// seen records when this node first noticed each problem on the attention list. That time is shown as the start of the
 	// problem if the replicated state does not say when it began.
 	seen map[itemKey]time.Time
@@ -66,6 +67,9 @@ type snapshot struct {
 	cluster wire.ClusterFigures
 	reports map[string]received
 	chain   *beacon.Summary // chain is nil if no leader has read the duties from the chain.
+	outlook beacon.Outlook
+	// readdressed says when each pool last changed its fee recipient.
+	readdressed map[string]time.Time
 	// silent counts the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
 	// chain is missing or outdated.
 	silent int
@@ -120,6 +124,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.census = takeCensus(view, s.shares, now)
 	}
 	s.history.read(view, now)
+	next.readdressed = s.recipients.Latest(view, now)
 	watched := s.watchChain(next, view)
 	next.cluster = clusterFigures(view, status, next.reports)
 	next.cluster.Leaders = s.history.namedLeaders(view)
@@ -127,10 +132,10 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.items = s.due(now, slices.Concat(
 		next.leaderItems(status), next.memberItems(), next.backupItems(), restoreItems(view),
 		next.depositItems(view), next.conflictItems(), next.refusalItems(view, s.cfg.Epoch), next.unconfirmedItems(), s.history.events,
-		next.poolItems(view), slashedItems(view), next.beaconItems(),
+		next.poolItems(view, s.cfg.Epoch), slashedItems(view), next.beaconItems(),
 		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
 		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(), next.clientCertificateItems(),
-		next.mispaidItems(), next.confirmationItems(),
+		next.mispaidItems(), next.confirmationItems(), next.proposalItems(view), next.outlookItems(s.cfg.Epoch), next.outdatedItems(view),
 	))
 	s.last = next
 	return next
@@ -161,7 +166,10 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 		addShares(&o.Keys, view, &c, s.shares)
 	}
 	o.SigningRefusals = slices.DeleteFunc(last.refusals(), func(r wire.SigningRefusals) bool { return !c.Sees(r.Namespace, r.Pod) })
-	o.ChainDuties = last.chainDuties(&c)
+	o.Keys.BrokenPods = min(o.Keys.Pods, brokenPods(view, &c))
+	o.Deposits.Queue = last.queueFigures(&c)
+	o.Chain = last.chainFigures()
+	o.ChainDuties = last.chainDuties(view, &c)
 	if c.Limited() {
 		o.Cluster = withoutDetails(o.Cluster)
 		return o

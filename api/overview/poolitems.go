@@ -6,6 +6,8 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -23,7 +25,25 @@ func hasPool(name string) func(*access.Caller) bool {
 
 func (s *snapshot) coverage() []shares.Coverage { return s.reports[s.cluster.Leader].Coverage }
 
-func (s *snapshot) poolItems(view *fsm.View) (items []item) {
+// isStarting reports whether a pool has no broken pod, but one that has yet to attest for the first time.
+func isStarting(view *fsm.View, pool string) (starting bool) {
+	for m := range view.AllPoolPods() {
+		if view.PoolName(m.GetPool()) != pool {
+			continue
+		}
+		if isBroken(m) {
+			return false
+		}
+		starting = starting || m.GetWork() == fsmpb.PoolPod_WORK_UNSPECIFIED
+	}
+	return starting
+}
+
+func isBroken(m *fsmpb.PoolPod) bool {
+	return m.GetState() == fsmpb.PoolPod_STATE_SILENT || m.GetWork() == fsmpb.PoolPod_WORK_FAILED
+}
+
+func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item) {
 	for _, c := range s.coverage() {
 		it := item{
 			object: c.Pool, concerns: hasPool(c.Pool), command: "keysteward pools get " + c.Pool,
@@ -42,6 +62,11 @@ func (s *snapshot) poolItems(view *fsm.View) (items []item) {
 			it.text = "Fewer working pods than spec.shared.copies have " + format.Plural(c.Lacking, "key") + ". A lost pod would cost duties."
 		default:
 			continue
+		}
+		if isStarting(view, c.Pool) {
+			// With its own title, this wait does not count toward the shorter grace that follows it.
+			it.title += " yet"
+			it.grace += beacon.SettlingEpochs * epoch
 		}
 		s.blameTokens(&it, view, c.Pool)
 		items = append(items, it)

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -23,7 +24,7 @@ const ReportPath = "/peer/v1/report"
 
 const (
 	reportInterval = 2 * time.Second
-	maxReportBytes = 256 << 10
+	maxReportBytes = 4 << 20
 )
 
 // Report has the facts that only a member itself knows. Members of different versions exchange it, so its JSON must stay
@@ -52,6 +53,10 @@ type Report struct {
 	Duties    []wire.DutyHour        `json:"duties,omitempty"`
 	Conflicts []Conflict             `json:"conflicts,omitempty"`
 	Refusals  []wire.SigningRefusals `json:"refusals,omitempty"`
+	// Runs has the counts of Duties for this process and all others that it has heard of. [Reports] fills it in.
+	Runs      []SignerRun          `json:"runs,omitempty"`
+	Proposals signer.ProposalLog   `json:"proposals,omitzero"`
+	Outdated  []signer.OutdatedPod `json:"outdated,omitempty"`
 	// RefusedExits lists the refused requests to the webhook for Lido's validator ejector.
 	RefusedExits []RefusedExit `json:"refusedExits,omitempty"`
 	// BeaconProblems and BeaconUsable are reported only by the leader, because only it checks its beacon nodes.
@@ -97,6 +102,7 @@ type Conflict struct {
 // Reports keeps the last report of each member. Every node asks all other members, so that it can tell which are unreachable
 // even if there is no leader. A nil Reports contains no reports.
 type Reports struct {
+	started time.Time
 	facts   func() Report
 	uses    func() access.Uses
 	members http.RoundTripper
@@ -115,12 +121,19 @@ type received struct {
 
 // NewReports creates an empty collection. It sends no requests until [Reports.Run] is called.
 func NewReports(own func() Report, members http.RoundTripper) *Reports {
-	return &Reports{facts: own, uses: func() access.Uses { return access.Uses{} }, members: members, collected: func() {}}
+	return &Reports{
+		started: time.Now().UTC(), facts: own, uses: func() access.Uses { return access.Uses{} }, members: members, collected: func() {},
+	}
 }
 
 func (r *Reports) own() Report {
 	report := r.facts()
 	report.Uses = r.uses()
+	now := time.Now().UTC()
+	report.Runs = mergeRuns(r.all(), now)
+	if report.Signer {
+		report.Runs = append(report.Runs, SignerRun{report.ID, r.started, now, report.Duties})
+	}
 	return report
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -68,6 +69,14 @@ func (s *snapshot) isOver(view *fsm.View, r wire.SigningRefusals, epoch time.Dur
 	return cured
 }
 
+// followsReaddressing reports whether all refusals in r came so soon after a change of the pool's fee recipient that a working
+// client can still have had the old one.
+func (s *snapshot) followsReaddressing(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
+	pool, _ := poolOfPod(view, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
+	changed := s.readdressed[pool]
+	return !r.First.Before(changed) && r.Last.Sub(changed) < beacon.SettlingEpochs*epoch
+}
+
 func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []item) {
 	for _, r := range s.refusals() {
 		if grace, needs := refusalGraces[r.Reason]; !needs || r.Last.Sub(r.First) < grace || s.isOver(view, r, epoch) {
@@ -83,10 +92,12 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		if strings.HasPrefix(r.Reason, "too-") {
 			it.action = "Its credential exceeds a limit. Check that the validator client works, and that nobody else has the credential."
 		}
-		if r.Reason == "fee-recipient" {
+		if r.Reason == "fee-recipient" && s.followsReaddressing(view, r, epoch) {
+			it.action = "The pool's fee recipient has just changed. Check that the validator client gets the new one."
+		} else if r.Reason == "fee-recipient" {
 			it.code = r.Reason
 			it.title = it.object + " has another fee recipient than its pool"
-			it.action = "Correct the validator client's fee recipient. The signer cannot see it in blocks: their fees may go to that address."
+			it.action = "Correct the validator client's fee recipient. The fees of its blocks go to that address, or from Gloas on are lost."
 		}
 		if r.Reason == "unconfirmed" {
 			it.code = "attestation-refused"

@@ -28,7 +28,7 @@ func (v *visit) ChainChart() (string, error) {
 	var times, missed []float64
 	for _, h := range v.ChainDuties.Hours {
 		times = append(times, float64(h.Start.Unix()))
-		missed = append(missed, float64(h.Counts.MissedAttestations+h.Counts.MissedProposals))
+		missed = append(missed, float64(h.Counts.MissedAttestations+h.Counts.MissedProposals+h.Counts.LostPayloads))
 	}
 	return chartData(times, missed)
 }
@@ -47,6 +47,13 @@ func (v *visit) PoolChart(day wire.PoolDay) (string, error) {
 func (*visit) Share(done, missed int64) string {
 	hundredths := done * 10_000 / max(1, done+missed)
 	return strconv.FormatFloat(float64(hundredths)/100, 'f', -1, 64) + " %"
+}
+
+// DutyShare returns the share of all kinds of duties that were done. A block without its payload counts as missed.
+func (v *visit) DutyShare(n wire.DutyCounts) string {
+	done := n.Attested + n.Proposed - n.LostPayloads + n.SyncMessages
+	missed := n.MissedAttestations + n.MissedProposals + n.LostPayloads + n.MissedSyncMessages
+	return v.Share(done, missed)
 }
 
 func (v *visit) CommitChart() (string, error) {

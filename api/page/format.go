@@ -22,6 +22,7 @@ var formats = template.FuncMap{
 	"gwei":    func(wei string) string { return decimal(wei, format.GweiDigits, false) },
 	"time":    func(t time.Time) template.HTML { return timeElement(t, "") },
 	"exact":   func(t time.Time) template.HTML { return timeElement(t, " data-seconds") },
+	"date":    func(t time.Time) string { return t.UTC().Format("Jan 2 15:04 MST") },
 	"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
 	"age":     func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
 	"join":    strings.Join, "list": func(s ...string) []string { return s },

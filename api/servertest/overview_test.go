@@ -177,11 +177,12 @@ func TestAttentionToMembers(t *testing.T) {
 		}
 		var second atomic.Pointer[overview.Report]
 		second.Store(&overview.Report{ID: "node-b", Version: "v2", Applied: 4990, Signer: true, Duties: own.Duties})
+		ofSecond := overview.NewReports(func() overview.Report { return *second.Load() }, nil)
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(func(w http.ResponseWriter, r *http.Request) {
 			if report := second.Load(); r.Host == "c:7500" {
 				http.NotFound(w, r) // an older version
 			} else if report != nil {
-				overview.NewReports(func() overview.Report { return *report }, nil).ServeHTTP(w, r)
+				ofSecond.ServeHTTP(w, r)
 			}
 		}))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })

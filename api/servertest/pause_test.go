@@ -273,6 +273,6 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 		const path = "/v1/allocations/ns/isolated?fence=0"
 		require.Equal(h, http.StatusNotFound, h.do(access.RoleOperator, http.MethodDelete, path+"&podUid=other", "").Code)
 		require.Equal(h, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, path, "").Code)
-		h.needs("")
+		h.needs("block-missed")
 	})
 }

@@ -39,6 +39,7 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 		return err
 	}
 	f.Type = m.Type
+	f.Slot = m.Slot
 	f.Pod, err = holder.PodFor(pubkey[:])
 	if err != nil { // This node's state may lag behind, so update it and try again.
 		err = s.cfg.Signer.Update(r.Context())

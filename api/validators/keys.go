@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func listKeys(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	state := wire.KeyState(c.Query.Get("state"))
 	if c.Query.Has("state") && !state.Valid() {
 		return httpserver.Answer{}, problem.BadField("state", "invalid key state %s", problem.Quote(string(state)))
@@ -24,8 +24,20 @@ func listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	keys, next := page(reading{c}.keys(from), limit, (*fsmpb.Key).GetPubkey, func(k *fsmpb.Key) bool {
 		return state == "" || string(state) == keyState(k.GetState())
-	}, func(k *fsmpb.Key) wire.Key { return keyOf(c, c.View, k) })
+	}, func(k *fsmpb.Key) wire.Key { return s.keyWithPlace(c, k) })
 	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: reading{c}.keyCounts(), NextCursor: next}), nil
+}
+
+// keyWithPlace describes a key, with its place in the queue of deposits if it waits there.
+func (s *Service) keyWithPlace(c *httpserver.Call, k *fsmpb.Key) wire.Key {
+	w := keyOf(c, c.View, k)
+	if s.cfg.Queued == nil || k.GetValidatorStatus() != "" {
+		return w
+	}
+	if p, queued := s.cfg.Queued(k.GetPubkey()); queued {
+		w.DepositQueue = wire.QueuePlace{Place: p.Place, Length: p.Length, Expected: p.Expected}
+	}
+	return w
 }
 
 func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
@@ -37,7 +49,7 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	if k == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 	}
-	w := keyOf(c, c.View, k)
+	w := s.keyWithPlace(c, k)
 	s.showSigning(&w, c.View, k)
 	return httpserver.OK(w), nil
 }

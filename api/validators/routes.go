@@ -70,7 +70,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/v1/allocations/{namespace}/{pod}", podReaders, reads, getAllocation),
 		op(del, "/v1/allocations/{namespace}/{pod}", releasers, onLeader, s.release, "fence", "podUid", "confirmStopped"),
 		op(post, "/v1/allocations/{namespace}/{pod}/lease", renewers, onLeader, s.renewLease, "podUid", "fence", "begin"),
-		op(get, "/v1/keys", ownReaders, reads, ofKnownPool(listKeys), "pool", "state", "cursor", "limit"),
+		op(get, "/v1/keys", ownReaders, reads, ofKnownPool(s.listKeys), "pool", "state", "cursor", "limit"),
 		op(get, "/v1/keys/{pubkey}", allReaders, reads, s.getKey),
 		op(post, "/v1/keys/import", importers, onLeader, httpserver.WithBody(s.importKeys)),
 		op(post, "/v1/keys/missing-deposits", anyPoolAdmins, onLeader, httpserver.WithBody(s.missingDeposits)),

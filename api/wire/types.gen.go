@@ -322,6 +322,8 @@ func (e MemberState) Valid() bool {
 
 // Defines values for MissReason.
 const (
+	MissReasonBuilder    MissReason = "builder"
+	MissReasonChain      MissReason = "chain"
 	MissReasonLate       MissReason = "late"
 	MissReasonNotAsked   MissReason = "not-asked"
 	MissReasonNotSigned  MissReason = "not-signed"
@@ -329,12 +331,18 @@ const (
 	MissReasonPaused     MissReason = "paused"
 	MissReasonRefused    MissReason = "refused"
 	MissReasonRestore    MissReason = "restore"
+	MissReasonStarting   MissReason = "starting"
 	MissReasonUnassigned MissReason = "unassigned"
+	MissReasonUnknown    MissReason = "unknown"
 )
 
 // Valid indicates whether the value is a known member of the MissReason enum.
 func (e MissReason) Valid() bool {
 	switch e {
+	case MissReasonBuilder:
+		return true
+	case MissReasonChain:
+		return true
 	case MissReasonLate:
 		return true
 	case MissReasonNotAsked:
@@ -349,7 +357,11 @@ func (e MissReason) Valid() bool {
 		return true
 	case MissReasonRestore:
 		return true
+	case MissReasonStarting:
+		return true
 	case MissReasonUnassigned:
+		return true
+	case MissReasonUnknown:
 		return true
 	default:
 		return false
@@ -1788,6 +1800,9 @@ type ChainDuties struct {
 	// Hours The 24 hours that day sums up, oldest first.
 	Hours []ChainHour `json:"hours,omitempty,omitzero"`
 
+	// LostPayloads The last 64 blocks within 24 hours that earned no fees, because the chain lacks their payload.
+	LostPayloads []Proposal `json:"lostPayloads,omitempty,omitzero"`
+
 	// MissedProposals The last 64 within 24 hours.
 	MissedProposals []Proposal `json:"missedProposals,omitempty,omitzero"`
 
@@ -1811,6 +1826,19 @@ type ChainDuties struct {
 
 	// Upcoming In this epoch and the next.
 	Upcoming []Proposal `json:"upcoming,omitempty,omitzero"`
+}
+
+// ChainFigures The beacon chain, as the leader last read it. Absent without a beacon node.
+type ChainFigures struct {
+	// FinalizedEpoch Absent if it was not read within four epochs.
+	FinalizedEpoch int64 `json:"finalizedEpoch,omitempty,omitzero"`
+	Fork           Fork  `json:"fork,omitempty,omitzero"`
+
+	// NotFinalizing The chain is in an inactivity leak.
+	NotFinalizing bool `json:"notFinalizing,omitempty,omitzero"`
+
+	// ScheduledForks Those of the next 14 days.
+	ScheduledForks []Fork `json:"scheduledForks,omitempty,omitzero"`
 }
 
 // ChainHour defines model for ChainHour.
@@ -2210,6 +2238,9 @@ type DepositFigures struct {
 	// Pending Their sum.
 	Pending int64 `json:"pending"`
 
+	// Queue Keys without a validator whose deposit waits in the beacon chain's queue. Absent if there are none. Limited callers get those of their pools.
+	Queue QueueFigures `json:"queue,omitempty,omitzero"`
+
 	// Waiting Why something waits.
 	Waiting Reason `json:"waiting,omitempty,omitzero"`
 }
@@ -2245,7 +2276,7 @@ type DepositPage struct {
 // DepositState defines model for DepositState.
 type DepositState string
 
-// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. A member counts from its start. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
+// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
 type Duties struct {
 	// Hours 24 hours, oldest first.
 	Hours []DutyHour `json:"hours"`
@@ -2256,12 +2287,18 @@ type Duties struct {
 
 	// SilentKeys Keys of the remote signer without an attestation in two epochs. Counted while the chain's duties are unknown.
 	SilentKeys int `json:"silentKeys,omitempty,omitzero"`
+
+	// Since Start of the counts, if all members have restarted together within 24 hours.
+	Since time.Time `json:"since,omitempty,omitzero"`
 }
 
 // DutyCounts defines model for DutyCounts.
 type DutyCounts struct {
 	// Attested Attestations that a canonical block includes.
-	Attested           int64 `json:"attested"`
+	Attested int64 `json:"attested"`
+
+	// LostPayloads Proposed blocks that earned no fees, because the chain lacks their payload.
+	LostPayloads       int64 `json:"lostPayloads,omitempty,omitzero"`
 	MissedAttestations int64 `json:"missedAttestations"`
 	MissedProposals    int64 `json:"missedProposals"`
 	MissedSyncMessages int64 `json:"missedSyncMessages,omitempty,omitzero"`
@@ -2269,7 +2306,7 @@ type DutyCounts struct {
 	// PaidElsewhere Proposed blocks that paid another address than their pool's fee recipient.
 	PaidElsewhere int64 `json:"paidElsewhere,omitempty,omitzero"`
 
-	// PaymentUnknown Proposed blocks with another fee recipient, for which a builder may have paid.
+	// PaymentUnknown Proposed blocks of which it is unknown whether they paid their pool.
 	PaymentUnknown int64 `json:"paymentUnknown,omitempty,omitzero"`
 	Proposed       int64 `json:"proposed"`
 
@@ -2290,7 +2327,7 @@ type DutyGroup struct {
 	Pod         string `json:"pod,omitempty,omitzero"`
 	Pool        string `json:"pool"`
 
-	// Why Why attestations were missed, by what held in their slot; absent for keystores. outage: the cluster had no leader. not-signed, for a single key or a shared pool, is not-asked or refused. late: signed, but not included.
+	// Why Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
 	Why MissReason `json:"why,omitempty,omitzero"`
 }
 
@@ -2387,6 +2424,16 @@ type ExportedKeys struct {
 
 	// Secrets HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
 	Secrets Sealed `json:"secrets"`
+}
+
+// Fork defines model for Fork.
+type Fork struct {
+	At    time.Time `json:"at"`
+	Epoch int64     `json:"epoch"`
+
+	// Known Whether the version of the answering node knows the fork.
+	Known bool   `json:"known"`
+	Name  string `json:"name"`
 }
 
 // FundingAccount Each nonce from firstNonce up to, but not including, nextNonce belongs to an attempt
@@ -2521,6 +2568,9 @@ type Key struct {
 	// once there is a validator.
 	Adopted Stake `json:"adopted,omitempty,omitzero"`
 
+	// DepositQueue Where the deposit of a key without a validator waits in the beacon chain's queue. Only in answers of the leader.
+	DepositQueue QueuePlace `json:"depositQueue,omitempty,omitzero"`
+
 	// Duties What the chain recorded of a validator during the present leadership. Like pause, only in the answer about one key.
 	Duties KeyDuties `json:"duties,omitempty,omitzero"`
 
@@ -2595,7 +2645,7 @@ type KeyDuties struct {
 	MissedInRow  int64     `json:"missedInRow"`
 	NextProposal time.Time `json:"nextProposal,omitempty,omitzero"`
 
-	// Why Why attestations were missed, by what held in their slot; absent for keystores. outage: the cluster had no leader. not-signed, for a single key or a shared pool, is not-asked or refused. late: signed, but not included.
+	// Why Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
 	Why MissReason `json:"why,omitempty,omitzero"`
 }
 
@@ -2619,6 +2669,9 @@ type KeyExport struct {
 
 // KeyFigures defines model for KeyFigures.
 type KeyFigures struct {
+	// BrokenPods Those of them that are silent or have failed. Known for shared pools only.
+	BrokenPods int `json:"brokenPods,omitempty,omitzero"`
+
 	// Counts Keys by state.
 	Counts map[string]int64 `json:"counts"`
 
@@ -2890,7 +2943,7 @@ type MemberFigures struct {
 // MemberState defines model for MemberState.
 type MemberState string
 
-// MissReason Why attestations were missed, by what held in their slot; absent for keystores. outage: the cluster had no leader. not-signed, for a single key or a shared pool, is not-asked or refused. late: signed, but not included.
+// MissReason Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
 type MissReason string
 
 // Money The funding account, in wei. Absent for limited callers, and before the leader has seen the account.
@@ -3051,6 +3104,9 @@ type Overview struct {
 	At        time.Time `json:"at"`
 	Attention Attention `json:"attention"`
 
+	// Chain The beacon chain, as the leader last read it. Absent without a beacon node.
+	Chain ChainFigures `json:"chain,omitempty,omitzero"`
+
 	// ChainDuties Duties as the beacon chain recorded them. Absent without a beacon node. Limited callers get their pods and proposals.
 	ChainDuties ChainDuties    `json:"chainDuties,omitempty,omitzero"`
 	Clouds      CloudFigures   `json:"clouds"`
@@ -3060,7 +3116,7 @@ type Overview struct {
 	Confirmations []Confirmation `json:"confirmations,omitempty,omitzero"`
 	Deposits      DepositFigures `json:"deposits"`
 
-	// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. A member counts from its start. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
+	// Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
 	Duties Duties     `json:"duties,omitempty,omitzero"`
 	Keys   KeyFigures `json:"keys"`
 
@@ -3423,12 +3479,41 @@ type Proposal struct {
 	Pod    string `json:"pod,omitempty,omitzero"`
 	Pool   string `json:"pool"`
 	Pubkey string `json:"pubkey"`
-	Slot   int64  `json:"slot"`
+
+	// Refusal The signer's reason, if why is refused.
+	Refusal string `json:"refusal,omitempty,omitzero"`
+	Slot    int64  `json:"slot"`
+
+	// Why Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
+	Why MissReason `json:"why,omitempty,omitzero"`
 }
 
 // PublicKeys defines model for PublicKeys.
 type PublicKeys struct {
 	Pubkeys []string `json:"pubkeys"`
+}
+
+// QueueFigures Keys without a validator whose deposit waits in the beacon chain's queue. Absent if there are none. Limited callers get those of their pools.
+type QueueFigures struct {
+	Keys int `json:"keys"`
+
+	// LastExpected Estimate of when the last of the keys leaves the queue.
+	LastExpected time.Time `json:"lastExpected,omitempty,omitzero"`
+
+	// Length Queued deposits of all parties.
+	Length int `json:"length"`
+}
+
+// QueuePlace Where the deposit of a key without a validator waits in the beacon chain's queue. Only in answers of the leader.
+type QueuePlace struct {
+	// Expected Estimate of when the chain creates the validator.
+	Expected time.Time `json:"expected,omitempty,omitzero"`
+
+	// Length Queued deposits of all parties.
+	Length int `json:"length"`
+
+	// Place 1 is next.
+	Place int `json:"place"`
 }
 
 // Readiness defines model for Readiness.

@@ -67,9 +67,25 @@ func TestStatusShowsPeriodPaymentsAndBeaconNodes(t *testing.T) {
 	}))
 	out := strings.Join(strings.Fields(sh.prints(t, "status")), " ")
 	for _, text := range []string{
-		"2 of 26 sync messages on the chain from", "without 3 epochs", "paid 0xBAD instead of 0x600D", "1 block with another fee recipient",
+		"2 of 26 sync messages on the chain from", "without 3 epochs", "paid 0xBAD instead of 0x600D", "1 block whose payment is unknown",
 		"n1 needs 2 of 2 (enforce): x agrees, y differs", "y has source 8/0x01 and target 9/0x02", "holds feature level 5",
 	} {
 		require.Contains(t, out, text)
 	}
+}
+
+func TestStatusShowsForksTheQueueAndLostBlocks(t *testing.T) {
+	t.Parallel()
+	sh := at(withOverviews(t, wire.Overview{
+		Cluster: wire.ClusterFigures{Leader: "a"}, Keys: wire.KeyFigures{Counts: map[string]int64{"shared": 16}, Pods: 5, BrokenPods: 5},
+		Deposits: wire.DepositFigures{Queue: wire.QueueFigures{Keys: 3, Length: 900}},
+		Chain: wire.ChainFigures{
+			Fork: wire.Fork{Name: "Gloas"}, ScheduledForks: []wire.Fork{{Name: "Heze", Epoch: 99}}, FinalizedEpoch: 7, NotFinalizing: true,
+		},
+		ChainDuties: wire.ChainDuties{
+			LostPayloads: []wire.Proposal{{Pool: "a", Slot: 5, Why: wire.MissReasonRefused, Refusal: "fee-recipient"}},
+		},
+	}))
+	require.Regexp(t, `(?s)16 shared by 0 of 5 pods.*3 keys in the chain's queue of 900 deposits.*Gloas; not finalizing since epoch 7`+
+		`.*Heze on .* epoch 99: this version does not.*lost the payload of slot 5 .*refused:\s+fee-recipient`, sh.prints(t, "status"))
 }

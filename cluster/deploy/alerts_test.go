@@ -170,9 +170,12 @@ func itemScenes(t *testing.T) (scenes []*scene) {
 			values := map[string]string{"member-check": "0x240", "pod-waiting": "7200x240"}[code]
 			s.with(cause.metric, "a", cause.labels, cmp.Or(values, throughout))
 		}
-		if row[2] == "critical" {
+		switch {
+		case row[2] == "critical":
 			s.fires("1m", "severity", "critical") // The scrape and the evaluation can each take 30 seconds more.
-		} else {
+		case code == "block-missed": // One missed block can be bad luck. Repeated ones have their own code.
+			s.fires("65m", "namespace", "")
+		default:
 			s.fires("65m", "namespace", namespace)
 		}
 		scenes = append(scenes, s)

@@ -235,6 +235,7 @@ func (o *options) addAPI(
 	}
 	if c.watcher != nil {
 		cfg.Validators.KeyDuties = c.watcher.Key
+		cfg.Validators.Queued = c.watcher.Queued
 		cfg.Operation.CheckRestored = c.watcher.CheckRestored
 	}
 	var holders *access.Holders

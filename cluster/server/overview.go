@@ -80,6 +80,8 @@ func (c *components) ownReport(version string) overview.Report {
 	if r.Signer {
 		r.Coverage = c.signer.Shares().Coverage()
 		r.Blocks = c.signer.Shares().SignedBlocks()
+		r.Proposals = c.signer.Proposals()
+		r.Outdated = c.signer.OutdatedPods(c.overview.Reports.Chain().AttestationsPerPayloadVote())
 		c.reportDuties(&r)
 	}
 	return r

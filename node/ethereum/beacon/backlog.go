@@ -23,7 +23,7 @@ func (w *Watcher) catchUp(ctx context.Context, c *client, s Session, head header
 	for w.next+inclusionEpochs+1 < present {
 		h, exists, err := w.firstBlockOf(ctx, c, w.next+inclusionEpochs)
 		if err == nil && exists {
-			err = w.follow(ctx, c, s.View(), h)
+			err = w.follow(ctx, c, h)
 		}
 		switch {
 		case err != nil && w.tryAgain(ctx):
@@ -75,7 +75,7 @@ func (w *Watcher) judgeNext(ctx context.Context, c *client, s Session, present u
 		return fmt.Errorf("duties of epoch %d: %w", epoch, err)
 	}
 	if r != nil {
-		if err := w.judge(ctx, s, r); err != nil {
+		if err := w.judge(ctx, c, s, r); err != nil {
 			return err
 		}
 	}

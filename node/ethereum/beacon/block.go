@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -60,12 +61,23 @@ type block struct {
 	// syncBits has one bit for each seat of the sync committee.
 	syncBits bits
 	slashed  []uint64
-	// payload is nil if the block has no execution payload.
+	// A block has a payload before Gloas, and a bid from then on.
 	payload *payload
-	// owedTo is the fee recipient of the proposer's pool at the time the block was read. It is nil if the proposer is not one of
-	// the cluster's keys, or if its pool has no fee recipient.
-	owedTo *address
+	bid     *bid
 }
+
+// bid commits a block to a payload, which is published after the block or never.
+type bid struct {
+	payload
+
+	ParentHash bytes32 `json:"parent_block_hash"`
+	Builder    number  `json:"builder_index"`
+	// Gwei is what the protocol pays from the builder's balance, even if the builder withholds the payload.
+	Gwei number `json:"value"`
+}
+
+// selfBuilt is BUILDER_INDEX_SELF_BUILD of the consensus specifications.
+const selfBuilt number = math.MaxUint64
 
 type payload struct {
 	FeeRecipient address `json:"fee_recipient"`
@@ -96,6 +108,9 @@ type blockMessage struct {
 		AttesterSlashings []attesterSlashing `json:"attester_slashings"`
 		Payload           *payload           `json:"execution_payload"`
 		PayloadHeader     *payload           `json:"execution_payload_header"`
+		Bid               struct {
+			Message *bid `json:"message"`
+		} `json:"signed_execution_payload_bid"`
 	} `json:"body"`
 }
 
@@ -153,7 +168,7 @@ func (c *client) blockFrom(ctx context.Context, path string, root bytes32) (*blo
 	}
 	b := &block{
 		header: header{root, uint64(m.Slot)}, parent: m.Parent, proposer: uint64(m.Proposer),
-		attestations: m.Body.Attestations, syncBits: m.Body.Sync.Bits, slashed: m.slashed(), payload: m.Body.Payload,
+		attestations: m.Body.Attestations, syncBits: m.Body.Sync.Bits, slashed: m.slashed(), payload: m.Body.Payload, bid: m.Body.Bid.Message,
 	}
 	if b.payload == nil {
 		b.payload = m.Body.PayloadHeader

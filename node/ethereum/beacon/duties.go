@@ -14,7 +14,8 @@ import (
 // fewDuties is a noise threshold: up to this many missed duties in one epoch can be bad luck rather than a fault.
 const fewDuties = 3
 
-func holderOf(view *fsm.View, k *fsmpb.Key) Holder {
+// HolderOf returns the pool and the pod that have a key now.
+func HolderOf(view *fsm.View, k *fsmpb.Key) Holder {
 	h := Holder{Pool: view.PoolOf(k)}
 	if k.GetState() == fsmpb.KeyState_KEY_STATE_HELD {
 		h.Namespace = k.GetHolder().GetNamespace()
@@ -31,7 +32,7 @@ func (w *Watcher) proposal(k *fsmpb.Key, h Holder, slot uint64) Proposal {
 
 // judge evaluates a finished epoch. It pauses the keys that signed outside the cluster, counts the duties that each key
 // performed or missed, and publishes the counts.
-func (w *Watcher) judge(ctx context.Context, s Session, r *epochRecord) error {
+func (w *Watcher) judge(ctx context.Context, c *client, s Session, r *epochRecord) error {
 	view := s.View()
 	keys := inUse(view)
 	elsewhere, err := w.pauseElsewhere(ctx, s, keys, r)
@@ -39,21 +40,12 @@ func (w *Watcher) judge(ctx context.Context, s Session, r *epochRecord) error {
 		return err
 	}
 	t := w.newTally(view, r)
+	t.voteless = r.votelessSlots(keys)
 	for _, k := range keys {
 		t.addAttestation(k)
 	}
 	t.addSyncMessages(keys)
-	for _, b := range r.blocks {
-		if k := keys[b.proposer]; k != nil {
-			t.addBlock(k, b, w.paymentOf(ctx, b))
-		}
-	}
-	for _, d := range r.missedBlocks {
-		if k := keys[uint64(d.Index)]; k != nil {
-			t.count(k, Counts{MissedProposals: 1})
-			t.missed = append(t.missed, w.proposal(k, t.podOf(k).Holder, uint64(d.Slot)))
-		}
-	}
+	t.addProposals(ctx, c, keys)
 	t.publish(elsewhere)
 	return nil
 }
@@ -62,28 +54,29 @@ func (w *Watcher) judge(ctx context.Context, s Session, r *epochRecord) error {
 type tally struct {
 	*epochRecord
 	circumstances
+	proposalTally
 
 	w *Watcher
 	// These maps hold each key's duty counts by validator index. The map before has the counts that were last published. The
 	// map keys has the new counts, which include this epoch.
-	before, keys    map[uint64]KeyDuties
-	pods            map[Holder]*podTally
-	missed, mispaid []Proposal
+	before, keys map[uint64]KeyDuties
+	pods         map[Holder]*podTally
 }
 
 type podTally struct {
 	Group
 
 	reasons map[string]int
-	// unexcused counts the missed attestations that the cluster did not cause by an outage, a restore or a pause. stopped
+	// unexcused counts the missed attestations for which [isExcused] is false. stopped
 	// counts the same misses, but only for keys that are known to have attested in the past.
 	unexcused, stopped int64
 }
 
 func (w *Watcher) newTally(view *fsm.View, r *epochRecord) *tally {
-	w.pauses.read(view, w.clock.startOf(r.epoch))
+	w.past.read(view)
+	w.past.forgetBefore(w.clock.startOf(r.epoch).Add(-SettlingEpochs * w.clock.epoch()))
 	t := &tally{
-		epochRecord: r, circumstances: circumstances{view: view, clock: w.clock, pauses: &w.pauses, unsigned: w.unsigned.take(r.epoch)},
+		epochRecord: r, circumstances: circumstances{view: view, clock: w.clock, past: &w.past, unsigned: w.unsigned.take(r.epoch)},
 		w: w, pods: make(map[Holder]*podTally),
 	}
 	if s := w.Summary(); s != nil {
@@ -107,7 +100,8 @@ func (t *tally) heldSince(k *fsmpb.Key) (wallMs int64, settled bool) {
 }
 
 func (t *tally) podOf(k *fsmpb.Key) *podTally {
-	h := holderOf(t.view, k)
+	h := HolderOf(t.view, k)
+	h.Pool = t.past.poolAt(t.view, k, t.clock.startOf(t.epoch+1))
 	if _, settled := t.heldSince(k); !settled {
 		h = Holder{Pool: h.Pool}
 	}
@@ -135,7 +129,7 @@ func (t *tally) count(k *fsmpb.Key, counts Counts) *podTally {
 func (t *tally) addAttestation(k *fsmpb.Key) {
 	index := k.GetValidatorIndex()
 	slot, due := t.committees.slotOf(index)
-	if !due {
+	if !due || t.wasOutside(k, slot) {
 		return
 	}
 	if t.included.has(index) {
@@ -171,15 +165,17 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 // addSyncMessages counts the sync committee messages of the given keys. For every block, each committee seat of a key counts
 // as one message, either included or missed. A block contains the messages that were signed in the previous slot.
 func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
-	// unexcused counts only the slots in which no outage, restore or pause kept the key from signing.
+	// unexcused counts only the slots for which the key has no excuse.
 	unexcused := make(map[*fsmpb.Key]Counts)
+	hasOthers := slices.ContainsFunc(t.syncSeats, func(index number) bool { return keys[uint64(index)] == nil })
 	for _, b := range t.blocks {
 		if 8*len(b.syncBits) != len(t.syncSeats) {
 			continue
 		}
+		lacksAll := hasOthers && b.syncBits.count() == 0
 		for seat := range uint64(len(t.syncSeats)) {
 			k := keys[uint64(t.syncSeats[seat])]
-			if k == nil {
+			if k == nil || t.wasOutside(k, b.slot-1) {
 				continue
 			}
 			counts := Counts{SyncMessages: 1}
@@ -187,7 +183,7 @@ func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 				counts = Counts{MissedSyncMessages: 1}
 			}
 			t.count(k, counts)
-			if t.excuse(k, b.slot-1) == "" {
+			if !lacksAll && t.excuse(k, b.slot-1) == "" {
 				unexcused[k] = unexcused[k].Plus(counts)
 			}
 		}
@@ -199,22 +195,6 @@ func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 			t.podOf(k).FailingSync++
 		}
 	}
-}
-
-func (t *tally) addBlock(k *fsmpb.Key, b *block, p payment) {
-	counts := Counts{Proposed: 1}
-	switch p {
-	case paidAsOwed:
-	case paymentUnknown:
-		counts.PaymentUnknown = 1
-	case paidElsewhere:
-		counts.PaidElsewhere = 1
-		mispaid := t.w.proposal(k, t.podOf(k).Holder, b.slot)
-		mispaid.PaidTo = b.payload.FeeRecipient.String()
-		mispaid.OwedTo = b.owedTo.String()
-		t.mispaid = append(t.mispaid, mispaid)
-	}
-	t.count(k, counts)
 }
 
 // groups returns the figures of the pools and of the pods, each with the worst first.
@@ -288,6 +268,8 @@ func (t *tally) publish(elsewhere map[string]int) {
 		}
 		s.Pods = slices.Clone(pods[:min(len(pods), maxPods)])
 		s.Pools = pools[:min(len(pools), maxPods)]
-		s.addToDay(s.Began, pools, t.missed, t.mispaid)
+		s.Validators = t.committees.active
+		s.Streaks = t.streaksAfter(s.Streaks)
+		s.addToDay(s.Began, pools, &t.proposalTally)
 	})
 }

@@ -26,7 +26,7 @@ func newDutyMetrics(registry prometheus.Registerer) (*dutyMetrics, error) {
 		}, []string{"pool", "pod_namespace", "pod_name", "duty", "result"}),
 		payments: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "chain_doubtful_payments_total",
-			Help: "Blocks that paid another address than their pool's fee recipient (elsewhere), or may have (unknown).",
+			Help: "Blocks that paid another address than their pool's fee recipient (elsewhere), may have (unknown), or paid nobody (no-payload).",
 		}, []string{"pool", "result"}),
 		epoch: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: "keysteward", Name: "chain_duties_epoch", Help: "Last epoch whose duties were read from the beacon chain.",
@@ -81,6 +81,7 @@ func (m *dutyMetrics) count(epoch uint64, pods []Group, fresh bool) {
 			m.duties.WithLabelValues(p.Pool, p.Namespace, p.Pod, s.duty, s.result).Add(float64(s.count))
 		}
 		m.payments.WithLabelValues(p.Pool, "elsewhere").Add(float64(p.PaidElsewhere))
+		m.payments.WithLabelValues(p.Pool, "no-payload").Add(float64(p.LostPayloads))
 		m.payments.WithLabelValues(p.Pool, "unknown").Add(float64(p.PaymentUnknown))
 	}
 	for h := range m.pods {

@@ -7,11 +7,10 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// These are the reasons for a missed attestation. No reason is known for a pod that signs with its own keystores.
+// These are the reasons for a missed duty. No reason is known for a pod that signs with its own keystores.
 const (
 	WhyUnassigned = "unassigned"
 	WhyOutage     = "outage"
@@ -19,10 +18,22 @@ const (
 	WhyPaused     = "paused"
 	WhyNotSigned  = "not-signed"
 	WhyLate       = "late"
+	// WhyStarting means that the key had just left its quarantine or changed its pool.
+	WhyStarting = "starting"
+	// WhyChain means that the chain lacks the votes of all other validators too.
+	WhyChain = "chain"
+	// WhyBuilder means that a builder did not deliver the payload in which it had promised to pay.
+	WhyBuilder = "builder"
 )
 
-// isExcused reports whether the cluster itself kept the key from signing, so that its pod is not at fault.
-func isExcused(why string) bool { return why == WhyOutage || why == WhyRestore || why == WhyPaused }
+// isExcused reports whether the cluster or the chain kept the key from its duty, so that its pod is not at fault.
+func isExcused(why string) bool {
+	return slices.Contains([]string{WhyOutage, WhyRestore, WhyPaused, WhyStarting, WhyChain}, why)
+}
+
+// SettlingEpochs is how long a validator client may take to use a new key or a new fee recipient. Clients fetch their duties and
+// tell their beacon node the fee recipient once per epoch, for the epoch that follows.
+const SettlingEpochs = 2
 
 // minOutage is the shortest gap between Raft log entries that counts as an outage. Shorter gaps are harmless: a working leader
 // writes an entry every 5 seconds, and a signing request survives a leader change.
@@ -33,29 +44,77 @@ const minOutage = 8 * time.Second
 type circumstances struct {
 	view    *fsm.View
 	clock   slotClock
-	pauses  *pauseHistory
+	past    *history
 	outages []Span
+	// voteless is the set of slots of which the chain has no vote, although other validators than ours had to vote.
+	voteless map[uint64]bool
 	// unsigned is the set of validators for which no attestation was signed in the epoch. It is nil if that was not recorded.
 	unsigned map[uint64]bool
 }
 
-// excuse returns what kept the cluster from signing with the key in a slot, or "".
+// excuse returns what kept the key from its duty in a slot through no fault of its pod, or "".
 func (c *circumstances) excuse(k *fsmpb.Key, slot uint64) string {
 	during := Span{c.clock.timeOf(slot), c.clock.timeOf(slot + 1)}
-	if k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && !c.view.IsWithSigner(k) {
-		return "" // A keystore signs without the cluster.
-	}
+	withSigner := c.view.IsWithSigner(k)
 	switch {
-	case c.restoreSpan().overlaps(during):
+	case !c.hasKeystore(k) && c.restoreSpan().overlaps(during):
 		return WhyRestore
-	case !c.view.IsWithSigner(k):
-		return ""
-	case slices.ContainsFunc(c.outages, during.overlaps):
+	case withSigner && slices.ContainsFunc(c.outages, during.overlaps):
 		return WhyOutage
-	case c.pauses.wasPaused(c.view, k, during):
+	case withSigner && c.past.wasPaused(c.view, k, during):
 		return WhyPaused
+	case c.voteless[slot]:
+		return WhyChain
+	case c.wasStarting(k, during.From):
+		return WhyStarting
 	}
 	return ""
+}
+
+// hasKeystore reports whether the key's pod signs without the cluster.
+func (c *circumstances) hasKeystore(k *fsmpb.Key) bool {
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && !c.view.IsWithSigner(k)
+}
+
+func (c *circumstances) settling() time.Duration { return SettlingEpochs * c.clock.epoch() }
+
+func (c *circumstances) wasStarting(k *fsmpb.Key, at time.Time) bool {
+	settled := at.Add(-c.settling())
+	justMoved := c.past.poolAt(c.view, k, settled) != c.past.poolAt(c.view, k, at)
+	return justMoved || c.past.freed[string(k.GetPubkey())].After(settled)
+}
+
+// wasOutside reports whether the key was still in the quarantine of its import in a slot. Such a duty is not the cluster's.
+func (c *circumstances) wasOutside(k *fsmpb.Key, slot uint64) bool {
+	importedSinceRestore := fsm.IsFromOutside(k) && k.GetProvenWallMs() > c.view.Meta().GetRestore().GetConfirmedWallMs()
+	return importedSinceRestore && c.past.freed[string(k.GetPubkey())].After(c.clock.timeOf(slot))
+}
+
+// votelessSlots returns the slots that lack all votes for a reason that cannot lie with the given keys.
+func (v *votes) votelessSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
+	voted := make(map[uint64]bool)
+	for id, members := range v.committees.members {
+		if slices.ContainsFunc(members, func(index uint32) bool { return v.included.has(uint64(index)) }) {
+			voted[id.slot] = true
+		}
+	}
+	others := make(map[uint64]int)
+	for id, members := range v.committees.members {
+		if voted[id.slot] {
+			continue
+		}
+		for _, index := range members {
+			if ours[uint64(index)] == nil {
+				others[id.slot]++
+			}
+		}
+	}
+	wholeEpoch := len(voted) == 0 && len(others) > 0
+	voteless := make(map[uint64]bool)
+	for id := range v.committees.members {
+		voteless[id.slot] = wholeEpoch || others[id.slot] > fewDuties
+	}
+	return voteless
 }
 
 // restoreSpan returns the period in which the last restore prevented signing. The period includes the whole epoch after the one
@@ -82,7 +141,7 @@ func (c *circumstances) whyMissed(k *fsmpb.Key, slot uint64) string {
 	switch excuse := c.excuse(k, slot); {
 	case excuse != "":
 		return excuse
-	case k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && !c.view.IsWithSigner(k):
+	case c.hasKeystore(k):
 		return ""
 	case !c.view.IsWithSigner(k):
 		return WhyUnassigned
@@ -94,48 +153,24 @@ func (c *circumstances) whyMissed(k *fsmpb.Key, slot uint64) string {
 	return ""
 }
 
-// pauseHistory has the pauses that have ended. It takes them from the audit records, so it also knows those of earlier leaders.
-type pauseHistory struct {
-	// restore is the number of the last restore; a new restore resets the history. next is the first unread audit record.
-	restore, next uint64
-	// began has the start of each current pause, and ended has the finished pauses. Both are keyed by the paused target's name.
-	began map[string]time.Time
-	ended map[string][]Span
-}
-
-// read adds the new audit records, and forgets the pauses that ended before the given time.
-func (h *pauseHistory) read(view *fsm.View, since time.Time) {
-	if restore := view.Meta().GetRestore().GetNumber(); h.began == nil || h.restore != restore {
-		*h = pauseHistory{restore: restore, began: make(map[string]time.Time), ended: make(map[string][]Span)}
+// whyNoBlock returns the reason why the chain lacks the key's block of a slot.
+func (c *circumstances) whyNoBlock(k *fsmpb.Key, slot uint64) string {
+	last := c.view.SigningHistory(k.GetPubkey()).GetBlock()
+	allocation := c.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName())
+	changedHolder := max(k.GetProvenWallMs(), allocation.GetSinceWallMs()) > c.clock.timeOf(slot).UnixMilli()
+	switch excuse := c.excuse(k, slot); {
+	case excuse != "":
+		return excuse
+	case last.GetSlot() == slot && len(last.GetSigningRoot()) > 0:
+		return WhyLate
+	case changedHolder, c.hasKeystore(k):
+		return ""
+	case !c.view.IsWithSigner(k):
+		return WhyUnassigned
+	case last.GetSlot() < slot:
+		return WhyNotSigned
 	}
-	for a := range view.Audit(h.next) {
-		h.next = a.GetSeq() + 1
-		target := a.GetObject()
-		_, paused := h.began[target]
-		switch {
-		case a.GetOutcome() != audit.OutcomeDone:
-		case a.GetAction() == "signing.pause" && !paused:
-			h.began[target] = time.UnixMilli(a.GetWallMs())
-		case a.GetAction() == "signing.resume":
-			// If the audit log no longer has the start of this pause, h.began has no entry, and the span starts at the zero
-			// time.
-			h.ended[target] = append(h.ended[target], Span{h.began[target], time.UnixMilli(a.GetWallMs())})
-			delete(h.began, target)
-		}
-	}
-	for target, spans := range h.ended {
-		h.ended[target] = slices.DeleteFunc(spans, func(s Span) bool { return s.To.Before(since) })
-	}
-	maps.DeleteFunc(h.ended, func(_ string, spans []Span) bool { return len(spans) == 0 })
-}
-
-func (h *pauseHistory) wasPaused(view *fsm.View, k *fsmpb.Key, during Span) bool {
-	return slices.ContainsFunc(view.TargetsOf(k.GetHolder(), k), func(t *fsmpb.PauseTarget) bool {
-		if p := view.Pause(t); p != nil && p.GetWallMs() < during.To.UnixMilli() {
-			return true
-		}
-		return len(h.ended) > 0 && slices.ContainsFunc(h.ended[fsm.TargetName(t)], during.overlaps)
-	})
+	return "" // The signing history has only the last block.
 }
 
 // notedEpochs is the number of epochs for which [unsignedNotes] are kept.

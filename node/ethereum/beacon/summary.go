@@ -17,7 +17,9 @@ const (
 
 // Counts are duties as the chain recorded them. The fields are in the order of wire.DutyCounts.
 type Counts struct {
-	Attested           int64 `json:"attested,omitempty"`
+	Attested int64 `json:"attested,omitempty"`
+	// LostPayloads counts the proposed blocks that earned no fees, because the chain lacks their payload.
+	LostPayloads       int64 `json:"lostPayloads,omitempty"`
 	MissedAttestations int64 `json:"missedAttestations,omitempty"`
 	MissedProposals    int64 `json:"missedProposals,omitempty"`
 	MissedSyncMessages int64 `json:"missedSyncMessages,omitempty"`
@@ -32,6 +34,7 @@ type Counts struct {
 // Plus returns the sum.
 func (c Counts) Plus(d Counts) Counts {
 	c.Attested += d.Attested
+	c.LostPayloads += d.LostPayloads
 	c.MissedAttestations += d.MissedAttestations
 	c.MissedProposals += d.MissedProposals
 	c.MissedSyncMessages += d.MissedSyncMessages
@@ -92,6 +95,8 @@ type Proposal struct {
 	At     time.Time `json:"at"`
 	Pubkey string    `json:"pubkey"`
 	Index  uint64    `json:"index"`
+	// Why is the reason for a missed block or a lost payload. It is empty if that is unknown.
+	Why string `json:"why,omitempty"`
 	// PaidTo and OwedTo are set for a block that paid another address than the fee recipient of its pool.
 	PaidTo string `json:"paidTo,omitempty"`
 	OwedTo string `json:"owedTo,omitempty"`
@@ -122,8 +127,8 @@ func (h *Hour) add(pools []Group) {
 	for _, p := range pools {
 		h.Counts = h.Plus(p.Counts)
 		if sum, known := byPool[p.Pool]; known || len(byPool) < maxPoolsOfHour {
-			sum.Done += p.Attested + p.Proposed
-			sum.Missed += p.MissedAttestations + p.MissedProposals
+			sum.Done += p.Attested + p.Proposed - p.LostPayloads
+			sum.Missed += p.MissedAttestations + p.MissedProposals + p.LostPayloads
 			byPool[p.Pool] = sum
 		}
 	}
@@ -156,11 +161,17 @@ type Summary struct {
 	// of older versions know only Elsewhere.
 	ElsewhereByPool map[string]int `json:"elsewhereByPool,omitempty"`
 	Elsewhere       int            `json:"elsewhere,omitempty"`
-	// Hours, Missed and Mispaid cover a day, and have the oldest first.
-	Hours    []Hour     `json:"hours,omitempty"`
-	Missed   []Proposal `json:"missed,omitempty"`
-	Mispaid  []Proposal `json:"mispaid,omitempty"`
-	Upcoming []Proposal `json:"upcoming,omitempty"`
+	// Hours, Missed, WithoutPayload and Mispaid cover a day, and have the oldest first.
+	Hours          []Hour     `json:"hours,omitempty"`
+	Missed         []Proposal `json:"missed,omitempty"`
+	WithoutPayload []Proposal `json:"withoutPayload,omitempty"`
+	Mispaid        []Proposal `json:"mispaid,omitempty"`
+	Upcoming       []Proposal `json:"upcoming,omitempty"`
+	// Streaks has the pools whose last proposal has failed.
+	Streaks map[string]Streak `json:"streaks,omitempty"`
+	// Validators counts the active validators of the whole chain.
+	Validators int     `json:"validators,omitempty"`
+	Outlook    Outlook `json:"outlook,omitzero"`
 	// Outages has the last periods in which the cluster had no leader.
 	Outages []Span `json:"outages,omitempty"`
 	// Problem is why the last attempt to read duties failed although a beacon node was usable.
@@ -172,12 +183,21 @@ func (s *Summary) IsNewerThan(other *Summary) bool {
 	return s.Epoch > other.Epoch || s.Epoch == other.Epoch && s.At.After(other.At)
 }
 
+// AttestationsPerPayloadVote returns how often an average validator attests for each of its votes on a payload, rounded up. It
+// returns 0 before Gloas, or if s is nil.
+func (s *Summary) AttestationsPerPayloadVote() uint64 {
+	if s == nil || s.Outlook.PayloadVotes == 0 || s.Validators <= 0 {
+		return 0
+	}
+	return (uint64(s.Validators) + s.Outlook.PayloadVotes - 1) / s.Outlook.PayloadVotes
+}
+
 func (s *Summary) addOutage(outage Span) {
 	s.Outages = lastOf(slices.Concat(s.Outages, []Span{outage}), maxOutages)
 }
 
 // addToDay adds an epoch to the totals, and removes what is older than a day.
-func (s *Summary) addToDay(began time.Time, pools []Group, missed, mispaid []Proposal) {
+func (s *Summary) addToDay(began time.Time, pools []Group, proposals *proposalTally) {
 	hour := began.Truncate(time.Hour)
 	s.Hours = slices.DeleteFunc(slices.Clone(s.Hours), func(h Hour) bool { return hour.Sub(h.Start) >= day })
 	if len(s.Hours) == 0 || !s.Hours[len(s.Hours)-1].Start.Equal(hour) {
@@ -185,8 +205,9 @@ func (s *Summary) addToDay(began time.Time, pools []Group, missed, mispaid []Pro
 	}
 	s.Hours[len(s.Hours)-1].add(pools)
 	old := func(p Proposal) bool { return hour.Sub(p.At) >= day }
-	s.Missed = lastOf(slices.DeleteFunc(slices.Concat(s.Missed, missed), old), maxProposals)
-	s.Mispaid = lastOf(slices.DeleteFunc(slices.Concat(s.Mispaid, mispaid), old), maxProposals)
+	s.Missed = lastOf(slices.DeleteFunc(slices.Concat(s.Missed, proposals.missed), old), maxProposals)
+	s.Mispaid = lastOf(slices.DeleteFunc(slices.Concat(s.Mispaid, proposals.mispaid), old), maxProposals)
+	s.WithoutPayload = lastOf(slices.DeleteFunc(slices.Concat(s.WithoutPayload, proposals.withoutPayload), old), maxProposals)
 }
 
 func lastOf[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }

@@ -26,13 +26,19 @@ import (
 //     attestations can no longer be included (backlog.go, duties.go), and checks the keys in quarantine (quarantine.go).
 //   - With the second slot of an epoch, it checks an open restore (restore.go).
 //
+// Beside that, it reads the forks, the finality and the queue of deposits once per epoch (outlook.go).
+//
 // A task that fails is repeated in the next slot. A failed request never counts as evidence that a key is inactive.
 type Watcher struct {
-	nodes   *nodes
-	clock   slotClock
-	log     *slog.Logger
-	metrics *dutyMetrics
-	summary atomic.Pointer[Summary]
+	// The outlook has its own failover, so that its failures do not change the beacon node from which blocks are read.
+	nodes, outlookNodes *nodes
+	clock               slotClock
+	log                 *slog.Logger
+	metrics             *dutyMetrics
+	summary             atomic.Pointer[Summary]
+	// updating serializes the changes of summary.
+	updating sync.Mutex
+	places   atomic.Pointer[queuePlaces]
 	// keys has the duties by validator index. Both keys and sinceRestore are nil while this node is not the leader.
 	keys         atomic.Pointer[map[uint64]KeyDuties]
 	sinceRestore atomic.Pointer[restoreEvidence]
@@ -63,7 +69,7 @@ type progress struct {
 	quiet map[proofOf]uint64
 	// slashed has the keys whose slashing is in a block, but not yet in the state.
 	slashed []*fsmpb.Key
-	pauses  pauseHistory
+	past    history
 }
 
 // NewWatcher returns a Watcher for a chain with the given genesis time and slot timing. An error either wraps ErrConfig or comes
@@ -74,6 +80,7 @@ func NewWatcher(cfg Config, genesis time.Time, slot time.Duration, slotsPerEpoch
 		return nil, err
 	}
 	w := &Watcher{nodes: n, clock: slotClock{genesis, slot, slotsPerEpoch}, log: n.cfg.Logger}
+	w.outlookNodes = &nodes{cfg: n.cfg, clients: n.clients}
 	w.metrics, err = newDutyMetrics(n.cfg.Metrics)
 	return w, err
 }
@@ -86,9 +93,9 @@ func (w *Watcher) Run(ctx context.Context, s Session, earlier *Summary, withoutL
 	defer w.end()
 	// At the end of each epoch, record the validators for which the remote signer has signed no attestation. That cannot be
 	// found out later, so it runs in its own goroutine, where a slow beacon node cannot delay it.
-	var noting sync.WaitGroup
-	defer noting.Wait()
-	noting.Go(func() {
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() {
 		for {
 			epoch := w.clock.epochAt(time.Now())
 			if sleep.For(ctx, time.Until(w.clock.startOf(epoch+1))) != nil {
@@ -97,6 +104,7 @@ func (w *Watcher) Run(ctx context.Context, s Session, earlier *Summary, withoutL
 			w.unsigned.note(s.View(), epoch)
 		}
 	})
+	background.Go(func() { w.followOutlook(ctx, s) })
 	for {
 		w.step(ctx, s, time.Now())
 		// Sleep until the next midpoint of a slot. By then, the slot's block has almost always arrived.
@@ -130,6 +138,7 @@ func (w *Watcher) begin(earlier *Summary, withoutLeader Span, now time.Time) {
 func (w *Watcher) end() {
 	w.progress = progress{}
 	w.keys.Store(nil)
+	w.places.Store(nil)
 	w.sinceRestore.Store(nil)
 	w.metrics.reset()
 	w.nodes.cfg.HTTP.CloseIdleConnections()
@@ -200,7 +209,7 @@ func (w *Watcher) read(ctx context.Context, c *client, s Session, head header) e
 	if err := w.catchUp(ctx, c, s, head); err != nil {
 		return err
 	}
-	if err := w.follow(ctx, c, s.View(), head); err != nil {
+	if err := w.follow(ctx, c, head); err != nil {
 		return err
 	}
 	return errors.Join(
@@ -212,14 +221,10 @@ func (w *Watcher) read(ctx context.Context, c *client, s Session, head header) e
 	)
 }
 
-// follow extends the cache of recent blocks up to the given block. For each new block that one of the cluster's keys proposed,
-// it stores the expected fee recipient. It also adds the keys that the new blocks slash to w.slashed.
-func (w *Watcher) follow(ctx context.Context, c *client, view *fsm.View, to header) error {
+// follow extends the cache of recent blocks up to the given block. It adds the keys that the new blocks slash to w.slashed.
+func (w *Watcher) follow(ctx context.Context, c *client, to header) error {
 	added, err := w.chain.moveTo(ctx, c, to.root, w.next)
 	for _, b := range added {
-		if k := w.ours[b.proposer]; k != nil {
-			b.owedTo = feeRecipientOf(view, view.Key(k.GetPubkey()))
-		}
 		for _, index := range b.slashed {
 			if k := w.ours[index]; k != nil && !slices.Contains(w.slashed, k) {
 				w.slashed = append(w.slashed, k)
@@ -240,7 +245,7 @@ func (w *Watcher) plan(ctx context.Context, c *client, view *fsm.View, epoch uin
 		var upcoming []Proposal
 		for _, d := range slices.Concat(present, next) {
 			if k := view.Key(w.ours[uint64(d.Index)].GetPubkey()); k != nil && len(upcoming) < maxProposals {
-				upcoming = append(upcoming, w.proposal(k, holderOf(view, k), uint64(d.Slot)))
+				upcoming = append(upcoming, w.proposal(k, HolderOf(view, k), uint64(d.Slot)))
 			}
 		}
 		w.planned = epoch
@@ -249,11 +254,15 @@ func (w *Watcher) plan(ctx context.Context, c *client, view *fsm.View, epoch uin
 	return errors.Join(committeesErr, syncErr, proposersErr)
 }
 
-func (w *Watcher) noteProblem(err error) {
-	problem := ""
-	if err != nil {
-		problem = strings.ReplaceAll(err.Error(), "\n", "; ")
+func problemText(err error) string {
+	if err == nil {
+		return ""
 	}
+	return strings.ReplaceAll(err.Error(), "\n", "; ")
+}
+
+func (w *Watcher) noteProblem(err error) {
+	problem := problemText(err)
 	w.update(func(s *Summary) {
 		if problem != "" && s.Problem == "" {
 			w.log.Warn("cannot read duties from the beacon chain", "reason", problem)
@@ -265,6 +274,8 @@ func (w *Watcher) noteProblem(err error) {
 // update applies change to a shallow copy of the summary, and publishes the copy. So change must replace slices instead of
 // modifying them.
 func (w *Watcher) update(change func(*Summary)) {
+	w.updating.Lock()
+	defer w.updating.Unlock()
 	next := Summary{}
 	if last := w.summary.Load(); last != nil {
 		next = *last

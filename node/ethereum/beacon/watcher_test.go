@@ -238,7 +238,7 @@ func TestWhoWasPaidForABlock(t *testing.T) {
 		"the pool":                {pool, nil, 0, 0},
 		"a builder pays the pool": {other, last(Transaction{From: other, To: pool, ToContract: true}, nil), 0, 0},
 		"a builder pays another":  {other, last(Transaction{From: other, To: address{3}}, nil), 1, 0},
-		"a stranger pays":         {other, last(Transaction{From: address{3}, To: pool}, nil), 1, 0},
+		"a relay pays the pool":   {other, last(Transaction{From: address{3}, To: pool}, nil), 0, 0},
 		"no transaction":          {other, last(Transaction{}, nil), 1, 0},
 		"a builder's contract":    {other, last(Transaction{From: other, To: address{3}, ToContract: true}, nil), 0, 1},
 		"no execution client":     {other, nil, 0, 1},
@@ -251,16 +251,17 @@ func TestWhoWasPaidForABlock(t *testing.T) {
 			w.movePool(&fsmpb.PoolSettings{FeeRecipient: pool[:]}, 0)
 			w.confirm(false)
 			w.feeRecipient = tc.recipient
-			w.proposers = map[uint64]uint64{42: 0}
-			w.until(11)
+			w.proposers = map[uint64]uint64{50: 0}
+			w.until(13)
 			w.movePool(&fsmpb.PoolSettings{FeeRecipient: keyAt(9)[28:]}) // The block owes its fees to the former address.
-			w.until(12)
+			w.changeLeader(w.watcher.Summary(), Span{})
+			w.until(14)
 			total, _ := w.total()
 			require.Equal(t, []int64{1, tc.elsewhere, tc.unknown}, []int64{total.Proposed, total.PaidElsewhere, total.PaymentUnknown})
 			mispaid := w.watcher.Summary().Mispaid
 			require.Len(t, mispaid, int(tc.elsewhere))
 			for _, b := range mispaid {
-				require.Equal(t, []any{uint64(42), other.String(), pool.String()}, []any{b.Slot, b.PaidTo, b.OwedTo})
+				require.Equal(t, []any{uint64(50), other.String(), pool.String()}, []any{b.Slot, b.PaidTo, b.OwedTo})
 			}
 		})
 	}
@@ -334,4 +335,18 @@ func BenchmarkWatchEpoch(b *testing.B) {
 	w.watcher.end()
 	b.ReportMetric(running-heap(), "MB-kept")
 	runtime.KeepAlive(w)
+}
+
+func TestPaymentIsUnknownIfTheAddressOfItsTimeIs(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 1)
+	w.watcher.nodes.cfg.LastTransaction = func(context.Context, [32]byte) (Transaction, error) { return Transaction{}, nil }
+	w.movePool(&fsmpb.PoolSettings{FeeRecipient: keyAt(9)[28:]}, 0)
+	w.confirm(false)
+	w.proposers = map[uint64]uint64{50: 0}
+	w.until(13)
+	w.restore() // The replaced state may have had another address.
+	w.until(14)
+	total, _ := w.total()
+	require.Equal(t, []int64{0, 1}, []int64{total.PaidElsewhere, total.PaymentUnknown})
 }

@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
@@ -39,6 +41,7 @@ type Failure struct {
 	Pod    *fsmpb.Pod
 	Key    string
 	Type   message.Type
+	Slot   uint64
 	Reason string
 	Err    error
 }
@@ -153,6 +156,11 @@ func (s *Signer) Duties() ([]DutyHour, []Refusals) { return s.duties.recent(time
 // Failed counts and logs a failed request. The failure may come from [Signer.Sign] or from its caller. The log matters
 // because some validator clients do not show the reason to their operator.
 func (s *Signer) Failed(f Failure) {
+	// A proxy asks all nodes for a vote that waits, and cancels the other requests once one is answered.
+	if errors.Is(f.Err, beacon.ErrUndecided) && errors.Is(f.Err, context.Canceled) {
+		return
+	}
+	s.proposals.failed(time.Now(), s.chain.slot(s.clock.now()), f)
 	s.metrics.refused.WithLabelValues(f.Reason).Inc()
 	if sum, due := s.duties.failed(time.Now(), f); due && f.Reason != string(fsm.LostRace) {
 		s.log.Warn("signing request refused", "namespace", sum.Namespace, "pod", sum.Pod, "uid", sum.UID, "reason", f.Reason,

@@ -72,6 +72,8 @@ type Signer struct {
 	timeout       time.Duration
 	metrics       *metrics
 	duties        duties
+	proposals     proposals
+	forkWatch     forkWatch
 	log           *slog.Logger
 }
 
@@ -87,6 +89,7 @@ func New(cfg Config) (*Signer, error) {
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
 		Now: s.clock.now,
 	})
+	s.proposals.log.Since = time.Now()
 	s.duties.byPod = s.metrics.byPod
 	s.leader.shares = s.shares
 	s.leader.clock = s.clock
@@ -141,10 +144,15 @@ func (s *Signer) Sign(ctx context.Context, by Requester, pubkey validator.Public
 	began := time.Now()
 	signature, err := s.sign(ctx, by, pubkey, m)
 	s.metrics.took.WithLabelValues(string(m.Type)).Observe(time.Since(began).Seconds())
-	if err == nil {
-		s.duties.signed(began, m.Type)
+	s.forkWatch.saw(began, by.Pod, m.Type, err == nil)
+	if err != nil {
+		return signature, err
 	}
-	return signature, err
+	s.duties.signed(began, m.Type)
+	if m.Type == message.TypeExecutionPayloadEnvelope {
+		s.proposals.add(ProposalRequest{At: began, Slot: m.Slot, Key: pubkey.String(), Payload: true})
+	}
+	return signature, nil
 }
 
 func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {

@@ -16,6 +16,9 @@ func countsText(n wire.DutyCounts) string {
 	if due := n.Proposed + n.MissedProposals; due > 0 {
 		text += fmt.Sprintf(", %d of %s", n.Proposed, format.Plural(int(due), "proposal"))
 	}
+	if n.LostPayloads > 0 {
+		text += fmt.Sprintf(" (%d without payload)", n.LostPayloads)
+	}
 	if due := n.SyncMessages + n.MissedSyncMessages; due > 0 {
 		text += fmt.Sprintf(", %d of %s", n.SyncMessages, format.Plural(int(due), "sync message"))
 	}
@@ -26,7 +29,7 @@ func countsText(n wire.DutyCounts) string {
 func periodText(d wire.ChainDuties) string {
 	text := fmt.Sprintf("within 24 hours, up to epoch %d", d.Epoch)
 	if !d.Since.IsZero() {
-		text = fmt.Sprintf("from %s up to epoch %d", d.Since.Local().Format("Jan 2 15:04"), d.Epoch)
+		text = fmt.Sprintf("from %s up to epoch %d", d.Since.Local().Format(dayAndTime), d.Epoch)
 	}
 	if d.UnreadEpochs > 0 {
 		text += fmt.Sprintf(", without %s that no beacon node served", format.Plural(d.UnreadEpochs, "epoch"))
@@ -57,20 +60,24 @@ func (v *statusView) chainDuties() {
 	})
 	proposal := func(what string) func(wire.Proposal) string {
 		return func(p wire.Proposal) string {
-			return fmt.Sprintf("%s %s slot %d at %s", cmp.Or(joined("/", p.Namespace, p.Pod), "pool "+p.Pool), what, p.Slot,
+			text := fmt.Sprintf("%s %s slot %d at %s", cmp.Or(joined("/", p.Namespace, p.Pod), "pool "+p.Pool), what, p.Slot,
 				p.At.Local().Format(time.TimeOnly))
+			return joined(": ", text, string(p.Why), p.Refusal)
 		}
 	}
 	missed := slices.Clone(d.MissedProposals)
 	slices.Reverse(missed)
 	someOf(v, "", missed, proposal("missed the block of"))
+	lost := slices.Clone(d.LostPayloads)
+	slices.Reverse(lost)
+	someOf(v, "", lost, proposal("lost the payload of"))
 	mispaid := slices.Clone(d.PaidElsewhere)
 	slices.Reverse(mispaid)
 	someOf(v, "", mispaid, func(p wire.Proposal) string {
 		return proposal("proposed in")(p) + fmt.Sprintf(" and paid %s instead of %s", p.PaidTo, p.OwedTo)
 	})
 	if n := d.Day.PaymentUnknown; n > 0 {
-		v.figure("", format.Plural(int(n), "block")+" with another fee recipient, for which a builder may have paid")
+		v.figure("", format.Plural(int(n), "block")+" whose payment is unknown")
 	}
 	someOf(v, "Upcoming", d.Upcoming, proposal("proposes in"))
 }

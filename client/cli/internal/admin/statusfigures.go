@@ -92,7 +92,11 @@ func (v *statusView) keys() {
 	others := slices.DeleteFunc(slices.Clone(kit.KeyStates), func(s string) bool { return slices.Contains(inUse, s) })
 	assigned := "none assigned"
 	if states := inStates(k.Counts, inUse); states != "" {
-		assigned = strings.Replace(states, ", ", " and ", 1) + " by " + format.Plural(k.Pods, "pod")
+		pods := format.Plural(k.Pods, "pod")
+		if k.BrokenPods > 0 {
+			pods = fmt.Sprintf("%d of %s", k.Pods-k.BrokenPods, pods)
+		}
+		assigned = strings.Replace(states, ", ", " and ", 1) + " by " + pods
 	}
 	waiting := ""
 	if k.WaitingPods > 0 {
@@ -181,7 +185,11 @@ func (v *statusView) duties() {
 		if d.SilentKeys > 0 {
 			silent = format.Plural(d.SilentKeys, "key") + " without an attestation in two epochs"
 		}
-		v.figure("Signer", fmt.Sprintf("%d requests for duties signed, %d not signed within 24 hours", d.Signed, d.Missed), silent)
+		period := "within 24 hours"
+		if !d.Since.IsZero() {
+			period = "since " + d.Since.Local().Format(dayAndTime)
+		}
+		v.figure("Signer", fmt.Sprintf("%d requests for duties signed, %d not signed %s", d.Signed, d.Missed, period), silent)
 	}
 	v.confirmations()
 	label := "Refused"

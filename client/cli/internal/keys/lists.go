@@ -1,11 +1,13 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -95,7 +97,7 @@ func (l *listing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
 		g.HeaderWithPool("PUBLIC KEY", "STATE", "INDEX", "FENCE", "PODS", "VALIDATOR")
 		for _, key := range all.Keys {
-			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, podsOf(key), key.ValidatorStatus, kit.PoolName(key.Pool))
+			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, podsOf(key), cmp.Or(key.ValidatorStatus, queueCell(key)), kit.PoolName(key.Pool))
 		}
 		g.Note("%s; total: %s", format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates))
 	})
@@ -137,6 +139,12 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 			g.Row("validator", fmt.Sprintf("%s, index %d", key.ValidatorStatus, *key.ValidatorIndex))
 			g.Row("effective balance in gwei", key.EffectiveBalanceGwei)
 		}
+		if q := key.DepositQueue; q.Place > 0 {
+			g.Row("deposit queue", fmt.Sprintf("place %d of %d", q.Place, q.Length))
+		}
+		if expected := key.DepositQueue.Expected; !expected.IsZero() {
+			g.Row("validator expected", expected.Local().Format("2006-01-02 15:04"))
+		}
 		if key.Duties.Epoch > 0 {
 			g.Row("duties", dutiesText(key.Duties))
 		}
@@ -144,6 +152,18 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 			g.Row("paused", pauseText(key.Pause))
 		}
 	})
+}
+
+// queueCell describes a key's place in the queue of deposits, without spaces. It is empty if the key does not wait there.
+func queueCell(key wire.Key) string {
+	q := key.DepositQueue
+	switch {
+	case q.Place == 0:
+		return ""
+	case q.Expected.IsZero():
+		return fmt.Sprintf("queued(%d)", q.Place)
+	}
+	return fmt.Sprintf("queued(%d,~%s)", q.Place, q.Expected.Local().Format(time.DateOnly))
 }
 
 // hasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not make.

@@ -81,7 +81,7 @@ spec:
 The table of alerts. Each row is a Prometheus rule, with these additions:
 
   attention  The alert fires for these codes of the attention list, with their severity. The row has no expr.
-  covers     The row's own expr reports the cause of these codes.
+  covers     These codes fire no alert by themselves, because the row reports their cause.
   others     The alert fires for the codes of this severity that no other row names. The row has no expr.
   runbook    The section of docs/runbook.md.
 */}}
@@ -206,6 +206,19 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
     annotations:
       summary: No key of a pool has attested for an epoch
       description: "Its validators lose stake and miss their blocks. `keysteward status` names the pool."
+  - alert: KeystewardProposalsFailing
+    runbook: blocks-are-lost
+    attention: [proposals-failing, payload-lost, client-outdated]
+    covers: [block-missed]
+    annotations:
+      summary: '{{ "Blocks or their fees are lost: {{ $labels.code }}" }}'
+      description: "`keysteward status` names the pool or pod, and the reason for each block."
+  - alert: KeystewardForkUnsupported
+    runbook: a-fork-is-not-supported
+    attention: [fork-unknown, slot-length]
+    annotations:
+      summary: '{{ "This version of Keysteward is not ready for a fork: {{ $labels.code }}" }}'
+      description: "Upgrade before the date that `keysteward status` shows, or duties can fail."
   - alert: KeystewardAttestationsUnconfirmed
     runbook: attestations-are-not-confirmed
     attention: [attestation-refused, attestation-unconfirmed]

@@ -1,0 +1,49 @@
+package overview
+
+import (
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+// outlookAt brings the leader's last reading up to a time: forks begin on schedule, and an old finality says nothing.
+func outlookAt(o beacon.Outlook, now time.Time, epoch time.Duration) beacon.Outlook {
+	for len(o.Scheduled) > 0 && !o.Scheduled[0].At.After(now) {
+		o.Fork = o.Scheduled[0]
+		o.Scheduled = o.Scheduled[1:]
+	}
+	if now.Sub(o.Finality.At) > outdatedAfter*epoch {
+		o.Finality = beacon.Finality{}
+	}
+	return o
+}
+
+func forkOf(f beacon.Fork) wire.Fork {
+	return wire.Fork{Name: f.Name, Epoch: httpserver.Int(f.Epoch), At: f.At, Known: f.IsKnown()}
+}
+
+func (s *snapshot) chainFigures() wire.ChainFigures {
+	o := s.outlook
+	figures := wire.ChainFigures{
+		Fork: forkOf(o.Fork), FinalizedEpoch: httpserver.Int(o.Finality.Finalized), NotFinalizing: o.Finality.IsStalled(),
+	}
+	for _, f := range o.Scheduled {
+		figures.ScheduledForks = append(figures.ScheduledForks, forkOf(f))
+	}
+	return figures
+}
+
+func (s *snapshot) queueFigures(c *access.Caller) (q wire.QueueFigures) {
+	for name, pool := range s.outlook.Queue.Pools {
+		if c.HasPool(name) {
+			q.Keys += pool.Keys
+			q.Length = s.outlook.Queue.Length
+			q.LastExpected = slices.MaxFunc([]time.Time{q.LastExpected, pool.Last}, time.Time.Compare)
+		}
+	}
+	return q
+}

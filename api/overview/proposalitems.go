@@ -1,0 +1,204 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// A pool's proposals fail repeatedly after failuresInRow failures without a success, or failuresInHour within an hour. A streak
+// is reported for streakMemory, because a small pool can wait weeks for the success that ends it.
+const (
+	failuresInRow  = 2
+	failuresInHour = 3
+	streakMemory   = 24 * time.Hour
+)
+
+// failure says what a proposal lacks.
+type failure uint8
+
+const (
+	noBlock failure = iota
+	noPayload
+)
+
+const (
+	checkForkSupport = "Check that the validator client runs, and that its version can sign this fork's blocks remotely (docs/forks.md)."
+	checkLogs        = "Read the logs of the validator client and its beacon node for that slot."
+	checkPublishing  = "Check that the beacon node is synced and has peers, and that the builder delivers."
+	noAction         = "Nothing needs to be repaired. This item ends an hour after the slot."
+)
+
+// proposalTexts has the explanation and the advice for each reason of a failed proposal.
+var proposalTexts = map[wire.MissReason]struct{ why, action string }{
+	wire.MissReasonNotAsked:   {"No validator client asked for its signature", checkForkSupport},
+	wire.MissReasonNotSigned:  {"The remote signer did not sign it; whether it was asked is unknown", checkForkSupport},
+	wire.MissReasonRefused:    {"The remote signer refused to sign it", "Look up that reason in docs/monitoring.md, and remove its cause."},
+	wire.MissReasonLate:       {"It was signed, but published too late or not at all", checkPublishing},
+	wire.MissReasonUnassigned: {"No pod had the key", "Allocate the key to a pod, or exit the validator."},
+	wire.MissReasonPaused:     {"Signing was paused", "Resume signing once that is safe."},
+	wire.MissReasonOutage:     {"The cluster had no leader", "Find the cause in the nodes' logs."},
+	wire.MissReasonRestore:    {"A restore kept the key from signing", "Confirm the restore, if it is still open."},
+	wire.MissReasonStarting:   {"The key had just left its quarantine or changed its pool", noAction},
+	wire.MissReasonChain:      {"The chain lacks all votes of that slot too", "Compare your beacon node with a block explorer."},
+	wire.MissReasonBuilder:    {"Its builder did not deliver it", "Stop trusting that builder's promises of payment."},
+	wire.MissReasonUnknown:    {"The reason is unknown", checkLogs},
+}
+
+func proposalOf(p beacon.Proposal) wire.Proposal {
+	return wire.Proposal{
+		Pool: p.Pool, Namespace: p.Namespace, Pod: p.Pod, Slot: httpserver.Int(p.Slot), At: p.At, Pubkey: p.Pubkey,
+		PaidTo: p.PaidTo, OwedTo: p.OwedTo,
+	}
+}
+
+// explain finds the reason of a failed proposal. The leader's reason rests on the replicated state, and the members add what they
+// were asked for.
+func (s *snapshot) explain(view *fsm.View, p beacon.Proposal, lacks failure) wire.Proposal {
+	explained := proposalOf(p)
+	explained.Why = cmp.Or(wire.MissReason(p.Why), wire.MissReasonUnknown)
+	if p.Why != "" && p.Why != beacon.WhyNotSigned {
+		return explained
+	}
+	requests := s.requestsFor(p, lacks)
+	signed := slices.ContainsFunc(requests, func(r signer.ProposalRequest) bool { return r.Refusal == "" })
+	neededSigner := p.Why == beacon.WhyNotSigned || (lacks == noPayload && hasSignedBlock(view, p))
+	switch {
+	case signed, lacks == noBlock && len(s.signersOf(view, p.Slot)) > 0:
+		explained.Why = wire.MissReasonLate
+	case len(requests) > 0:
+		explained.Why = wire.MissReasonRefused
+		explained.Refusal = requests[0].Refusal
+	case neededSigner && s.knowsRequestsAt(p.At):
+		explained.Why = wire.MissReasonNotAsked
+	}
+	return explained
+}
+
+func hasSignedBlock(view *fsm.View, p beacon.Proposal) bool {
+	key, _ := validator.ParsePublicKey(p.Pubkey)
+	last := view.SigningHistory(key[:]).GetBlock()
+	return last.GetSlot() >= p.Slot && len(last.GetSigningRoot()) > 0
+}
+
+func (s *snapshot) requestsFor(p beacon.Proposal, lacks failure) (requests []signer.ProposalRequest) {
+	for _, m := range s.cluster.Members {
+		for _, r := range s.reports[m.ID].Proposals.Requests {
+			if r.Slot == p.Slot && r.Key == p.Pubkey && r.Payload == (lacks == noPayload) {
+				requests = append(requests, r)
+			}
+		}
+	}
+	return requests
+}
+
+// knowsRequestsAt reports whether a request of that time would be in the members' logs. It would not after a restart, or if it
+// was refused before it was read.
+func (s *snapshot) knowsRequestsAt(at time.Time) bool {
+	for _, m := range s.cluster.Members {
+		r := s.reports[m.ID]
+		complete := !r.Proposals.Since.IsZero() && r.Proposals.Since.Before(at)
+		refusedUnread := slices.ContainsFunc(r.Refusals, func(refused wire.SigningRefusals) bool {
+			return slices.Contains([]string{"unauthenticated", "expired-token"}, refused.Reason) && refused.Last.After(at)
+		})
+		if r.unreachable || refusedUnread || (r.Signer && !complete) {
+			return false
+		}
+	}
+	return true
+}
+
+// proposalItems returns an item for each recent proposal that has failed, and for each pool whose proposals fail repeatedly.
+func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
+	chain := cmp.Or(s.chain, &beacon.Summary{})
+	inHour := make(map[string]int)
+	add := func(list []beacon.Proposal, lacks failure) {
+		for _, p := range slices.Backward(list) {
+			if s.at.Sub(p.At) > blockMemory {
+				continue
+			}
+			if p.IsFaultOfPod() {
+				inHour[p.Pool]++
+			}
+			if lacks == noPayload || len(s.losersOf(view, p.Slot)) == 0 { // Otherwise the item block-lost names the pod.
+				items = append(items, proposalItem(p.Holder, s.explain(view, p, lacks), lacks))
+			}
+		}
+	}
+	add(chain.Missed, noBlock)
+	add(s.withRefusedPayloads(view, chain.WithoutPayload), noPayload)
+	failing := make(map[string]string)
+	for pool, n := range inHour {
+		if n >= failuresInHour {
+			failing[pool] = fmt.Sprintf("%d of its proposals within an hour", n)
+		}
+	}
+	for pool, streak := range chain.Streaks {
+		if streak.Count >= failuresInRow && s.at.Sub(streak.Last) < streakMemory {
+			failing[pool] = fmt.Sprintf("Its last %d proposals", streak.Count)
+		}
+	}
+	for pool, which := range failing {
+		items = append(items, item{
+			code: "proposals-failing", object: pool, concerns: hasPool(pool), title: "Pool " + pool + " keeps losing its blocks",
+			text:   which + " earned no fees: the chain lacks the block or its payload.",
+			action: "Find the reason of each in the list of duties. " + checkForkSupport, command: "keysteward status --output wide",
+		})
+	}
+	return items
+}
+
+// withRefusedPayloads adds the payloads that were refused for their fee recipient. Such a loss is certain before the chain is
+// read, because the signed block commits to that payload.
+func (s *snapshot) withRefusedPayloads(view *fsm.View, lost []beacon.Proposal) []beacon.Proposal {
+	lost = slices.Clone(lost)
+	for _, m := range s.cluster.Members {
+		for _, r := range s.reports[m.ID].Proposals.Requests {
+			listed := slices.ContainsFunc(lost, func(p beacon.Proposal) bool { return p.Slot == r.Slot })
+			if listed || !r.Payload || r.Refusal != string(signer.WrongRecipient) {
+				continue
+			}
+			key, _ := validator.ParsePublicKey(r.Key)
+			lost = append(lost, beacon.Proposal{Holder: beacon.HolderOf(view, view.Key(key[:])), Slot: r.Slot, At: r.At, Pubkey: r.Key})
+		}
+	}
+	return lost
+}
+
+// holderItem returns an item about a pod, or about a pool if the holder names no pod. Its title continues after that name.
+func holderItem(code string, h beacon.Holder, since time.Time, predicate string) item {
+	it := item{
+		code: code, object: h.Pool, since: since, title: "Pool " + h.Pool + " " + predicate,
+		concerns: func(c *access.Caller) bool { return seesHolder(c, h) },
+	}
+	if h.Pod != "" {
+		it.object = h.Namespace + "/" + h.Pod
+		it.title = it.object + " " + predicate
+	}
+	return it
+}
+
+func proposalItem(h beacon.Holder, p wire.Proposal, lacks failure) item {
+	it := holderItem("block-missed", h, p.At, fmt.Sprint("missed the block of slot ", p.Slot))
+	if lacks == noPayload {
+		it = holderItem("payload-lost", h, p.At, fmt.Sprint("lost the payload of slot ", p.Slot))
+		it.text = "The block earned no fees without its payload. "
+	}
+	texts := cmp.Or(proposalTexts[p.Why], proposalTexts[wire.MissReasonUnknown])
+	it.text += withReason(texts.why, p.Refusal)
+	it.action = texts.action
+	if p.Refusal == string(signer.WrongRecipient) {
+		it.action = "Give the validator client and its beacon node the pool's fee recipient."
+	}
+	it.command = "keysteward keys show " + shell(p.Pubkey)
+	return it
+}

@@ -1,0 +1,231 @@
+package servertest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/apitest"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+)
+
+// alarmScenarios lists the codes of the attention items that each scenario must raise. Any other item fails it.
+var alarmScenarios = map[string]struct {
+	raises string
+	play   func(*alarmWorld)
+}{
+	"an import": {"", func(w *alarmWorld) {
+		require.Zero(w, w.day().MissedProposals)
+		require.Zero(w, w.day().MissedAttestations)
+	}},
+	"a new pod needs two epochs for its first attestation": {"", func(w *alarmWorld) {
+		w.chain.change(func() { w.ofSigner.Coverage = []shares.Coverage{{Pool: "main", Unserved: 4}} })
+		w.run(3)
+		w.Must("keys-unserved")
+		w.run(2)
+	}},
+	"scaling and a rolling restart": {"", func(w *alarmWorld) {
+		for _, name := range []string{"b", "c", "d"} {
+			former := w.pod
+			w.join(name)
+			w.changeLeader()
+			w.run(1)
+			w.setPod(former, fsmpb.PoolPod_STATE_UNSPECIFIED)
+		}
+		w.run(2)
+	}},
+	"a changed address under a new leader": {"", func(w *alarmWorld) {
+		w.setAddress(otherAddress)
+		w.changeLeader()
+		w.run(2)
+		w.block.recipient = otherAddress
+		w.run(3)
+		require.Zero(w, w.day().PaymentUnknown)
+	}},
+	"a client keeps the former address": {"block-paid-elsewhere", func(w *alarmWorld) {
+		w.setAddress(otherAddress)
+		w.run(5)
+		require.EqualValues(w, 1, w.day().PaidElsewhere)
+	}},
+	"a registration races with a changed address": {"signing-failed", func(w *alarmWorld) {
+		w.setAddress(otherAddress)
+		w.refuseRegistration()
+	}},
+	"a registration has another address": {"fee-recipient", func(w *alarmWorld) {
+		w.refuseRegistration()
+	}},
+	"a relay pays from its own account": {"", func(w *alarmWorld) {
+		w.block.recipient = otherAddress
+		w.chain.change(func() { w.lastTransaction = beacon.Transaction{From: [20]byte{3}, To: poolAddress} })
+		w.run(3)
+		require.Zero(w, w.day().PaymentUnknown)
+	}},
+	"the chain includes no vote": {"", func(w *alarmWorld) {
+		w.includesVotes = false
+		w.run(5)
+		require.Equal(w, wire.MissReasonChain, w.overview().ChainDuties.Pods[0].Why)
+	}},
+	"the client stops": {"pool-stopped block-missed proposals-failing", func(w *alarmWorld) {
+		w.attests = false
+		w.proposes = false
+		w.setPod(w.pod, fsmpb.PoolPod_STATE_SILENT)
+		w.run(4)
+		require.Contains(w, w.overviewPage(), "1 pod does not work")
+	}},
+	"one block is not published": {"block-missed", func(w *alarmWorld) {
+		w.during(&w.publishes, false)
+		require.Contains(w, w.First("block-missed").Text, "It was signed")
+	}},
+	"one block is refused": {"block-missed", func(w *alarmWorld) {
+		w.refuseNext(false, "malformed")
+		w.during(&w.proposes, false)
+		require.Contains(w, w.First("block-missed").Text, "refused to sign it: malformed")
+	}},
+	"a node restarts after a missed block": {"block-missed", func(w *alarmWorld) {
+		w.chain.change(func() { w.ofSigner.Proposals.Since = time.Now().Add(simEpoch) })
+		w.during(&w.proposes, false)
+		require.Contains(w, w.First("block-missed").Text, "unknown")
+	}},
+	"the client asks for no block": {"block-missed proposals-failing", func(w *alarmWorld) {
+		w.proposes = false
+		w.run(2)
+		w.changeLeader()
+		w.proposes = true
+		w.run(3)
+		require.Contains(w, w.First("block-missed").Text, "No validator client asked")
+		require.Len(w, w.needs("block-missed"), 2, "a block ends the streak")
+		require.NotContains(w, w.overviewPage(), "100 %")
+	}},
+	"an outdated client is replaced": {"client-outdated", func(w *alarmWorld) {
+		w.chain.change(func() { w.ofSigner.Outdated = []signer.OutdatedPod{{Namespace: "ns", Pod: "a", UID: "a"}} })
+		w.run(1)
+		w.setPod(w.pod, fsmpb.PoolPod_STATE_UNSPECIFIED)
+		w.needs("")
+	}},
+	"Gloas blocks pay the pool": {"", func(w *alarmWorld) {
+		w.block.builder = selfBuilder
+		w.run(1)
+		w.block = simBlock{recipient: poolAddress, builder: "7", gwei: "1", withheld: true}
+		w.run(3)
+		require.Zero(w, w.day().PaymentUnknown)
+	}},
+	"a bid pays another address": {"block-paid-elsewhere", func(w *alarmWorld) {
+		w.block = simBlock{recipient: otherAddress, builder: "7", gwei: "1"}
+		w.run(3)
+	}},
+	"our own payload pays another address": {"block-paid-elsewhere", func(w *alarmWorld) {
+		w.block = simBlock{recipient: otherAddress, builder: selfBuilder, gwei: "0"}
+		w.run(3)
+	}},
+	"our own payload never comes": {"payload-lost", func(w *alarmWorld) {
+		w.block.builder = selfBuilder
+		w.during(&w.block.withheld, true)
+		require.Contains(w, w.First("payload-lost").Text, "No validator client asked")
+		require.EqualValues(w, 1, w.day().LostPayloads)
+	}},
+	"a builder breaks its promise": {"payload-lost", func(w *alarmWorld) {
+		w.block.builder = "7"
+		w.during(&w.block.withheld, true)
+		require.Contains(w, w.First("payload-lost").Text, "builder")
+	}},
+	"an envelope is refused": {"payload-lost", func(w *alarmWorld) {
+		w.block.builder = selfBuilder
+		w.refuseNext(true, "fee-recipient")
+		w.during(&w.block.withheld, true)
+		require.Contains(w, w.First("payload-lost").Text, "refused to sign it: fee-recipient")
+		require.Len(w, w.needs("payload-lost"), 1)
+	}},
+	"a known fork is near and an unknown one is far": {"", func(w *alarmWorld) {
+		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
+		w.configure("ZETA_FORK_EPOCH", epochInDays(15))
+		w.configure("SLOT_DURATION_MS_ZETA", "2000")
+		w.run(1)
+		require.Len(w, w.overview().Chain.ScheduledForks, 1)
+		require.Contains(w, w.overviewPage(), "It forks to Gloas on Jan 14")
+	}},
+	"an unknown fork shortens the slots": {"fork-unknown slot-length", func(w *alarmWorld) {
+		w.configure("ZETA_FORK_EPOCH", epochInDays(13))
+		w.configure("SLOT_DURATION_MS_ZETA", "2000")
+		w.run(1)
+	}},
+	"an unknown fork has begun": {"fork-unknown", func(w *alarmWorld) {
+		w.configure("ZETA_FORK_EPOCH", "0")
+		w.run(1)
+	}},
+	"a schedule shortens the slots": {"slot-length", func(w *alarmWorld) {
+		w.configure("SLOT_SCHEDULE", []jsonObject{{"EPOCH": epochInDays(1), "SLOT_DURATION_MS": "2000"}})
+		w.run(1)
+	}},
+	"the chain does not finalize": {"chain-not-finalizing", func(w *alarmWorld) {
+		w.finalizes = false
+		w.run(4)
+		w.needs("")
+		w.run(1)
+	}},
+}
+
+func epochInDays(days uint64) string { return decimalOf(days * uint64(24*time.Hour/simEpoch)) }
+
+func (w *alarmWorld) overviewPage() string {
+	return w.pageText("/ui/overview", bearing(w.tokens[access.RoleOperator]))
+}
+
+func (w *alarmWorld) refuseRegistration() {
+	refusal := wire.SigningRefusals{Namespace: "ns", Pod: "a", PodUID: "a", Reason: "fee-recipient", First: time.Now(), Last: time.Now()}
+	w.chain.change(func() { w.ofSigner.Refusals = []wire.SigningRefusals{refusal} })
+	w.run(1)
+}
+
+func TestScenariosRaiseExactlyTheirAlarms(t *testing.T) {
+	t.Parallel()
+	for name, scenario := range alarmScenarios {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withFakeTime(t, func(h *harness) {
+				w := newAlarmWorld(h)
+				w.Must(strings.Fields(scenario.raises)...)
+				scenario.play(w)
+				require.NoError(w, w.Verdict())
+			})
+		})
+	}
+}
+
+func TestJudgeFindsFalseEarlyAndMissingAlarms(t *testing.T) {
+	t.Parallel()
+	var judge apitest.Alarms
+	judge.May("by-chance")
+	judge.See(wire.Attention{Items: []wire.AttentionItem{{Code: "by-chance"}, {Code: "early"}, {Code: "wrong"}}})
+	judge.Must("early", "silent")
+	require.Regexp(t, `^false alarm early.*\nfalse alarm wrong.*\nmissing alarm silent$`, judge.Verdict().Error())
+}
+
+func TestKeyShowsItsPlaceInTheDepositQueue(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newAlarmWorld(h)
+		w.importKey(9)
+		key := fmt.Sprintf("0x%x", simKey(9))
+		ours := jsonObject{"pubkey": key, "amount": "32000000000", "slot": "1"}
+		foreign := jsonObject{"pubkey": fmt.Sprintf("0x%x", simKey(10)), "amount": "32000000000", "slot": "1"}
+		w.chain.change(func() { w.chain.queue = append(slices.Repeat([]jsonObject{foreign}, 80), ours, foreign, ours) })
+		expected := w.genesis.Add(time.Duration(w.slot/simSlots+11) * simEpoch).UTC() // Eight deposits leave in each epoch.
+		w.run(1)
+		require.Equal(w, wire.QueuePlace{Place: 81, Length: 83, Expected: expected}, read[wire.Key](w.T, w.get("/v1/keys/"+key)).DepositQueue)
+		require.Equal(w, wire.QueueFigures{Keys: 1, Length: 83, LastExpected: expected}, w.overview().Deposits.Queue)
+		require.Contains(w, w.overviewPage(), "1 key waits in the chain")
+		require.Zero(w, w.overview(w.limited(access.RoleViewer, []string{"other"}, nil)).Deposits.Queue)
+		w.chain.change(func() { w.chain.queue = nil })
+		w.run(1)
+		require.Zero(w, w.overview().Deposits.Queue)
+	})
+}

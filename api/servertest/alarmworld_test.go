@@ -1,0 +1,213 @@
+package servertest
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/apitest"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const (
+	simSlot  = 4 * time.Second
+	simEpoch = simSlots * simSlot
+)
+
+var (
+	poolAddress  = [20]byte{1}
+	otherAddress = [20]byte{2}
+)
+
+// alarmWorld runs the real state machine, watcher and overview on a simulated chain, with a simulated validator client for the
+// four keys of the shared pool "main". It shows the attention list to a judge in every slot.
+type alarmWorld struct {
+	*harness
+	apitest.Alarms
+
+	chain      *alarmChain
+	genesis    time.Time
+	slot       uint64
+	watcher    atomic.Pointer[beacon.Watcher]
+	stopLeader func()
+	// ofSigner and lastTransaction are guarded by the chain's lock.
+	ofSigner        overview.Report
+	lastTransaction beacon.Transaction
+
+	// These say what the client and the chain do from the next slot on.
+	pod                          *fsmpb.Pod
+	block                        simBlock
+	attests, proposes, publishes bool
+	includesVotes, finalizes     bool
+}
+
+func simKey(i uint64) []byte { return bytes.Repeat([]byte{byte(i + 1)}, 48) }
+
+// newAlarmWorld imports the keys as the manual says, and returns once they work. So every scenario judges an import.
+func newAlarmWorld(h *harness) *alarmWorld {
+	w := &alarmWorld{
+		harness: h, genesis: time.Now(), stopLeader: func() {}, includesVotes: true, finalizes: true, publishes: true,
+		block:    simBlock{recipient: poolAddress, gwei: "0"},
+		ofSigner: overview.Report{ID: "node-a", Signer: true, Proposals: signer.ProposalLog{Since: time.Now()}},
+		chain: &alarmChain{blocks: map[uint64]jsonObject{}, envelopes: map[uint64]jsonObject{}, spec: jsonObject{
+			"FULU_FORK_EPOCH": "0", "GLOAS_FORK_EPOCH": selfBuilder, "SLOT_DURATION_MS": "4000", "EPOCHS_PER_SYNC_COMMITTEE_PERIOD": "256",
+			"MAX_PENDING_DEPOSITS_PER_EPOCH": "16", "MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT": "256000000000",
+		}},
+	}
+	w.chain.propose(0, w.block)
+	w.changeLeader()
+	reports := overview.NewReports(w.report, inProcess(http.NotFound))
+	h.change(func(c *api.Config) {
+		c.Overview = overview.Config{Reports: reports, Genesis: w.genesis, Epoch: simEpoch}
+		c.Validators.Queued = func(key []byte) (beacon.QueuePlace, bool) { return w.watcher.Load().Queued(key) }
+	})
+	go reports.Run(h.Context(), h.node.Status)
+	h.pass(time.Millisecond) // The steps of a slot must not race with the watcher's timers.
+	w.setAddress(poolAddress)
+	w.join("a")
+	w.run(2)
+	for i := range uint64(simSlots) {
+		w.importKey(i)
+		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+			Validators: []*fsmpb.Validator{{Pubkey: simKey(i), Status: "active_ongoing", Index: i}},
+		}}})
+		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmStopped{ConfirmStopped: &fsmpb.ConfirmStopped{
+			Pubkey: simKey(i), Fence: w.node.View().Key(simKey(i)).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+			CheckChain: true,
+		}}})
+	}
+	w.run(4)
+	w.attests = true
+	w.proposes = true
+	w.run(3)
+	require.Positive(w, w.day().Attested)
+	return w
+}
+
+func (w *alarmWorld) importKey(i uint64) {
+	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
+		Pool: "main", Keys: []*fsmpb.ImportedKey{{Pubkey: simKey(i), Sealed: []byte{0, 0, 0, 1, 1}}},
+	}}})
+}
+
+func (w *alarmWorld) report() (r overview.Report) {
+	w.chain.change(func() { r = w.ofSigner })
+	r.Chain = w.watcher.Load().Summary()
+	return r
+}
+
+func (w *alarmWorld) day() wire.DutyCounts { return w.overview().ChainDuties.Day }
+
+// changeLeader replaces the watcher with one that knows only its summary.
+func (w *alarmWorld) changeLeader() {
+	w.stopLeader()
+	next, err := beacon.NewWatcher(beacon.Config{
+		URL: "http://127.0.0.1", Network: simNetwork, HTTP: &http.Client{Transport: inProcess(w.chain.serve)},
+		LastTransaction: func(context.Context, [32]byte) (last beacon.Transaction, _ error) {
+			w.chain.change(func() { last = w.lastTransaction })
+			return last, nil
+		},
+	}, w.genesis, simSlot, simSlots)
+	require.NoError(w, err)
+	var earlier *beacon.Summary
+	if former := w.watcher.Swap(next); former != nil {
+		earlier = former.Summary()
+	}
+	ctx, cancel := context.WithCancel(w.Context())
+	var leading sync.WaitGroup
+	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, beacon.Span{}) })
+	w.stopLeader = func() {
+		cancel()
+		leading.Wait()
+	}
+}
+
+func (w *alarmWorld) setAddress(recipient [20]byte) {
+	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "main", Settings: &fsmpb.PoolSettings{
+		Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 32e9, Copies: 1, FeeRecipient: recipient[:],
+	}}}})
+}
+
+// join adds a pod to the pool, which does all duties from now on.
+func (w *alarmWorld) join(name string) {
+	w.pod = &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}
+	w.setPod(w.pod, fsmpb.PoolPod_STATE_READY)
+}
+
+func (w *alarmWorld) setPod(p *fsmpb.Pod, state fsmpb.PoolPod_State) {
+	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_SetPoolPod{SetPoolPod: &fsmpb.SetPoolPod{
+		Pool: "main", Pod: &fsmpb.PoolPod{Pod: p, State: state, MaxKeys: simSlots},
+	}}})
+}
+
+func (w *alarmWorld) configure(name string, value any) {
+	w.chain.change(func() { w.chain.spec[name] = value })
+}
+
+// refuseNext reports that the signer refuses a request for the proposal in the next slot.
+func (w *alarmWorld) refuseNext(payload bool, reason string) {
+	key := validator.PublicKey(simKey(simProposer(w.slot + 1)))
+	request := signer.ProposalRequest{At: time.Now(), Slot: w.slot + 1, Key: key.String(), Payload: payload, Refusal: reason}
+	w.chain.change(func() { w.ofSigner.Proposals.Requests = append(slices.Clone(w.ofSigner.Proposals.Requests), request) })
+}
+
+// run lets epochs pass. It ends in an epoch's first slot, before our proposal.
+func (w *alarmWorld) run(epochs int) {
+	for range epochs * simSlots {
+		w.pass(simSlot)
+		w.slot++
+		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_Tick{Tick: &fsmpb.Tick{ElapsedMs: uint64(simSlot.Milliseconds())}}})
+		w.chain.change(w.doDuties)
+		w.See(read[wire.Attention](w.T, w.get("/v1/attention")))
+	}
+}
+
+// during sets a variable for one epoch, and then waits until that epoch is judged.
+func (w *alarmWorld) during(variable *bool, value bool) {
+	*variable = value
+	w.run(1)
+	*variable = !value
+	w.run(2)
+}
+
+func (w *alarmWorld) doDuties() {
+	epoch := w.slot / simSlots
+	root := bytes.Repeat([]byte{1}, 32)
+	if proposer := simProposer(w.slot); proposer >= simSlots {
+		w.chain.propose(w.slot, simBlock{builder: w.block.builder, gwei: "0"})
+	} else if w.proposes {
+		w.sign(proposer, &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: w.slot, SigningRoot: root}})
+		if w.publishes {
+			w.chain.propose(w.slot, w.block)
+		}
+	}
+	if w.attests {
+		vote := &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: root}
+		w.sign(w.slot%simSlots, &fsmpb.SigningRequest{AttestationSlot: w.slot, Attestation: vote})
+	}
+	if w.includesVotes {
+		w.chain.vote(w.slot, w.attests)
+	}
+	if w.finalizes {
+		w.chain.finalized = max(epoch, 2) - 2
+	}
+}
+
+func (w *alarmWorld) sign(index uint64, r *fsmpb.SigningRequest) {
+	r.Signers = []*fsmpb.KeysOfPod{{Pod: w.pod, Pubkeys: [][]byte{simKey(index)}}}
+	w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: &fsmpb.DecideSignatures{
+		PresentSlot: w.slot, SlotsPerEpoch: simSlots, SlotMs: uint64(simSlot.Milliseconds()), Requests: []*fsmpb.SigningRequest{r},
+	}}})
+}

@@ -1,0 +1,65 @@
+package signer
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/signer/message"
+)
+
+// maxProposalRequests is how many requests a [ProposalLog] keeps.
+const maxProposalRequests = 48
+
+// ProposalLog has a node's latest requests that explain a failed proposal: all for payloads, and the refused ones for blocks. The
+// signing history has the signed blocks. Members of different versions exchange the log.
+type ProposalLog struct {
+	// Since is the time from which on the log is complete.
+	Since    time.Time         `json:"since"`
+	Requests []ProposalRequest `json:"requests,omitempty"`
+}
+
+// ProposalRequest is a request for a payload's envelope, or else for a block or its RANDAO reveal.
+type ProposalRequest struct {
+	At      time.Time `json:"at"`
+	Slot    uint64    `json:"slot"`
+	Key     string    `json:"key"`
+	Payload bool      `json:"payload,omitempty"`
+	// Refusal is the reason of a failure. It is empty if the request was signed.
+	Refusal string `json:"refusal,omitempty"`
+}
+
+type proposals struct {
+	mu  sync.Mutex
+	log ProposalLog
+}
+
+// failed records a failure if it belongs to a proposal. A request without a readable slot counts for the present one.
+func (p *proposals) failed(now time.Time, presentSlot uint64, f Failure) {
+	forPayload := f.Type == message.TypeExecutionPayloadEnvelope
+	forBlock := f.Type == message.TypeBlock || f.Type == message.TypeBlockV2 || f.Type == message.TypeRandaoReveal
+	if (forPayload || forBlock) && f.Reason != string(fsm.LostRace) {
+		key := "0x" + strings.TrimPrefix(strings.ToLower(f.Key), "0x")
+		p.add(ProposalRequest{At: now, Slot: cmp.Or(f.Slot, presentSlot), Key: key, Payload: forPayload, Refusal: f.Reason})
+	}
+}
+
+func (p *proposals) add(r ProposalRequest) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.log.Requests) == maxProposalRequests {
+		p.log.Since = p.log.Requests[0].At
+		p.log.Requests = slices.Delete(p.log.Requests, 0, 1)
+	}
+	p.log.Requests = append(p.log.Requests, r)
+}
+
+// Proposals returns the latest requests that can explain a failed proposal.
+func (s *Signer) Proposals() ProposalLog {
+	s.proposals.mu.Lock()
+	defer s.proposals.mu.Unlock()
+	return ProposalLog{s.proposals.log.Since, slices.Clone(s.proposals.log.Requests)}
+}
