@@ -30,10 +30,14 @@ func TestBadDays(t *testing.T) {
 	d.restartBeaconNode(d.b, d.beaconB)
 	d.restartBeaconNode(d.a, d.beaconA)
 	s.noneMissed("beacon nodes restarted in turn")
+	s.alarms.Must("keys-unserved", "pool-stopped")
+	s.alarms.May(dutyAlarms...)
 	d.stopBothBeaconNodes()
+	s.alarms.Must("signing-failed")
 	d.updateToBadClient()
 	s.noneMissed("update to a refused client")
 	cutOff := s.from
+	s.alarms.Must("block-lost", "signing-paused")
 	d.losePeers()
 	paused := s.from
 	d.awaitProposals(3)
@@ -118,8 +122,7 @@ func (d *badDays) losePeers() {
 		return hasItem(overview, "block-lost", object)
 	})
 	assert.False(d, hasItem(overview, "block-lost", "default/"+d.b.name), "only the pod without peers is named")
-	status, _ := d.Nodes.Keysteward(d.Context(), "status") // It fails because something needs attention.
-	d.logf(d.T, "%s", status)
+	d.logStatus(d.T)
 	d.keysteward(d.T, "pause", "--pod", object, "--reason", "its beacon node has no peers")
 	d.from = d.Now() + 1
 	d.awaitFailure(d.a, 1)
@@ -158,5 +161,6 @@ func (d *badDays) awaitTimed(what string, epochs uint64, done func() bool) {
 func (d *badDays) hasItem(code string) bool {
 	overview, err := d.client.Overview(d.Context())
 	require.NoError(d, err)
+	d.alarms.See(overview.Attention) // The caller may end the item before the judge looks again.
 	return slices.ContainsFunc(overview.Attention.Items, func(item wire.AttentionItem) bool { return item.Code == code })
 }

@@ -1,6 +1,7 @@
 package devnet
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	_ "embed"
@@ -8,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"math/big"
 	"net"
 	"os"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/ethereum/go-ethereum/core"
 	"github.com/ethereum/go-ethereum/core/types"
+	"github.com/ethereum/go-ethereum/crypto"
 	"github.com/ethereum/go-ethereum/params"
 )
 
@@ -95,9 +98,11 @@ func (d *Devnet) launchInterop(ctx context.Context, name string, first, count in
 }
 
 func (d *Devnet) writeGenesis(ctx context.Context) error {
+	d.genesis = time.Now().Add(genesisDelay * d.Slot).Truncate(time.Second)
 	values := map[string]string{
 		"PRESET": d.Preset, "SECONDS": fmt.Sprint(d.Slot.Seconds()), "FORK_EPOCH": strconv.Itoa(ForkEpoch),
 		"CHAIN_ID": strconv.Itoa(chainID), "CONTRACT": depositContract.Hex(),
+		"GLOAS_EPOCH": strconv.FormatUint(cmp.Or(d.Gloas, math.MaxUint64), 10),
 	}
 	execution, err := json.Marshal(d.executionGenesis())
 	if err != nil {
@@ -113,7 +118,6 @@ func (d *Devnet) writeGenesis(ctx context.Context) error {
 			return err
 		}
 	}
-	d.genesis = time.Now().Add(genesisDelay * d.Slot).Truncate(time.Second)
 	err = Run(ctx, d.Prysm[prysmctl], "testnet", "generate-genesis", "--fork", "electra", "--chain-config-file", d.Path(configFile),
 		"--num-validators", strconv.Itoa(ControlKeys+OutsideKeys), "--genesis-time", strconv.FormatInt(d.genesis.Unix(), 10),
 		"--geth-genesis-json-in", d.Path("genesis.json"), "--geth-genesis-json-out", d.Path("genesis.json"),
@@ -124,15 +128,20 @@ func (d *Devnet) writeGenesis(ctx context.Context) error {
 	return nil
 }
 
-// executionGenesis has Hoodi's rules and deposit contract. prysmctl sets the times of the forks.
+// executionGenesis has Hoodi's rules and deposit contract. prysmctl sets the times of the forks up to Osaka.
 func (d *Devnet) executionGenesis() *core.Genesis {
 	config := *params.HoodiChainConfig
 	config.ChainID = big.NewInt(chainID)
 	config.BPO1Time = nil
 	config.BPO2Time = nil
+	config.AmsterdamTime = nil
+	if d.Gloas > 0 {
+		config.AmsterdamTime = new(uint64(max(0, d.TimeOf(d.FirstSlot(d.Gloas)).Unix())))
+	}
 	alloc := core.SystemContractAllocs()
 	alloc[depositContract] = core.DefaultHoodiGenesisBlock().Alloc[depositContract]
 	alloc[d.Nodes.FundedAddress()] = types.Account{Balance: new(big.Int).Mul(big.NewInt(1_000_000), big.NewInt(params.Ether))}
+	alloc[crypto.PubkeyToAddress(firstDepositor.PublicKey)] = types.Account{Balance: big.NewInt(2 * params.Ether)}
 	return &core.Genesis{
 		Config: &config, Alloc: alloc, GasLimit: 60_000_000, BaseFee: big.NewInt(params.InitialBaseFee), Difficulty: new(big.Int),
 	}

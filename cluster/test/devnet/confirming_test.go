@@ -29,13 +29,13 @@ func TestConfirming(t *testing.T) {
 	s.noneMissed("two of three")
 	assert.Empty(t, d.refusedPods())
 
+	s.alarms.Must("attestation-refused", "beacon-node-differs")
 	d.awaitSlotEnd()
 	relays[2].set(onOtherChain)
 	d.beaconB.set(onOtherChain)
 	d.awaitFailure(d.b, 4)
 	d.awaitTimed("beacon-node-differs", 4, func() bool { return d.hasItem("beacon-node-differs") })
-	status, _ := s.Nodes.Keysteward(t.Context(), "status") // It fails because something needs attention.
-	s.logf(t, "%s", status)
+	s.logStatus(t)
 	assert.Equal(t, []string{d.b.name}, d.refusedPods())
 	relays[2].set(healthy)
 	d.beaconB.set(healthy)
@@ -44,6 +44,8 @@ func TestConfirming(t *testing.T) {
 	s.noneMissed("one relay on another chain")
 	assert.Zero(t, d.beaconB.otherChainVotes.Load())
 
+	s.alarms.Must("attestation-unconfirmed")
+	s.alarms.May("beacon-node", "duties-unknown")
 	d.silence(relays, hanging, "all relays hang")
 	d.silence(relays, down, "all relays are cut")
 	s.assertDuties(t, begin, s.EpochOf(s.from))

@@ -64,6 +64,9 @@ func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 	fmt.Fprintf(out, "starting geth and Prysm in %s: preset %s, epochs of %v\n", o.Dir, o.Preset, d.EpochTime())
 	err = d.startChain(ctx, geth)
 	if err == nil {
+		err = d.makeFirstDeposit(ctx)
+	}
+	if err == nil {
 		// Before that, the nodes would take earlier deposits from events, which genesis validators lack.
 		fmt.Fprintf(out, "waiting for the first finalized epoch, until about %s\n", d.TimeOf(d.FirstSlot(4)).Format(time.TimeOnly))
 		err = d.Await(ctx, "finality", 10, func() bool { return d.Finalized(ctx) > 0 })

@@ -25,8 +25,13 @@ func TestFigures(t *testing.T) {
 	s.add(keys)
 	f := &figures{sharedPool: s, ofCluster: relays[0], ofPod: startBeaconRelay(t, s.BeaconAPI)}
 	s.settle(s.startWith("a", podOptions{beacon: f.ofPod}))
+	s.alarms.Must("pool-stopped", "beacon-node")
+	s.alarms.May(dutyAlarms...)
+	s.alarms.May("block-paid-elsewhere", "block-lost", "keys-unserved")
 	f.loseBeaconNode()
+	s.alarms.May("no-leader", "member-unreachable")
 	f.loseCluster()
+	s.alarms.Must("restore-unconfirmed")
 	f.restore()
 }
 
@@ -61,6 +66,7 @@ func (f *figures) onChain(first, last uint64) wire.DutyCounts {
 // loseBeaconNode cuts the cluster off from the chain for three epochs. Meanwhile the pod has its blocks built for another address,
 // and it misses all of the last epoch.
 func (f *figures) loseBeaconNode() {
+	f.awaitSlot(f.T, f.nextEpoch(2)) // Just after the keys have moved, any address is right.
 	f.ofPod.set(misdirecting)
 	first := f.EpochOf(f.nextEpoch(1))
 	f.awaitSlot(f.T, f.FirstSlot(first)+2)
@@ -84,7 +90,7 @@ func (f *figures) loseBeaconNode() {
 		SyncMessages: a.SyncMessages - b.SyncMessages, MissedSyncMessages: a.MissedSyncMessages - b.MissedSyncMessages,
 	}
 	assert.Equal(f, f.onChain(uint64(before.Epoch)+1, uint64(after.Epoch)), added)
-	f.logStatus()
+	f.logStatus(f.T)
 	for _, block := range after.PaidElsewhere {
 		assert.Equal(f, []string{"pod-a", otherRecipient, poolRecipient},
 			[]string{block.Pod, strings.ToLower(block.PaidTo), strings.ToLower(block.OwedTo)})
@@ -101,11 +107,6 @@ func (f *figures) blocksFor(recipient string, before uint64) (n int) {
 	return n
 }
 
-func (f *figures) logStatus() {
-	status, _ := f.Nodes.Keysteward(f.Context(), "status") // It fails if something needs attention.
-	f.logf(f.T, "%s", status)
-}
-
 // loseCluster kills all nodes for three epochs.
 func (f *figures) loseCluster() {
 	for i := range f.Nodes.APIs() {
@@ -119,7 +120,7 @@ func (f *figures) loseCluster() {
 
 	overview := f.awaitEpoch(lost + 1)
 	d := overview.ChainDuties
-	f.logStatus()
+	f.logStatus(f.T)
 	assert.Equal(f, wire.MissReasonOutage, d.Pods[0].Why)
 	assert.False(f, hasItem(overview, "duties-missed", poolName) || hasItem(overview, "pool-stopped", poolName), "the pod is not at fault")
 	first := uint64(d.Since.Sub(f.TimeOf(0)) / f.EpochTime())

@@ -3,12 +3,10 @@
 package devnet
 
 import (
-	"context"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -23,7 +21,7 @@ import (
 //nolint:thelper,paralleltest // together runs subtests; the devnet's folder holds one chain at a time
 func TestLife(t *testing.T) {
 	w := newWorld(t)
-	alarms := w.watchStatus(t)
+	w.alarms.May("keys-idle")
 	staker := w.pod("staker", 4)
 	files := w.pod("files", 6)
 	first := w.pod("remote-a", OutsideKeys-files.count)
@@ -44,8 +42,7 @@ func TestLife(t *testing.T) {
 	})
 	w.assertDuties(t, begin, max(w.EpochOf(w.Now())-2, w.EpochOf(moved)+2)) // the chain knows the duties up to the epoch before last
 	assertNoRefusal(t, w, staker, files, first, second)
-	assert.Empty(t, alarms(), "false alarms")
-	w.logf(t, "%s", w.keysteward(t, "status"))
+	w.logStatus(t)
 }
 
 // moveIn follows docs/moving-validators.md. Pods that ask now get the keys as soon as their quarantine ends.
@@ -91,6 +88,7 @@ func signRemotely(t *testing.T, first, second *pod) uint64 {
 		first.expect(t, "signer, leader killed", slot, w.Now())
 	}
 	w.awaitSlot(t, max(w.nextEpoch(1), w.FirstSlot(ForkEpoch+2))+1)
+	w.alarms.May("proposals-failing") // The keys have no client until the next pod runs.
 	end := first.stop(t)
 	first.expect(t, "signer", from, end)
 	first.expect(t, "signer, after the fork", w.FirstSlot(ForkEpoch), end)
@@ -160,31 +158,4 @@ func assertNoRefusal(t *testing.T, w *world, pods ...*pod) {
 	slashed, err := Ask[[]Stake](t.Context(), w.Devnet, "/eth/v1/beacon/states/head/validators?status=active_slashed,exited_slashed", "")
 	require.NoError(t, err)
 	assert.Empty(t, slashed)
-}
-
-// watchStatus collects the attention items of `keysteward status` in every slot, except those that the test causes.
-func (w *world) watchStatus(t *testing.T) (stop func() map[string]string) {
-	t.Helper()
-	caused := []string{"member-unreachable", "keys-unconfirmed", "keys-idle"}
-	alarms := map[string]string{}
-	ctx, cancel := context.WithCancel(t.Context())
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		for w.AwaitSlot(ctx, w.Now()+1) == nil {
-			overview, _ := w.client.Overview(ctx) // fails while a leader is killed
-			for _, item := range overview.Attention.Items {
-				if !slices.Contains(caused, item.Code) && alarms[item.Code] == "" {
-					alarms[item.Code] = item.Text
-					w.logf(t, "ALARM %s: %s", item.Code, item.Text)
-				}
-			}
-		}
-	})
-	stop = func() map[string]string {
-		cancel()
-		watching.Wait()
-		return alarms
-	}
-	t.Cleanup(func() { stop() })
-	return stop
 }

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -32,6 +33,8 @@ type Options struct {
 	Prysm  map[string]string // paths by name
 	Preset string
 	Slot   time.Duration
+	// Gloas is the epoch of that fork, or 0 if the chain stays at Fulu.
+	Gloas uint64
 	// BeaconFlags returns the flags that connect the nodes to the beacon node at this URL. If it is nil, they connect directly.
 	BeaconFlags func(beaconAPI string) []string
 	// NodeFlags are further flags of all nodes.
@@ -55,6 +58,12 @@ func ReadOptions(getenv func(string) string, root string) (Options, error) {
 	}
 	if o.Preset != "" && slotsPerEpoch[o.Preset] == 0 {
 		return o, fmt.Errorf("PRESET=%s: expected %s or %s", o.Preset, minimal, mainnet)
+	}
+	if gloas := getenv("DEVNET_GLOAS"); gloas != "" {
+		o.Gloas, err = strconv.ParseUint(gloas, 10, 16)
+		if err != nil || o.Gloas <= ForkEpoch {
+			return o, fmt.Errorf("GLOAS=%s: expected an epoch from %d to 65535, because Fulu begins in epoch %d", gloas, ForkEpoch+1, ForkEpoch)
+		}
 	}
 	o.Prysm, err = findPrysm(absolute(getenv("DEVNET_CLIENTS")))
 	if err != nil {

@@ -50,6 +50,7 @@ spec: {namespaces: [default], payer: external, withdrawalAddress: "0x%s", feeRec
 	paid := w.pay(t, execution, customer, w.Path("deposit_data.json"))
 	require.ElementsMatch(t, paid, w.keysIn(t, wire.KeyStateOffered))
 
+	w.alarms.May("block-missed") // The client starts after the activation.
 	from := p.startInPool(t, "acme")
 	p.expect(t, "pool acme", from, Forever)
 	w.keysteward(t, "keys", "exit", "--pool", "acme", "--count", "1", "--out", w.Path("exits"), "--yes")

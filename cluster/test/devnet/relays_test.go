@@ -39,6 +39,10 @@ const (
 	onOtherChain
 	// misdirecting has blocks built for otherRecipient instead of poolRecipient.
 	misdirecting
+	// syncing says that it is not synced.
+	syncing
+	// withholding does not publish the envelopes of payloads.
+	withholding
 )
 
 const otherRecipient = "0x00000000000000000000000000000000000000ba"
@@ -81,6 +85,11 @@ func startBeaconRelay(t *testing.T, beaconAPI string) *beaconRelay {
 		case state == onOtherChain && strings.HasSuffix(r.URL.Path, "/validator/attestation_data"):
 			w.Header().Set("Content-Type", "application/json")
 			_, _ = w.Write(checkpointRoot.ReplaceAll(fetch(r.Context(), beaconAPI+r.URL.RequestURI()), []byte(`"root":"0x`+otherRoot+`"`)))
+			return false
+		case state == syncing && r.URL.Path == "/eth/v1/node/syncing":
+			_, _ = io.WriteString(w, `{"data":{"head_slot":"0","is_syncing":true}}`)
+			return false
+		case state == withholding && r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/execution_payload_envelopes"):
 			return false
 		case state == misdirecting:
 			r.Body = io.NopCloser(bytes.NewReader(regexp.MustCompile("(?i)"+poolRecipient).ReplaceAll(body, []byte(otherRecipient))))

@@ -18,6 +18,7 @@ const addedKeys = 4
 //nolint:paralleltest // TestLife needs the same folder, and the whole machine
 func TestShared(t *testing.T) {
 	s, all := newSharedPool(t, 1)
+	s.alarms.Must("keys-idle") // Some keys are added late.
 	s.add(all[addedKeys:])
 	a := s.start("a")
 	b := s.startWith("b", podOptions{released: true})
@@ -62,6 +63,8 @@ func TestShared(t *testing.T) {
 	s.noneMissed("kill -9 with the leader")
 
 	s.keys = h.share()
+	s.alarms.May(dutyAlarms...)
+	s.alarms.May("keys-unserved")
 	g.kill()
 	recovered := s.Now() + s.FirstSlot(2)
 	s.expectKeys("kill -9, one copy: other keys", s.keys, s.from, Forever)

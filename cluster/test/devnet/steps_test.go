@@ -24,11 +24,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/scripts/programs"
 )
 
@@ -36,6 +38,7 @@ import (
 type world struct {
 	*Devnet
 	judge  Judge
+	alarms apitest.Alarms
 	client *client.Client
 	root   string // of the repository
 }
@@ -55,8 +58,34 @@ func newWorld(t *testing.T, changes ...func(*Options)) *world {
 	c, err := client.New(client.Config{Servers: d.Nodes.APIs(), TokenFile: d.Nodes.AdminToken(), CAFile: d.Nodes.CA()})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
-	return &world{Devnet: d, client: c, root: root}
+	w := &world{Devnet: d, client: c, root: root}
+	w.judgeAlarms(t)
+	return w
 }
+
+// judgeAlarms reads the attention list twice per slot. The test fails for any item that it has not announced by then.
+func (w *world) judgeAlarms(t *testing.T) {
+	t.Helper()
+	look := func(ctx context.Context) {
+		overview, _ := w.client.Overview(ctx) // It fails while nodes are killed.
+		for _, item := range w.alarms.See(overview.Attention) {
+			w.logf(t, "ALARM %s (%s): %s: %s", item.Code, item.Severity, item.Title, item.Text)
+		}
+	}
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for sleep.For(t.Context(), w.Slot/2) == nil {
+			look(t.Context())
+		}
+	})
+	t.Cleanup(func() {
+		watching.Wait()
+		assert.NoError(t, w.alarms.Verdict())
+	})
+}
+
+// dutyAlarms are true while keys have no working client. Which of them appear depends on who proposes meanwhile.
+var dutyAlarms = []string{"duties-missed", "block-missed", "proposals-failing"}
 
 // together runs subtests at the same time, whatever -parallel says, and waits for them.
 func together(t *testing.T, tests map[string]func(*testing.T)) {
@@ -124,6 +153,7 @@ func (w *world) keysIn(t *testing.T, state wire.KeyState) (list []string) {
 // killLeader kills the leader now, and starts it again two slots later.
 func (w *world) killLeader(t *testing.T) {
 	t.Helper()
+	w.alarms.May("member-unreachable")
 	cluster, err := w.client.Cluster(t.Context())
 	require.NoError(t, err)
 	leader := slices.IndexFunc(cluster.Nodes, func(n wire.Node) bool { return n.ID == cluster.Leader })
@@ -154,6 +184,8 @@ func (w *world) awaitProposer(t *testing.T, wanted func(index uint64) bool) {
 // exportOutside stops the outside validator client, and returns a folder with its keystores and slashing protection.
 func (w *world) exportOutside(t *testing.T) string {
 	t.Helper()
+	// The keys wait for their confirmation, and can have to propose before their new client runs.
+	w.alarms.May("keys-unconfirmed", "block-missed")
 	order, _ := new(big.Int).SetString("73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000001", 16) // of BLS12-381
 	keys := make([]keystore.Key, OutsideKeys)
 	for i := range keys { // as Prysm derives interop keys
@@ -297,4 +329,12 @@ func (w *world) assertDuties(t *testing.T, first, last uint64) []Duty {
 	}
 	assert.NoError(t, w.judge.Verdict(t.Output(), first, epochs)) //nolint:testifylint // The caller's checks add to a failed verdict.
 	return slices.Concat(epochs...)
+}
+
+// logStatus prints the output of keysteward status, and returns it as one line.
+func (w *world) logStatus(t *testing.T) string {
+	t.Helper()
+	status, _ := w.Nodes.Keysteward(t.Context(), "status") // It fails if something needs attention.
+	w.logf(t, "%s", status)
+	return strings.Join(strings.Fields(status), " ")
 }

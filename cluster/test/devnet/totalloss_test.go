@@ -35,6 +35,8 @@ func TestTotalLoss(t *testing.T) {
 		newest = status.Last
 		return newest.MadeAt.After(settled)
 	})
+	s.alarms.Must("restore-unconfirmed")
+	s.alarms.May("no-leader", "member-unreachable", "seed-missing", "keys-unserved")
 	s.replaceAllNodes()
 
 	listed := regexp.MustCompile(`keysteward-\S+`).FindString(s.keysteward(t, "backup", "list"))

@@ -19,6 +19,8 @@ import (
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestWatching(t *testing.T) {
 	w := newWorld(t)
+	w.alarms.Must("key-runs-elsewhere")
+	w.alarms.May("keys-idle")
 	const moved = OutsideKeys / 2
 	keystores := w.exportOutside(t)
 	require.NoError(t, w.launchInterop(t.Context(), Outside, ControlKeys+moved, OutsideKeys-moved))
@@ -38,6 +40,8 @@ func TestWatching(t *testing.T) {
 	}
 	require.NoError(t, w.launchInterop(t.Context(), "returned", int(index(free[0])), 1))
 	w.awaitSlot(t, max(from+4, w.nextEpoch(1)+6))
+	w.alarms.Must("duties-missed")
+	w.alarms.May("proposals-failing", "pool-stopped")
 	stopped := p.stop(t)
 	w.killLeader(t)
 

@@ -1,0 +1,207 @@
+//go:build devnet
+
+package devnet
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+const (
+	gloasEpoch = 13
+	filesPool  = "files"
+)
+
+// TestGloas crosses the fork with two pools. The shared one loses its blocks there, because Prysm 7.1.6 cannot sign them
+// remotely. The other has keystores, and proposes.
+//
+//nolint:paralleltest // the devnet's folder holds one chain at a time
+func TestGloas(t *testing.T) {
+	relays := make([]*beaconRelay, 3)
+	w := newWorld(t, behindRelays(t, relays, "--confirm-attestations", "2"), func(o *Options) { o.Gloas = gloasEpoch })
+	g := &crossing{sharedPool: &sharedPool{world: w, T: t}, ofCluster: relays, ofFiles: startBeaconRelay(t, w.BeaconAPI)}
+	g.importKeys()
+	g.restartNodes()
+	assert.Regexp(t, fmt.Sprint("Gloas on .* in epoch ", gloasEpoch), w.logStatus(t))
+	w.awaitSlot(t, w.FirstSlot(gloasEpoch))
+	together(t, map[string]func(*testing.T){"remote signer": g.loseBlocks, "keystores": g.loseFees, "deposits": g.queueDeposits})
+	w.logStatus(t)
+	t.Run("syncing", g.syncTogether)
+	t.Run("finality", g.stopFinality)
+}
+
+type crossing struct {
+	*sharedPool
+
+	files     *pod
+	ofCluster []*beaconRelay
+	ofFiles   *beaconRelay
+}
+
+// importKeys follows docs/run-validators.md, including the check of the chain.
+func (g *crossing) importKeys() {
+	g.configure(1)
+	g.setFilesRecipient(g.T, g.Nodes.FundedAddress().Hex())
+	g.keysteward(g.T, "keys", "import", g.exportOutside(g.T))
+	keys := g.keysIn(g.T, wire.KeyStateResting)
+	g.add(keys[:OutsideKeys/2])
+	require.NoError(g, g.client.Pool(filesPool).MoveKeys(g.Context(), keys[OutsideKeys/2:]))
+	g.keysteward(g.T, "keys", "confirm-stopped", "--all-imported")
+	remote := g.start("a")
+	g.await(g.T, "the end of the quarantine", 6, func() bool { return len(g.keysIn(g.T, wire.KeyStateResting)) == 0 })
+	g.files = g.pod("files", OutsideKeys/2)
+	g.files.allocate(g.T, "--pool", filesPool, "--out", g.files.path("keys"), "--slashing-protection", g.files.path("protection.json"))
+	_, start := g.files.documented(g.T)
+	g.files.startClient(g.T, append(start, g.ofFiles.validatorFlags()...)...)
+	g.settle(remote)
+}
+
+func (g *crossing) setFilesRecipient(t *testing.T, address string) {
+	t.Helper()
+	_, err := g.client.Pool(filesPool).Put(t.Context(), wire.PoolSpec{
+		Namespaces: []string{"default"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: g.Nodes.FundedAddress().Hex(),
+		FeeRecipient: address,
+	})
+	require.NoError(t, err)
+}
+
+func (g *crossing) overview(t *testing.T) wire.Overview {
+	t.Helper()
+	o, err := g.client.Overview(t.Context())
+	require.NoError(t, err)
+	return o
+}
+
+// restartNodes requires that the signer's counts survive a rolling restart.
+func (g *crossing) restartNodes() {
+	g.alarms.May("member-unreachable")
+	g.awaitSlot(g.T, g.Now()+2)
+	before := g.overview(g.T).Duties
+	for i := range g.Nodes.APIs() {
+		require.NoError(g, g.Nodes.Signal(i, syscall.SIGTERM))
+		require.NoError(g, g.Nodes.AwaitEnd(g.Context(), i))
+		require.NoError(g, g.Nodes.StartNode(g.Context(), i))
+		require.NoError(g, g.Nodes.AwaitReady(g.Context()))
+		g.awaitSlot(g.T, g.Now()+2)
+	}
+	after := g.overview(g.T).Duties
+	assert.GreaterOrEqual(g, after.Signed, before.Signed)
+	assert.Equal(g, before.Since, after.Since)
+}
+
+func (g *crossing) loseBlocks(t *testing.T) {
+	t.Helper()
+	g.alarms.Must("block-missed", "proposals-failing", "client-outdated")
+	g.awaitItem(t, "client-outdated", "default/pod-a", 10)
+	g.awaitItem(t, "proposals-failing", poolName, 8)
+	d := g.overview(t).ChainDuties
+	ours := (&pod{world: g.world, keys: g.keys}).indexes(t)
+	due := make(map[uint64]wire.MissReason)
+	for epoch := uint64(gloasEpoch); epoch <= uint64(d.Epoch); epoch++ {
+		proposers, err := g.Proposers(t.Context(), epoch)
+		require.NoError(t, err)
+		for slot, index := range proposers {
+			if slices.Contains(ours, index) {
+				due[slot] = wire.MissReasonNotAsked
+			}
+		}
+	}
+	reported := make(map[uint64]wire.MissReason)
+	for _, p := range d.MissedProposals {
+		if p.Pool == poolName && uint64(p.Slot) >= g.FirstSlot(gloasEpoch) {
+			reported[uint64(p.Slot)] = p.Why
+		}
+	}
+	g.logf(t, "missed since the fork: %v", reported)
+	assert.Equal(t, due, reported)
+}
+
+// loseFees lets one block pay the pool, one lose its payload, and one pay the pool's former address.
+func (g *crossing) loseFees(t *testing.T) {
+	t.Helper()
+	ours := g.files.indexes(t)
+	propose := func() int64 {
+		g.awaitProposer(t, func(index uint64) bool { return slices.Contains(ours, index) })
+		slot := g.Now()
+		g.logf(t, "the pod with keystores proposes")
+		g.awaitSlot(t, slot+1)
+		return int64(slot)
+	}
+	propose()
+	g.setFilesRecipient(t, otherRecipient)
+	settled := g.Now() + g.FirstSlot(2)
+	g.alarms.Must("payload-lost", "block-paid-elsewhere")
+	g.ofFiles.set(withholding)
+	withheld := propose()
+	g.ofFiles.set(healthy)
+	g.awaitItem(t, "payload-lost", "default/files", 3)
+	g.awaitItem(t, "block-paid-elsewhere", "default/files", 10)
+	d := g.overview(t).ChainDuties
+	assert.True(t, slices.ContainsFunc(d.LostPayloads, func(p wire.Proposal) bool { return p.Slot == withheld }))
+	assert.GreaterOrEqual(t, uint64(d.PaidElsewhere[0].Slot), settled, "earlier blocks owed their fees to the former address")
+	assert.Zero(t, d.Day.PaymentUnknown)
+}
+
+// queueDeposits pays more deposits than an epoch takes, and compares the estimate for the last one with the chain.
+func (g *crossing) queueDeposits(t *testing.T) {
+	t.Helper()
+	staker := g.pod("staker", 9)
+	staker.allocate(t, "--remote-signer", "--out", staker.path("config"))
+	var last wire.Key
+	for key, err := range g.client.Keys(t.Context(), wire.KeyStateHeld) {
+		require.NoError(t, err)
+		if key.DepositQueue.Place > last.DepositQueue.Place {
+			last = key
+		}
+	}
+	require.Positive(t, last.DepositQueue.Place)
+	g.logf(t, "%s", g.keysteward(t, "keys", "show", last.Pubkey))
+	assert.Contains(t, g.logStatus(t), "in the chain's queue")
+	g.awaitStake(t, last.Pubkey, "the validator", 6, func(Stake) bool { return true })
+	g.logf(t, "the validator exists %v after the estimate", time.Since(last.DepositQueue.Expected).Round(time.Second))
+	assert.WithinDuration(t, last.DepositQueue.Expected, time.Now(), 2*g.EpochTime())
+	g.alarms.May("duties-missed") // No client runs for these keys.
+	g.awaitStake(t, last.Pubkey, "the activation", 8, func(s Stake) bool { return s.Status == "active_ongoing" })
+}
+
+// syncTogether lets all of the cluster's beacon nodes begin to sync after they have answered in an epoch, and then go down.
+func (g *crossing) syncTogether(t *testing.T) {
+	t.Helper()
+	g.alarms.Must("attestation-unconfirmed", "beacon-node")
+	first := g.EpochOf(g.nextEpoch(1))
+	setAt := func(slot uint64, state beaconState) {
+		g.awaitSlot(t, slot)
+		for _, r := range g.ofCluster {
+			r.set(state)
+		}
+	}
+	setAt(g.FirstSlot(first)+g.FirstSlot(1)/2, syncing)
+	setAt(g.FirstSlot(first+2), down)
+	setAt(g.FirstSlot(first+3), healthy)
+	ours := (&pod{world: g.world, keys: g.keys}).indexes(t)
+	for epoch := first + 1; epoch < first+3; epoch++ {
+		duties, err := g.Duties(t.Context(), epoch)
+		require.NoError(t, err)
+		counts := countsOf(duties, ours)
+		g.logf(t, "on the chain in epoch %d: %+v", epoch, counts)
+		assert.Zero(t, counts.MissedAttestations)
+	}
+}
+
+// stopFinality stops half of the control group.
+func (g *crossing) stopFinality(t *testing.T) {
+	t.Helper()
+	g.alarms.Must("chain-not-finalizing")
+	require.NoError(t, g.Stop(t.Context(), "control"))
+	require.NoError(t, g.launchInterop(t.Context(), "control", 0, ControlKeys/2))
+	g.await(t, "chain-not-finalizing", 7, func() bool { return g.alarms.First("chain-not-finalizing").Code != "" })
+	assert.Contains(t, g.logStatus(t), "not finalizing")
+}
