@@ -45,7 +45,7 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtest nee
 			"cluster behind rsync": testOtherClusterBehindRsync,
 			"check":                testCheck, "remarks": testRemarks, "catalog": testCatalog, "certificate rejected": testCertificateRejected,
 			"traced": testTraced, "result is logged": testResultIsLogged, "leader dies": testLeaderDies, "response lost": testAnswerLost,
-			"leader paused": testLeaderPaused,
+			"leader paused": testLeaderPaused, "kubeconfig": testKubeconfigWorks,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
