@@ -32,6 +32,7 @@ func TestQueuedCommandsAreNotApplied(t *testing.T) {
 // A rolling restart continues when a node is ready, and may make it the leader.
 func TestRestartedNodeIsCaughtUpOnlyWithItsState(t *testing.T) {
 	t.Parallel()
+	// This test runs in real time, because its last loop never waits. Elections do not disturb it.
 	c := newCluster(t, 3)
 	const writes = 500
 	for i := range writes {

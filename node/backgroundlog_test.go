@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/stablestore"
 )
 
@@ -68,12 +69,14 @@ func holdLeader(t *testing.T, size int) (c *testCluster, leader *member, release
 
 func TestNothingIsCommittedBeforeLeaderHasWritten(t *testing.T) {
 	t.Parallel()
-	for _, size := range []int{1, 3} {
-		_, leader, release := holdLeader(t, size)
-		require.Nil(t, leader.View().Member("held"))
-		release()
-		eventually(t, "not committed", func() bool { return leader.View().Member("held") != nil })
-	}
+	rafttest.Run(t, func(t *testing.T) {
+		for _, size := range []int{1, 3} {
+			_, leader, release := holdLeader(t, size)
+			require.Nil(t, leader.View().Member("held"))
+			release()
+			eventually(t, "not committed", func() bool { return leader.View().Member("held") != nil })
+		}
+	})
 }
 
 // It would acknowledge the entry to its successor without having it.
@@ -106,17 +109,19 @@ func TestFormerLeaderKeepsItsTermUntilItHasWritten(t *testing.T) {
 
 func TestSingleRequestWaitsForOwnDisk(t *testing.T) {
 	t.Parallel()
-	from, to, address := twoTransports(t)
-	from.awaitDisk = func(index uint64) error {
-		require.EqualValues(t, 8, index)
-		return errFull
-	}
-	go func() {
-		rpc := <-to.Consumer()
-		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
-	}()
-	q := &raft.AppendEntriesRequest{RPCHeader: stranger(), Entries: []*raft.Log{{Index: 7}, {Index: 8}}}
-	require.ErrorIs(t, from.AppendEntries("b-1", address, q, &raft.AppendEntriesResponse{}), errFull)
+	rafttest.Run(t, func(t *testing.T) {
+		from, to, address := twoTransports(t)
+		from.awaitDisk = func(index uint64) error {
+			require.EqualValues(t, 8, index)
+			return errFull
+		}
+		go func() {
+			rpc := <-to.Consumer()
+			rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+		}()
+		q := &raft.AppendEntriesRequest{RPCHeader: stranger(), Entries: []*raft.Log{{Index: 7}, {Index: 8}}}
+		require.ErrorIs(t, from.AppendEntries("b-1", address, q, &raft.AppendEntriesResponse{}), errFull)
+	})
 }
 
 func TestCallsWaitForBackgroundWrite(t *testing.T) {

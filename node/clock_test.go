@@ -11,18 +11,21 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 func TestClusterTimeGrows(t *testing.T) {
 	t.Parallel()
-	began := time.Now()
-	c := newCluster(t, 3, func(m *member) { m.cfg.TickInterval = 10 * time.Millisecond })
-	grown := func() bool { return c.leader().View().Meta().GetClusterTimeMs() >= 50 }
-	eventually(t, "cluster time stands still", grown)
-	_ = c.leader().raft.LeadershipTransfer().Error()
-	at := c.leader().View().Meta().GetClusterTimeMs()
-	eventually(t, "cluster time stands still", func() bool { return c.leader().View().Meta().GetClusterTimeMs() > at })
-	require.LessOrEqual(t, c.leader().View().Meta().GetClusterTimeMs(), uint64(time.Since(began).Milliseconds()), "counted twice")
+	rafttest.Run(t, func(t *testing.T) {
+		began := time.Now()
+		c := newCluster(t, 3, func(m *member) { m.cfg.TickInterval = 10 * time.Millisecond })
+		grown := func() bool { return c.leader().View().Meta().GetClusterTimeMs() >= 50 }
+		eventually(t, "cluster time stands still", grown)
+		_ = c.leader().raft.LeadershipTransfer().Error()
+		at := c.leader().View().Meta().GetClusterTimeMs()
+		eventually(t, "cluster time stands still", func() bool { return c.leader().View().Meta().GetClusterTimeMs() > at })
+		require.LessOrEqual(t, c.leader().View().Meta().GetClusterTimeMs(), uint64(time.Since(began).Milliseconds()), "counted twice")
+	})
 }
 
 // answer receives one tick from the queue, in fake time, answers with err, and returns its length.

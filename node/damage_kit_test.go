@@ -17,15 +17,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // probe is the content of a log entry that is newer than the newest snapshot of usedFolder.
 const probe = "probe-of-a-damaged-entry"
 
 // usedFolder returns the data folder of a stopped member with snapshots.
-func usedFolder(t *testing.T) (path string) {
+func usedFolder(t *testing.T, options ...func(*member)) (path string) {
 	t.Helper()
-	c := newCluster(t, 1)
+	c := newCluster(t, 1, options...)
 	m := c.members[0]
 	for i := range 30 {
 		c.done("early-" + strconv.Itoa(i))
@@ -42,6 +43,16 @@ func usedFolder(t *testing.T) (path string) {
 	require.NoError(t, m.RecordJoined())
 	m.down()
 	return m.cfg.DataDir
+}
+
+// sharedFolder is like usedFolder for a test with subtests, which cannot run in virtual time itself.
+func sharedFolder(t *testing.T) string {
+	t.Helper()
+	path := t.TempDir()
+	rafttest.Run(t, func(t *testing.T) {
+		usedFolder(t, func(m *member) { m.cfg.DataDir = path })
+	})
+	return path
 }
 
 // copyFolder returns a copy that tests can damage.

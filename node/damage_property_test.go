@@ -15,7 +15,7 @@ import (
 // The same for the files of snapshots.
 func TestEveryDamageOfASnapshotIsDetected(t *testing.T) {
 	t.Parallel()
-	whole := usedFolder(t)
+	whole := sharedFolder(t)
 	path := copyFolder(t, whole)
 	newest, older := newestOf(t, path)
 	files := []string{

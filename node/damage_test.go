@@ -14,14 +14,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // Kinds of damage to the files of a stopped node, and the errors at its next start. raftlog/DESIGN.md
 // has the same table.
 func TestDamageIsRefused(t *testing.T) {
 	t.Parallel()
-	whole := usedFolder(t)
-	other := usedFolder(t)
+	whole := sharedFolder(t)
+	other := sharedFolder(t)
 	in := func(path, name string) string { return filepath.Join(path, name) }
 	log := func(path string) string { return in(path, raftlog.Folder) }
 	for name, damage := range map[string]struct {
@@ -156,14 +157,16 @@ func TestDamageIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			path := copyFolder(t, whole)
-			damage.do(t, path)
-			before := tree(t, path)
-			err := openDamaged(t, path)
-			require.True(t, isAny(err, ErrDamaged, ErrForeignFolder), "%v", err)
-			require.ErrorContains(t, err, damage.say)
-			require.ErrorContains(t, err, "docs/runbook.md#a-disk-is-lost")
-			require.Equal(t, before, tree(t, path), "the folder was changed")
+			rafttest.Run(t, func(t *testing.T) {
+				path := copyFolder(t, whole)
+				damage.do(t, path)
+				before := tree(t, path)
+				err := openDamaged(t, path)
+				require.True(t, isAny(err, ErrDamaged, ErrForeignFolder), "%v", err)
+				require.ErrorContains(t, err, damage.say)
+				require.ErrorContains(t, err, "docs/runbook.md#a-disk-is-lost")
+				require.Equal(t, before, tree(t, path), "the folder was changed")
+			})
 		})
 	}
 }
@@ -171,7 +174,7 @@ func TestDamageIsRefused(t *testing.T) {
 // Files that crashes leave and files of older versions are no damage.
 func TestFilesWithoutDamageAreAccepted(t *testing.T) {
 	t.Parallel()
-	whole := usedFolder(t)
+	whole := sharedFolder(t)
 	for name, change := range map[string]func(t *testing.T, path string){
 		"nothing": func(*testing.T, string) {},
 		"a crash in the middle of a snapshot": func(t *testing.T, path string) {
@@ -206,14 +209,16 @@ func TestFilesWithoutDamageAreAccepted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			path := copyFolder(t, whole)
-			change(t, path)
-			m := newMember(t, &wires{}, "n1")
-			m.cfg.DataDir = path
-			m.up()
-			eventually(t, "the log is applied", func() bool { return knows(m, probe) })
-			m.down()
-			require.NoError(t, verified(path))
+			rafttest.Run(t, func(t *testing.T) {
+				path := copyFolder(t, whole)
+				change(t, path)
+				m := newMember(t, &wires{}, "n1")
+				m.cfg.DataDir = path
+				m.up()
+				eventually(t, "the log is applied", func() bool { return knows(m, probe) })
+				m.down()
+				require.NoError(t, verified(path))
+			})
 		})
 	}
 }
@@ -221,23 +226,25 @@ func TestFilesWithoutDamageAreAccepted(t *testing.T) {
 // A node stops when it reads an entry that was damaged while it ran.
 func TestDamageIsSeenWhileReading(t *testing.T) {
 	t.Parallel()
-	path := copyFolder(t, usedFolder(t))
-	index := probeIndex(t, path)
-	inLog(t, path, func(db *pebble.DB) error {
-		value, release, err := db.Get(entryKey(index))
+	rafttest.Run(t, func(t *testing.T) {
+		path := copyFolder(t, usedFolder(t))
+		index := probeIndex(t, path)
+		inLog(t, path, func(db *pebble.DB) error {
+			value, release, err := db.Get(entryKey(index))
+			require.NoError(t, err)
+			changed := bytes.Clone(value)
+			changed[7]++ // its term
+			return errors.Join(release.Close(), db.Set(entryKey(index), changed, nil))
+		})
+		var failed error
+		s, err := raftlog.Open(path, slog.New(slog.DiscardHandler), func(err error) { failed = err })
 		require.NoError(t, err)
-		changed := bytes.Clone(value)
-		changed[7]++ // its term
-		return errors.Join(release.Close(), db.Set(entryKey(index), changed, nil))
+		t.Cleanup(func() { _ = s.Close() })
+		var l raft.Log
+		require.NoError(t, s.GetLog(index-1, &l))
+		require.NoError(t, failed)
+		require.ErrorIs(t, s.GetLog(index, &l), ErrDamaged)
+		require.ErrorIs(t, failed, ErrDamaged)
+		require.ErrorIs(t, s.GetLog(index+1000, &l), raft.ErrLogNotFound)
 	})
-	var failed error
-	s, err := raftlog.Open(path, slog.New(slog.DiscardHandler), func(err error) { failed = err })
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = s.Close() })
-	var l raft.Log
-	require.NoError(t, s.GetLog(index-1, &l))
-	require.NoError(t, failed)
-	require.ErrorIs(t, s.GetLog(index, &l), ErrDamaged)
-	require.ErrorIs(t, failed, ErrDamaged)
-	require.ErrorIs(t, s.GetLog(index+1000, &l), raft.ErrLogNotFound)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/stablestore"
 )
 
@@ -36,7 +37,7 @@ func asFormat1(t *testing.T, path string) {
 // After a crash at any step of raising the format, the next start has the term and the vote.
 func TestFormatIsRaisedAfterAnyCrash(t *testing.T) {
 	t.Parallel()
-	whole := usedFolder(t)
+	whole := sharedFolder(t)
 	before, copied := promised(t, whole)
 	require.Equal(t, copied, before)
 	require.Len(t, before, len(raftlog.ValueNames))
@@ -58,20 +59,22 @@ func TestFormatIsRaisedAfterAnyCrash(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := newMember(t, &wires{}, "n1")
-			m.cfg.DataDir = copyFolder(t, whole)
-			asFormat1(t, m.cfg.DataDir)
-			for file, content := range left {
-				require.NoError(t, os.WriteFile(filepath.Join(m.cfg.DataDir, file), content, 0o600))
-			}
-			m.open()
-			m.down()
-			stable, copied := promised(t, m.cfg.DataDir)
-			require.Equal(t, before, stable)
-			require.Equal(t, before, copied)
-			format, err := os.ReadFile(filepath.Join(m.cfg.DataDir, formatFile))
-			require.NoError(t, err)
-			require.Equal(t, "2\n", string(format))
+			rafttest.Run(t, func(t *testing.T) {
+				m := newMember(t, &wires{}, "n1")
+				m.cfg.DataDir = copyFolder(t, whole)
+				asFormat1(t, m.cfg.DataDir)
+				for file, content := range left {
+					require.NoError(t, os.WriteFile(filepath.Join(m.cfg.DataDir, file), content, 0o600))
+				}
+				m.open()
+				m.down()
+				stable, copied := promised(t, m.cfg.DataDir)
+				require.Equal(t, before, stable)
+				require.Equal(t, before, copied)
+				format, err := os.ReadFile(filepath.Join(m.cfg.DataDir, formatFile))
+				require.NoError(t, err)
+				require.Equal(t, "2\n", string(format))
+			})
 		})
 	}
 }
@@ -79,42 +82,46 @@ func TestFormatIsRaisedAfterAnyCrash(t *testing.T) {
 // A downgraded node votes with the same folder, and is upgraded again.
 func TestVoteOfEarlierVersionIsKept(t *testing.T) {
 	t.Parallel()
-	m := newMember(t, &wires{}, "n1")
-	m.cfg.DataDir = copyFolder(t, usedFolder(t))
-	const later = 70
-	inStore(t, m.cfg.DataDir, func(s *raftlog.Store) error {
-		return errors.Join(s.SetUint64([]byte(raftlog.KeyCurrentTerm), later), s.SetUint64([]byte(raftlog.KeyLastVoteTerm), later),
-			s.Set([]byte(raftlog.KeyLastVoteCand), []byte("n3.test:1")))
+	rafttest.Run(t, func(t *testing.T) {
+		m := newMember(t, &wires{}, "n1")
+		m.cfg.DataDir = copyFolder(t, usedFolder(t))
+		const later = 70
+		inStore(t, m.cfg.DataDir, func(s *raftlog.Store) error {
+			return errors.Join(s.SetUint64([]byte(raftlog.KeyCurrentTerm), later), s.SetUint64([]byte(raftlog.KeyLastVoteTerm), later),
+				s.Set([]byte(raftlog.KeyLastVoteCand), []byte("n3.test:1")))
+		})
+		m.open()
+		m.down()
+		stable, copied := promised(t, m.cfg.DataDir)
+		require.Equal(t, copied, stable)
+		require.Equal(t, "n3.test:1", string(stable[raftlog.KeyLastVoteCand]))
+		require.EqualValues(t, later, binary.BigEndian.Uint64(stable[raftlog.KeyLastVoteTerm]))
 	})
-	m.open()
-	m.down()
-	stable, copied := promised(t, m.cfg.DataDir)
-	require.Equal(t, copied, stable)
-	require.Equal(t, "n3.test:1", string(stable[raftlog.KeyLastVoteCand]))
-	require.EqualValues(t, later, binary.BigEndian.Uint64(stable[raftlog.KeyLastVoteTerm]))
 }
 
 // Every vote is in both stores, so a downgrade is possible at any time.
 func TestElectionIsInBothStores(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	for range 3 {
-		c.done("x")
-		_ = c.leader().raft.LeadershipTransfer().Error()
-	}
-	c.done("y")
-	for _, m := range c.members {
-		m.down()
-		stable, copied := promised(t, m.cfg.DataDir)
-		require.Equal(t, copied, stable)
-		require.Greater(t, binary.BigEndian.Uint64(stable[raftlog.KeyCurrentTerm]), uint64(2))
-	}
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		for range 3 {
+			c.done("x")
+			_ = c.leader().raft.LeadershipTransfer().Error()
+		}
+		c.done("y")
+		for _, m := range c.members {
+			m.down()
+			stable, copied := promised(t, m.cfg.DataDir)
+			require.Equal(t, copied, stable)
+			require.Greater(t, binary.BigEndian.Uint64(stable[raftlog.KeyCurrentTerm]), uint64(2))
+		}
+	})
 }
 
 func TestDamageOfTermAndVoteIsRefused(t *testing.T) {
 	t.Parallel()
-	whole := usedFolder(t)
-	other := usedFolder(t)
+	whole := sharedFolder(t)
+	other := sharedFolder(t)
 	write := func(name, content string) func(*testing.T, string) {
 		return func(t *testing.T, path string) { t.Helper(); put(t, path, name, content) }
 	}
@@ -150,26 +157,30 @@ func TestDamageOfTermAndVoteIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			path := copyFolder(t, whole)
-			damage.do(t, path)
-			before := tree(t, path)
-			err := openDamaged(t, path)
-			require.ErrorIs(t, err, ErrDamaged)
-			require.ErrorContains(t, err, damage.say)
-			require.ErrorContains(t, err, "docs/runbook.md#a-disk-is-lost")
-			require.Equal(t, before, tree(t, path), "the folder was changed")
+			rafttest.Run(t, func(t *testing.T) {
+				path := copyFolder(t, whole)
+				damage.do(t, path)
+				before := tree(t, path)
+				err := openDamaged(t, path)
+				require.ErrorIs(t, err, ErrDamaged)
+				require.ErrorContains(t, err, damage.say)
+				require.ErrorContains(t, err, "docs/runbook.md#a-disk-is-lost")
+				require.Equal(t, before, tree(t, path), "the folder was changed")
+			})
 		})
 	}
 }
 
 func TestFolderOfNewerVersionIsRefused(t *testing.T) {
 	t.Parallel()
-	path := copyFolder(t, usedFolder(t))
-	put(t, path, formatFile, "3\n")
-	before := tree(t, path)
-	err := openDamaged(t, path)
-	require.ErrorIs(t, err, ErrNewerFormat)
-	require.NotErrorIs(t, err, ErrDamaged)
-	require.ErrorContains(t, err, "format 3, this version supports up to 2")
-	require.Equal(t, before, tree(t, path))
+	rafttest.Run(t, func(t *testing.T) {
+		path := copyFolder(t, usedFolder(t))
+		put(t, path, formatFile, "3\n")
+		before := tree(t, path)
+		err := openDamaged(t, path)
+		require.ErrorIs(t, err, ErrNewerFormat)
+		require.NotErrorIs(t, err, ErrDamaged)
+		require.ErrorContains(t, err, "format 3, this version supports up to 2")
+		require.Equal(t, before, tree(t, path))
+	})
 }

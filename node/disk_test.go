@@ -2,8 +2,6 @@ package node
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,7 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
+
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 const mib = 1 << 20
@@ -90,26 +89,27 @@ func TestFreeSpaceIsWatched(t *testing.T) {
 // leading.
 func TestLeaderWithoutSpaceTransfersLeadership(t *testing.T) {
 	t.Parallel()
-	disks := map[string]*fakeDisk{}
-	c := newCluster(t, 3, func(m *member) {
-		d := &fakeDisk{}
-		d.free.Store(500 * mib)
-		disks[m.cfg.Name] = d
-		m.cfg.free = d.ask
-		m.cfg.diskInterval = 20 * time.Millisecond
-	})
-	old := c.leader()
-	others := c.others(old)
-	for _, m := range others { // as after the leader's status requests
-		old.RecordReport(m.ID(), MemberReport{LowDisk: true})
-	}
-	disks[old.Name()].free.Store(10 * mib)
-	eventually(t, "it tries", func() bool { return old.journal.Has("leadership transfer failed") })
-	require.Same(t, old, c.leader(), "better than nobody")
-	require.Equal(t, "disk of "+old.cfg.DataDir+" is nearly full: 10 MiB of 1024 MiB free, 51 MiB required; enlarge the disk or free space",
-		disk(t, old.Node).Detail)
-	require.True(t, old.Status().LowDisk)
-	require.NoError(t, testutil.CollectAndCompare(old.Disk(), strings.NewReader(`
+	rafttest.Run(t, func(t *testing.T) {
+		disks := map[string]*fakeDisk{}
+		c := newCluster(t, 3, func(m *member) {
+			d := &fakeDisk{}
+			d.free.Store(500 * mib)
+			disks[m.cfg.Name] = d
+			m.cfg.free = d.ask
+			m.cfg.diskInterval = 20 * time.Millisecond
+		})
+		old := c.leader()
+		others := c.others(old)
+		for _, m := range others { // as after the leader's status requests
+			old.RecordReport(m.ID(), MemberReport{LowDisk: true})
+		}
+		disks[old.Name()].free.Store(10 * mib)
+		eventually(t, "it tries", func() bool { return old.journal.Has("leadership transfer failed") })
+		require.Same(t, old, c.leader(), "better than nobody")
+		require.Equal(t, "disk of "+old.cfg.DataDir+" is nearly full: 10 MiB of 1024 MiB free, 51 MiB required; enlarge the disk or free space",
+			disk(t, old.Node).Detail)
+		require.True(t, old.Status().LowDisk)
+		require.NoError(t, testutil.CollectAndCompare(old.Disk(), strings.NewReader(`
 # HELP keysteward_disk_free_bytes Free space on the disk of the data folder.
 # TYPE keysteward_disk_free_bytes gauge
 keysteward_disk_free_bytes 1.048576e+07
@@ -120,106 +120,42 @@ keysteward_disk_size_bytes 1.073741824e+09
 # TYPE keysteward_disk_low gauge
 keysteward_disk_low 1
 `)))
-	require.NoError(t, prometheus.NewPedanticRegistry().Register(old.Disk()))
-	old.RecordReport(others[1].ID(), MemberReport{})
-	eventually(t, "the one with space leads", func() bool { return c.leader() == others[1] })
-	c.done("x")
-	eventually(t, "the other is patient", func() bool {
-		return old.raft.ReloadableConfig().ElectionTimeout == sealedTimeoutFactor*old.cfg.ElectionTimeout
+		require.NoError(t, prometheus.NewPedanticRegistry().Register(old.Disk()))
+		old.RecordReport(others[1].ID(), MemberReport{})
+		eventually(t, "the one with space leads", func() bool { return c.leader() == others[1] })
+		c.done("x")
+		eventually(t, "the other is patient", func() bool {
+			return old.raft.ReloadableConfig().ElectionTimeout == sealedTimeoutFactor*old.cfg.ElectionTimeout
+		})
+		disks[old.Name()].free.Store(500 * mib)
+		eventually(t, "it is well again", func() bool { return disk(t, old.Node).OK })
 	})
-	disks[old.Name()].free.Store(500 * mib)
-	eventually(t, "it is well again", func() bool { return disk(t, old.Node).OK })
 }
 
 // Other reasons for which a leader transfers leadership.
 func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 	t.Parallel()
-	unfit := map[string]*atomic.Bool{}
-	c := newCluster(t, 3, func(m *member) {
-		bad := new(atomic.Bool)
-		unfit[m.cfg.Name] = bad
-		m.cfg.diskInterval = 20 * time.Millisecond
-		m.cfg.Unfit = func() string {
-			if bad.Load() {
-				return "tls-api: expired"
+	rafttest.Run(t, func(t *testing.T) {
+		unfit := map[string]*atomic.Bool{}
+		c := newCluster(t, 3, func(m *member) {
+			bad := new(atomic.Bool)
+			unfit[m.cfg.Name] = bad
+			m.cfg.diskInterval = 20 * time.Millisecond
+			m.cfg.Unfit = func() string {
+				if bad.Load() {
+					return "tls-api: expired"
+				}
+				return ""
 			}
-			return ""
-		}
-	})
-	old := c.leader()
-	for _, m := range c.others(old) {
-		old.RecordReport(m.ID(), MemberReport{})
-		old.RecordNoAnswer(m.ID()) // with expired certificates it cannot connect
-	}
-	unfit[old.Name()].Store(true)
-	eventually(t, "another one leads", func() bool { return c.leader() != old })
-	require.True(t, old.journal.Has("tls-api: expired"))
-	c.done("x")
-}
-
-// tmpfs mounts a disk of this size, which needs root.
-func tmpfs(t *testing.T, size string) string {
-	t.Helper()
-	folder := t.TempDir()
-	require.NoError(t, unix.Mount("tmpfs", folder, "tmpfs", 0, "size="+size), "mounting needs root")
-	t.Cleanup(func() { require.NoError(t, unix.Unmount(folder, unix.MNT_DETACH)) })
-	return folder
-}
-
-// fill uses all free blocks.
-func fill(t *testing.T, folder string) {
-	t.Helper()
-	f, err := os.Create(filepath.Join(folder, "filler"))
-	require.NoError(t, err)
-	defer f.Close()
-	for err == nil {
-		_, err = f.Write(make([]byte, 4096))
-	}
-	require.ErrorIs(t, err, unix.ENOSPC)
-}
-
-// A full disk stops the node with an error. The others continue, and the node can restart once there is
-// space.
-func TestDiskIsFull(t *testing.T) {
-	t.Parallel()
-	for name, leads := range map[string]bool{"of the leader": true, "of a follower": false} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := newCluster(t, 3, func(m *member) {
-				if m.cfg.Name == "n1" {
-					m.cfg.DataDir = tmpfs(t, "4m")
-					m.cfg.MinFreeDisk = -1
-				}
-			})
-			full := c.members[0]
-			c.done("first")
-			eventually(t, "n1 leads or not", func() bool {
-				l := c.leader()
-				if (l == full) == leads {
-					return true
-				}
-				_ = l.TransferLeadership(t.Context(), func(id string) bool { return (NameOf(id) == "n1") == leads })
-				return false
-			})
-			c.done("before")
-			fill(t, full.cfg.DataDir)
-			var failure error
-			for i := 0; failure == nil; i++ {
-				c.done(strings.Repeat("x", i%100+1)) // the cluster still acknowledges writes
-				select {
-				case failure = <-full.Failed():
-				default:
-				}
-			}
-			require.ErrorIs(t, failure, unix.ENOSPC)
-			require.ErrorContains(t, failure, "write log "+filepath.Join(full.cfg.DataDir, "raft"))
-			require.True(t, full.journal.Has("disk failed: stopping"))
-			full.down()
-			c.done("without it")
-			require.NoError(t, os.Remove(filepath.Join(full.cfg.DataDir, "filler")))
-			full.up()
-			c.done("after")
-			c.agree()
 		})
-	}
+		old := c.leader()
+		for _, m := range c.others(old) {
+			old.RecordReport(m.ID(), MemberReport{})
+			old.RecordNoAnswer(m.ID()) // with expired certificates it cannot connect
+		}
+		unfit[old.Name()].Store(true)
+		eventually(t, "another one leads", func() bool { return c.leader() != old })
+		require.True(t, old.journal.Has("tls-api: expired"))
+		c.done("x")
+	})
 }

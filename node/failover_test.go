@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 const fastElection = "starting an election"
@@ -34,59 +36,65 @@ func TestEndedLeaderIsReplacedWithoutATimeout(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			t.Parallel()
-			c, old := withoutTimeouts(t, size)
-			term := old.raft.CurrentTerm()
-			old.down()
-			c.done("after")
-			require.Equal(t, term+1, c.leader().raft.CurrentTerm(), "one election")
-			require.True(t, c.leader().journal.Has(fastElection))
-			for _, m := range c.others() {
-				m.AwaitLeader(t.Context())
-				require.Equal(t, c.leader().ID(), m.Status().LeaderID)
-			}
+			rafttest.Run(t, func(t *testing.T) {
+				c, old := withoutTimeouts(t, size)
+				term := old.raft.CurrentTerm()
+				old.down()
+				c.done("after")
+				require.Equal(t, term+1, c.leader().raft.CurrentTerm(), "one election")
+				require.True(t, c.leader().journal.Has(fastElection))
+				for _, m := range c.others() {
+					m.AwaitLeader(t.Context())
+					require.Equal(t, c.leader().ID(), m.Status().LeaderID)
+				}
+			})
 		})
 	}
 }
 
 func TestSealedNodeConfirmsButDoesNotStand(t *testing.T) {
 	t.Parallel()
-	c, old := withoutTimeouts(t, 3)
-	sealed := c.others(old)[0] // the first by rank
-	sealed.sealer.seal("no key")
-	old.down()
-	c.done("after")
-	require.False(t, sealed.journal.Has(fastElection))
+	rafttest.Run(t, func(t *testing.T) {
+		c, old := withoutTimeouts(t, 3)
+		sealed := c.others(old)[0] // the first by rank
+		sealed.sealer.seal("no key")
+		old.down()
+		c.done("after")
+		require.False(t, sealed.journal.Has(fastElection))
+	})
 }
 
 // One member is refused although the leader runs. It asks until the leader is heard again.
 func TestWrongRefusalDeposesNoLeader(t *testing.T) {
 	t.Parallel()
-	c, leader := withoutTimeouts(t, 3)
-	term := leader.raft.CurrentTerm()
-	refused := c.others(leader)[0]
-	other := c.others(leader)[1]
-	var asked atomic.Int32
-	c.wires.onDial(func(from, to string) error {
-		if from == refused.address && to == leader.address {
-			return syscall.ECONNREFUSED
-		}
-		if from == refused.address && to == other.address {
-			asked.Add(1)
-		}
-		return nil
+	rafttest.Run(t, func(t *testing.T) {
+		c, leader := withoutTimeouts(t, 3)
+		term := leader.raft.CurrentTerm()
+		refused := c.others(leader)[0]
+		other := c.others(leader)[1]
+		var asked atomic.Int32
+		c.wires.onDial(func(from, to string) error {
+			if from == refused.address && to == leader.address {
+				return syscall.ECONNREFUSED
+			}
+			if from == refused.address && to == other.address {
+				asked.Add(1)
+			}
+			return nil
+		})
+		c.wires.set(leader.address, refused.address, true)
+		eventually(t, "the member is refused", func() bool { return refused.trans.downTracker.isDown(term) })
+		eventually(t, "it asks the other one", func() bool { return asked.Load() > 0 })
+		r := refused.trans.downTracker.record("", term, position{}, time.Time{}, 0)
+		require.Zero(t, refused.preVotes(t.Context(), r,
+			[]raft.Server{{ID: raft.ServerID(other.ID()), Address: raft.ServerAddress(other.address)}}, 1))
+		c.wires.set(leader.address, refused.address, false)
+		c.done("after")
+		c.agree()
+		// A connection that ended late can cause one more refusal, which the leader's next request ends.
+		eventually(t, "the leader is heard", func() bool { return !refused.trans.downTracker.isDown(term) })
+		require.Equal(t, term, c.leader().raft.CurrentTerm())
 	})
-	c.wires.set(leader.address, refused.address, true)
-	eventually(t, "the member is refused", func() bool { return refused.trans.downTracker.isDown(term) })
-	eventually(t, "it asks the other one", func() bool { return asked.Load() > 0 })
-	r := refused.trans.downTracker.record("", term, position{}, time.Time{}, 0)
-	require.Zero(t, refused.preVotes(t.Context(), r,
-		[]raft.Server{{ID: raft.ServerID(other.ID()), Address: raft.ServerAddress(other.address)}}, 1))
-	c.wires.set(leader.address, refused.address, false)
-	c.done("after")
-	c.agree()
-	// A connection that ended late can cause one more refusal, which the leader's next request ends.
-	eventually(t, "the leader is heard", func() bool { return !refused.trans.downTracker.isDown(term) })
-	require.Equal(t, term, c.leader().raft.CurrentTerm())
 }
 
 func TestRulesOfAPreVoteAfterARefusal(t *testing.T) {
@@ -133,12 +141,14 @@ func TestRulesOfAPreVoteAfterARefusal(t *testing.T) {
 
 func TestRequestsDoNotWaitForALeaderThatNeverWas(t *testing.T) {
 	t.Parallel()
-	m := newMember(t, &wires{conns: map[[2]string][]net.Conn{}}, "alone")
-	m.cfg.HeartbeatTimeout = time.Hour
-	m.cfg.ElectionTimeout = time.Hour
-	m.up()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	m.AwaitLeader(ctx)
-	require.NoError(t, ctx.Err())
+	rafttest.Run(t, func(t *testing.T) {
+		m := newMember(t, &wires{conns: map[[2]string][]net.Conn{}}, "alone")
+		m.cfg.HeartbeatTimeout = time.Hour
+		m.cfg.ElectionTimeout = time.Hour
+		m.up()
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		m.AwaitLeader(ctx)
+		require.NoError(t, ctx.Err())
+	})
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,18 +19,22 @@ import (
 type freezableLog struct {
 	diskLog
 
-	frozen sync.RWMutex
+	thawed atomic.Pointer[chan struct{}] // thawed is nil until the log is first frozen.
+}
+
+func (f *freezableLog) awaitThaw() {
+	if thawed := f.thawed.Load(); thawed != nil {
+		<-*thawed
+	}
 }
 
 func (f *freezableLog) StoreLogs(logs []*raft.Log) error {
-	f.frozen.RLock()
-	defer f.frozen.RUnlock()
+	f.awaitThaw()
 	return f.diskLog.StoreLogs(logs)
 }
 
 func (f *freezableLog) TestWrite() error {
-	f.frozen.RLock()
-	defer f.frozen.RUnlock()
+	f.awaitThaw()
 	return f.diskLog.TestWrite()
 }
 
@@ -47,8 +52,9 @@ func freezableCluster(t *testing.T) (c *testCluster, freeze func(*member) (thaw 
 	c.done("first")
 	c.agree()
 	return c, func(m *member) func() {
-		logs[m].frozen.Lock()
-		thaw := sync.OnceFunc(logs[m].frozen.Unlock)
+		thawed := make(chan struct{})
+		logs[m].thawed.Store(&thawed)
+		thaw := sync.OnceFunc(func() { close(thawed) })
 		t.Cleanup(thaw)
 		return thaw
 	}
@@ -72,26 +78,28 @@ func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, freeze := freezableCluster(t)
-			old := c.leader()
-			asking, cancel := c.others(old)[0].UntilLeaderChanges(t.Context())
-			defer cancel()
-			thaw := freeze(old)
-			startWrite(t.Context(), old)
+			rafttest.Run(t, func(t *testing.T) {
+				c, freeze := freezableCluster(t)
+				old := c.leader()
+				asking, cancel := c.others(old)[0].UntilLeaderChanges(t.Context())
+				defer cancel()
+				thaw := freeze(old)
+				startWrite(t.Context(), old)
 
-			_, err := c.leader(old).Propose(t.Context(), write("second"))
-			require.NoError(t, err)
-			eventually(t, "requests to the old leader still wait", func() bool { return asking.Err() != nil })
-			require.False(t, old.Leads())
-			require.True(t, old.Status().Unfit)
-			require.False(t, old.diskCheck().OK)
-			require.Contains(t, old.diskCheck().Detail, "hangs")
-			require.InDelta(t, 1, testutil.ToFloat64(old.metrics.gaveWay), 0)
+				_, err := c.leader(old).Propose(t.Context(), write("second"))
+				require.NoError(t, err)
+				eventually(t, "requests to the old leader still wait", func() bool { return asking.Err() != nil })
+				require.False(t, old.Leads())
+				require.True(t, old.Status().Unfit)
+				require.False(t, old.diskCheck().OK)
+				require.Contains(t, old.diskCheck().Detail, "hangs")
+				require.InDelta(t, 1, testutil.ToFloat64(old.metrics.gaveWay), 0)
 
-			thaw()
-			c.done("third")
-			c.agree()
-			eventually(t, "the disk still counts as hanging", func() bool { return old.diskCheck().OK })
+				thaw()
+				c.done("third")
+				c.agree()
+				eventually(t, "the disk still counts as hanging", func() bool { return old.diskCheck().OK })
+			})
 		})
 	}
 }
@@ -133,52 +141,58 @@ func TestLeadershipStaysIfNoMajorityCanWrite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, freeze := freezableCluster(t)
-			leader := c.leader()
-			term := leader.raft.CurrentTerm()
-			members := frozen(c, leader)
-			var thaws []func()
-			for _, m := range members {
-				thaws = append(thaws, freeze(m))
-			}
-			outcome := proposeLater(t.Context(), leader, "slow")
-			for _, m := range members {
-				eventually(t, "the write has not begun", func() bool { return m.waits.longest() > 3*rafttest.HeartbeatTimeout })
-			}
-			for _, thaw := range thaws {
-				thaw()
-			}
-			require.NoError(t, <-outcome)
-			c.agree()
-			require.Equal(t, term, c.leader().raft.CurrentTerm())
+			rafttest.Run(t, func(t *testing.T) {
+				c, freeze := freezableCluster(t)
+				leader := c.leader()
+				term := leader.raft.CurrentTerm()
+				members := frozen(c, leader)
+				var thaws []func()
+				for _, m := range members {
+					thaws = append(thaws, freeze(m))
+				}
+				outcome := proposeLater(t.Context(), leader, "slow")
+				for _, m := range members {
+					eventually(t, "the write has not begun", func() bool { return m.waits.longest() > 3*rafttest.HeartbeatTimeout })
+				}
+				for _, thaw := range thaws {
+					thaw()
+				}
+				require.NoError(t, <-outcome)
+				c.agree()
+				require.Equal(t, term, c.leader().raft.CurrentTerm())
+			})
 		})
 	}
 }
 
 func TestFollowerWhoseDiskHangsIsNotReady(t *testing.T) {
 	t.Parallel()
-	c, freeze := freezableCluster(t)
-	follower := c.others(c.leader())[0]
-	thaw := freeze(follower)
-	c.done("second")
-	eventually(t, "the follower is ready", func() bool { return !follower.diskCheck().OK })
-	require.ErrorContains(t, follower.DiskHangs(), follower.cfg.DataDir)
-	leader := c.leader()
-	leader.RecordReport(follower.ID(), MemberReport{DiskHangs: follower.Status().DiskHangs})
-	require.Zero(t, leader.Status().FailureTolerance())
-	thaw()
-	c.agree()
-	eventually(t, "the follower is not ready", func() bool { return follower.diskCheck().OK })
+	rafttest.Run(t, func(t *testing.T) {
+		c, freeze := freezableCluster(t)
+		follower := c.others(c.leader())[0]
+		thaw := freeze(follower)
+		c.done("second")
+		eventually(t, "the follower is ready", func() bool { return !follower.diskCheck().OK })
+		require.ErrorContains(t, follower.DiskHangs(), follower.cfg.DataDir)
+		leader := c.leader()
+		leader.RecordReport(follower.ID(), MemberReport{DiskHangs: follower.Status().DiskHangs})
+		require.Zero(t, leader.Status().FailureTolerance())
+		thaw()
+		c.agree()
+		eventually(t, "the follower is not ready", func() bool { return follower.diskCheck().OK })
+	})
 }
 
 func TestLeaderKeepsOfficeIfOthersAreSealed(t *testing.T) {
 	t.Parallel()
-	c, _ := freezableCluster(t)
-	leader := c.leader()
-	canWrite := func() bool { return leader.othersCanWrite(t.Context(), leader.raft.CurrentTerm()) }
-	eventually(t, "healthy followers do not confirm", canWrite)
-	for _, m := range c.others(leader) {
-		leader.RecordReport(m.ID(), MemberReport{Sealed: true})
-	}
-	require.False(t, canWrite())
+	rafttest.Run(t, func(t *testing.T) {
+		c, _ := freezableCluster(t)
+		leader := c.leader()
+		canWrite := func() bool { return leader.othersCanWrite(t.Context(), leader.raft.CurrentTerm()) }
+		eventually(t, "healthy followers do not confirm", canWrite)
+		for _, m := range c.others(leader) {
+			leader.RecordReport(m.ID(), MemberReport{Sealed: true})
+		}
+		require.False(t, canWrite())
+	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // lossesOfFolder are ways in which a running node can lose its data folder.
@@ -74,33 +75,35 @@ func TestLeaderStopsWithoutItsDataFolder(t *testing.T) {
 	for name, lose := range lossesOfFolder {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 3, func(m *member) {
-				m.cfg.DataDir = filepath.Join(t.TempDir(), "data")
-				m.cfg.diskInterval = 50 * time.Millisecond
+			rafttest.Run(t, func(t *testing.T) {
+				c := newCluster(t, 3, func(m *member) {
+					m.cfg.DataDir = filepath.Join(t.TempDir(), "data")
+					m.cfg.diskInterval = 50 * time.Millisecond
+				})
+				c.done("before")
+				old := c.leader()
+				folder := old.cfg.DataDir
+				says := lose(t, folder)
+				left, _ := os.ReadDir(folder)
+				var failure error
+				select {
+				case failure = <-old.Failed():
+				case <-time.After(patience):
+					require.Fail(t, "it goes on")
+				}
+				require.ErrorIs(t, failure, ErrFolderLost)
+				require.ErrorContains(t, failure, says)
+				require.ErrorContains(t, failure, "docs/runbook.md#a-disk-is-lost")
+				require.False(t, disk(t, old.Node).OK)
+				require.NotSame(t, old, c.leader(old))
+				c.agreeWithout(old)
+				require.ErrorIs(t, old.folder.recordCluster("c0de", true), ErrFolderLost)
+				_, err := old.snapshots.Create(1, 9, 9, old.raft.GetConfiguration().Configuration(), 1, old.trans)
+				require.ErrorIs(t, err, ErrFolderLost)
+				old.down()
+				after, _ := os.ReadDir(folder)
+				require.Len(t, after, len(left), "something was written into the folder")
 			})
-			c.done("before")
-			old := c.leader()
-			folder := old.cfg.DataDir
-			says := lose(t, folder)
-			left, _ := os.ReadDir(folder)
-			var failure error
-			select {
-			case failure = <-old.Failed():
-			case <-time.After(patience):
-				require.Fail(t, "it goes on")
-			}
-			require.ErrorIs(t, failure, ErrFolderLost)
-			require.ErrorContains(t, failure, says)
-			require.ErrorContains(t, failure, "docs/runbook.md#a-disk-is-lost")
-			require.False(t, disk(t, old.Node).OK)
-			require.NotSame(t, old, c.leader(old))
-			c.agreeWithout(old)
-			require.ErrorIs(t, old.folder.recordCluster("c0de", true), ErrFolderLost)
-			_, err := old.snapshots.Create(1, 9, 9, old.raft.GetConfiguration().Configuration(), 1, old.trans)
-			require.ErrorIs(t, err, ErrFolderLost)
-			old.down()
-			after, _ := os.ReadDir(folder)
-			require.Len(t, after, len(left), "something was written into the folder")
 		})
 	}
 }
@@ -119,24 +122,26 @@ func (c *testCluster) agreeWithout(lost *member) {
 // The usual changes of a data folder are not taken for a loss.
 func TestDataFolderOfHealthyNodeIsNotLost(t *testing.T) {
 	t.Parallel()
-	data := t.TempDir()
-	link := filepath.Join(t.TempDir(), "link")
-	require.NoError(t, os.Symlink(data, link))
-	c := newCluster(t, 1, func(m *member) { m.cfg.DataDir = link })
-	m := c.members[0]
-	for i := range 3 {
-		c.done("entry")
-		require.NoError(t, m.RecordJoining("c0de"))
-		require.NoError(t, m.RecordJoined())
-		c.done(string(rune('a' + i)))
-		require.NoError(t, m.raft.Snapshot().Error())
-	}
-	newest, _ := newestOf(t, data)
-	require.NoError(t, os.Rename(newest, filepath.Join(data, damagedPrefix+"moved")))
-	require.NoError(t, os.Chmod(data, 0o750))
-	put(t, data, "restore-1", "of somebody who restores a backup")
-	require.NoError(t, os.WriteFile(filepath.Join(data, idFile), []byte(m.ID()+"\n"), 0o600), "the same file")
-	require.NoError(t, m.folder.held.check())
+	rafttest.Run(t, func(t *testing.T) {
+		data := t.TempDir()
+		link := filepath.Join(t.TempDir(), "link")
+		require.NoError(t, os.Symlink(data, link))
+		c := newCluster(t, 1, func(m *member) { m.cfg.DataDir = link })
+		m := c.members[0]
+		for i := range 3 {
+			c.done("entry")
+			require.NoError(t, m.RecordJoining("c0de"))
+			require.NoError(t, m.RecordJoined())
+			c.done(string(rune('a' + i)))
+			require.NoError(t, m.raft.Snapshot().Error())
+		}
+		newest, _ := newestOf(t, data)
+		require.NoError(t, os.Rename(newest, filepath.Join(data, damagedPrefix+"moved")))
+		require.NoError(t, os.Chmod(data, 0o750))
+		put(t, data, "restore-1", "of somebody who restores a backup")
+		require.NoError(t, os.WriteFile(filepath.Join(data, idFile), []byte(m.ID()+"\n"), 0o600), "the same file")
+		require.NoError(t, m.folder.held.check())
+	})
 }
 
 // Files that are missing only briefly do not stop the node.

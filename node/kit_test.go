@@ -19,12 +19,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
-	"github.com/keysteward/keysteward/node/porttest"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 func TestMain(m *testing.M) {
-	rafttest.RunManyAtOnce()
 	goleak.VerifyTestMain(m)
 }
 
@@ -66,7 +64,7 @@ var errCut = errors.New("wire is cut")
 
 func (w *wires) dialer(from string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, to string) (net.Conn, error) {
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", to)
+		c, err := rafttest.Dial(ctx, to)
 		if err != nil {
 			return nil, err
 		}
@@ -117,7 +115,7 @@ type member struct {
 
 func newMember(t *testing.T, w *wires, name string) *member {
 	t.Helper()
-	m := &member{t: t, wires: w, sealer: &fakeSealer{}, journal: &logtest.Log{}, address: porttest.Reserve(t).String()}
+	m := &member{t: t, wires: w, sealer: &fakeSealer{}, journal: &logtest.Log{}, address: rafttest.Address()}
 	m.cfg = Config{
 		Name: name, DataDir: t.TempDir(), APIAdvertise: "http://" + name + ".test",
 		HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
@@ -137,17 +135,7 @@ func newMember(t *testing.T, w *wires, name string) *member {
 
 func (m *member) listen() *link.Link {
 	m.t.Helper()
-	var k *link.Link
-	eventually(m.t, "listen on "+m.address, func() bool {
-		var err error
-		if m.security != nil {
-			k, err = link.ListenTLS(m.t.Context(), m.address, "", *m.security)
-		} else {
-			k, err = link.Listen(m.t.Context(), m.address, "")
-		}
-		return err == nil
-	})
-	m.address = k.Advertised()
+	k := rafttest.Link(m.t, m.address, "", m.security)
 	k.Dialer = m.wires.dialer(m.address)
 	return k
 }

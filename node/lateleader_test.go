@@ -6,6 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // findsLate makes a follower believe that it has just received two late heartbeats.
@@ -20,106 +22,118 @@ func (m *member) findsLate() {
 // The leader's heartbeats keep coming, so Raft's own timeouts would never begin an election.
 func TestFollowersReplaceLateLeader(t *testing.T) {
 	t.Parallel()
-	for _, size := range []int{3, 5} {
-		c := newCluster(t, size)
-		c.done("first")
-		old := c.leader()
-		term := old.raft.CurrentTerm()
-		eventually(t, "the leader stays", func() bool {
-			for _, m := range c.others(old) {
-				if m.raft.CurrentTerm() > term {
-					return true
+	rafttest.Run(t, func(t *testing.T) {
+		for _, size := range []int{3, 5} {
+			c := newCluster(t, size)
+			c.done("first")
+			old := c.leader()
+			term := old.raft.CurrentTerm()
+			eventually(t, "the leader stays", func() bool {
+				for _, m := range c.others(old) {
+					if m.raft.CurrentTerm() > term {
+						return true
+					}
+					m.findsLate()
 				}
-				m.findsLate()
-			}
-			return false
-		})
-		c.done("second")
-		c.agree()
-		eventually(t, "the former leader would stand for election first", old.suspectsSelf)
-	}
+				return false
+			})
+			c.done("second")
+			c.agree()
+			eventually(t, "the former leader would stand for election first", old.suspectsSelf)
+		}
+	})
 }
 
 func TestFollowerThatDoubtsAloneKeepsFollowing(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	c.done("first")
-	leader := c.leader()
-	term := leader.raft.CurrentTerm()
-	doubter := c.others(leader)[0]
-	eventually(t, "it does not suspect its own link", func() bool {
-		doubter.findsLate()
-		return doubter.suspectsSelf()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.done("first")
+		leader := c.leader()
+		term := leader.raft.CurrentTerm()
+		doubter := c.others(leader)[0]
+		eventually(t, "it does not suspect its own link", func() bool {
+			doubter.findsLate()
+			return doubter.suspectsSelf()
+		})
+		c.done("second")
+		c.agree()
+		require.Equal(t, term, c.leader().raft.CurrentTerm())
 	})
-	c.done("second")
-	c.agree()
-	require.Equal(t, term, c.leader().raft.CurrentTerm())
 }
 
 func TestLateLeaderStaysIfFollowersCannotReachEachOther(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	c.done("first")
-	leader := c.leader()
-	term := leader.raft.CurrentTerm()
-	a := c.others(leader)[0]
-	b := c.others(leader)[1]
-	c.wires.set(a.address, b.address, true)
-	c.wires.set(b.address, a.address, true)
-	eventually(t, "they do not try", func() bool {
-		a.findsLate()
-		b.findsLate()
-		return a.suspectsSelf() && b.suspectsSelf()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.done("first")
+		leader := c.leader()
+		term := leader.raft.CurrentTerm()
+		a := c.others(leader)[0]
+		b := c.others(leader)[1]
+		c.wires.set(a.address, b.address, true)
+		c.wires.set(b.address, a.address, true)
+		eventually(t, "they do not try", func() bool {
+			a.findsLate()
+			b.findsLate()
+			return a.suspectsSelf() && b.suspectsSelf()
+		})
+		c.done("second")
+		require.Equal(t, term, c.leader().raft.CurrentTerm())
 	})
-	c.done("second")
-	require.Equal(t, term, c.leader().raft.CurrentTerm())
 }
 
 // Raft's own timeouts are too long here, so only the early election can replace the leader.
 func TestAbandonedLeaderIsReplacedWithoutTimeout(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(m *member) {
-		if m.cfg.Name != "n1" {
-			m.cfg.HeartbeatTimeout = 2 * patience
-			m.cfg.ElectionTimeout = 2 * patience
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(m *member) {
+			if m.cfg.Name != "n1" {
+				m.cfg.HeartbeatTimeout = 2 * patience
+				m.cfg.ElectionTimeout = 2 * patience
+			}
+		})
+		c.done("first")
+		old := c.leader()
+		term := old.raft.CurrentTerm()
+		for _, m := range c.others(old) {
+			eventually(t, "no heartbeat", func() bool { return m.trans.heartbeats.lastOf(term) != nil })
 		}
+		c.others(old)[0].abandonLeader(t.Context(), raft.ServerID(old.ID()), term)
+		require.Contains(t, c.leader(old).journal.String(), "leader is silent or late")
 	})
-	c.done("first")
-	old := c.leader()
-	term := old.raft.CurrentTerm()
-	for _, m := range c.others(old) {
-		eventually(t, "no heartbeat", func() bool { return m.trans.heartbeats.lastOf(term) != nil })
-	}
-	c.others(old)[0].abandonLeader(t.Context(), raft.ServerID(old.ID()), term)
-	require.Contains(t, c.leader(old).journal.String(), "leader is silent or late")
 }
 
 func TestVoteIsNotDeniedForLeaderThatIsOverdue(t *testing.T) {
 	t.Parallel()
-	from, to, address := twoTransports(t)
-	passesAsTransfer := func() bool {
-		go func() {
-			_ = from.RequestVote("b-1", address, &raft.RequestVoteRequest{RPCHeader: stranger(), Term: 3}, &raft.RequestVoteResponse{})
-		}()
-		rpc := <-to.Consumer()
-		rpc.Respond(&raft.RequestVoteResponse{}, nil)
-		return rpc.Command.(*raft.RequestVoteRequest).LeadershipTransfer
-	}
-	to.heartbeats.received(&raft.AppendEntriesRequest{Term: 2})
-	require.False(t, passesAsTransfer())
-	for range ticksPerTimeout / 2 {
-		to.heartbeats.tick()
-	}
-	require.True(t, passesAsTransfer())
+	rafttest.Run(t, func(t *testing.T) {
+		from, to, address := twoTransports(t)
+		passesAsTransfer := func() bool {
+			go func() {
+				_ = from.RequestVote("b-1", address, &raft.RequestVoteRequest{RPCHeader: stranger(), Term: 3}, &raft.RequestVoteResponse{})
+			}()
+			rpc := <-to.Consumer()
+			rpc.Respond(&raft.RequestVoteResponse{}, nil)
+			return rpc.Command.(*raft.RequestVoteRequest).LeadershipTransfer
+		}
+		to.heartbeats.received(&raft.AppendEntriesRequest{Term: 2})
+		require.False(t, passesAsTransfer())
+		for range ticksPerTimeout / 2 {
+			to.heartbeats.tick()
+		}
+		require.True(t, passesAsTransfer())
+	})
 }
 
 func TestNodeWhoseDiskHangsDeniesPreVotes(t *testing.T) {
 	t.Parallel()
-	from, to, address := twoTransports(t)
-	to.waits.mu.Lock()
-	to.waits.pending = []time.Time{time.Now().Add(-to.heartbeatTimeout)}
-	to.waits.mu.Unlock()
-	var answer raft.RequestPreVoteResponse
-	require.NoError(t, from.RequestPreVote("b-1", address, &raft.RequestPreVoteRequest{RPCHeader: stranger(), Term: 3}, &answer))
-	require.False(t, answer.Granted)
+	rafttest.Run(t, func(t *testing.T) {
+		from, to, address := twoTransports(t)
+		to.waits.mu.Lock()
+		to.waits.pending = []time.Time{time.Now().Add(-to.heartbeatTimeout)}
+		to.waits.mu.Unlock()
+		var answer raft.RequestPreVoteResponse
+		require.NoError(t, from.RequestPreVote("b-1", address, &raft.RequestPreVoteRequest{RPCHeader: stranger(), Term: 3}, &answer))
+		require.False(t, answer.Granted)
+	})
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 func TestEveryWordEndsTheSession(t *testing.T) {
@@ -78,116 +80,132 @@ func TestCommit(t *testing.T) {
 // Close stops an isolated leader although a controller waits for a proposal without a deadline.
 func TestCloseWhileProposalsWait(t *testing.T) {
 	t.Parallel()
-	var answers sync.Map
-	controller := ControllerFunc("stubborn", func(_ context.Context, s *Session) error {
-		for i := 0; ; i++ {
-			_, err := s.Propose(context.WithoutCancel(t.Context()), write(strconv.Itoa(i))) //nolint:contextcheck // deaf on purpose
-			if err != nil {
-				answers.Store(s.Number(), err)
-				return err
+	rafttest.Run(t, func(t *testing.T) {
+		var answers sync.Map
+		isolated := make(chan struct{})
+		controller := ControllerFunc("stubborn", func(_ context.Context, s *Session) error {
+			for i := 0; ; i++ {
+				if i > 5 {
+					<-isolated
+				}
+				_, err := s.Propose(context.WithoutCancel(t.Context()), write(strconv.Itoa(i))) //nolint:contextcheck // deaf on purpose
+				if err != nil {
+					answers.Store(s.Number(), err)
+					return err
+				}
 			}
+		})
+		c := newCluster(t, 3, func(m *member) { m.controllers = []Controller{controller} })
+		leader := c.leader()
+		session := leader.session.Load().Number()
+		eventually(t, "controller works", func() bool { return leader.View().Member("5") != nil })
+		for _, m := range c.others(leader) {
+			c.wires.set(leader.address, m.address, true)
 		}
+		close(isolated)
+		synctest.Wait() // The next proposal waits for a quorum.
+		began := time.Now()
+		leader.down()
+		require.Less(t, time.Since(began), enqueueTimeout, "something waited for a time-out")
+		err, ok := answers.Load(session)
+		require.True(t, ok, "the controller was not waited for")
+		require.True(t, isAny(err.(error), ErrUnknownOutcome, ErrNotLeader))
 	})
-	c := newCluster(t, 3, func(m *member) { m.controllers = []Controller{controller} })
-	leader := c.leader()
-	session := leader.session.Load().Number()
-	eventually(t, "controller works", func() bool { return leader.View().Member("5") != nil })
-	for _, m := range c.others(leader) {
-		c.wires.set(leader.address, m.address, true)
-	}
-	began := time.Now()
-	leader.down()
-	require.Less(t, time.Since(began), enqueueTimeout, "something waited for a time-out")
-	err, ok := answers.Load(session)
-	require.True(t, ok, "the controller was not waited for")
-	require.True(t, isAny(err.(error), ErrUnknownOutcome, ErrNotLeader))
 }
 
 func TestControllerThatDoesNotStop(t *testing.T) {
 	t.Parallel()
-	release := make(chan struct{})
-	controller := ControllerFunc("deaf", func(context.Context, *Session) error { <-release; return nil })
-	c := newCluster(t, 1, func(m *member) {
-		m.controllers = []Controller{controller}
-		m.cfg.CommitTimeout = 200 * time.Millisecond
+	rafttest.Run(t, func(t *testing.T) {
+		release := make(chan struct{})
+		controller := ControllerFunc("deaf", func(context.Context, *Session) error { <-release; return nil })
+		c := newCluster(t, 1, func(m *member) {
+			m.controllers = []Controller{controller}
+			m.cfg.CommitTimeout = 200 * time.Millisecond
+		})
+		m := c.leader()
+		eventually(t, "controller runs", func() bool { return m.activeControllers() == "deaf" })
+		err := m.Close()
+		require.ErrorIs(t, err, errStuck)
+		require.ErrorContains(t, err, "deaf")
+		close(release)
+		require.Equal(t, err, m.Close(), "closing again says the same")
+		m.Node = nil
 	})
-	m := c.leader()
-	eventually(t, "controller runs", func() bool { return m.activeControllers() == "deaf" })
-	err := m.Close()
-	require.ErrorIs(t, err, errStuck)
-	require.ErrorContains(t, err, "deaf")
-	close(release)
-	require.Equal(t, err, m.Close(), "closing again says the same")
-	m.Node = nil
 }
 
 func TestControllerIsStartedAgain(t *testing.T) {
 	t.Parallel()
-	runs := make(chan uint64, 10)
-	controller := ControllerFunc("weak", func(_ context.Context, s *Session) error {
-		runs <- s.Number()
-		return errors.New("stumbled")
+	rafttest.Run(t, func(t *testing.T) {
+		runs := make(chan uint64, 10)
+		controller := ControllerFunc("weak", func(_ context.Context, s *Session) error {
+			runs <- s.Number()
+			return errors.New("stumbled")
+		})
+		c := newCluster(t, 1, func(m *member) { m.controllers = []Controller{controller} })
+		first := <-runs
+		require.Equal(t, first, <-runs)
+		require.True(t, c.leader().journal.Has("stumbled"))
 	})
-	c := newCluster(t, 1, func(m *member) { m.controllers = []Controller{controller} })
-	first := <-runs
-	require.Equal(t, first, <-runs)
-	require.True(t, c.leader().journal.Has("stumbled"))
 }
 
 func TestSealedNodeHandsOver(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(m *member) {
-		if m.cfg.Name != "n3" {
-			m.sealer.seal("no key in " + m.cfg.Name)
-		}
-	})
-	require.Equal(t, "n3", c.leader().Name())
-	c.done("x")
-	// The sealed members are elected, and transfer leadership back.
-	for _, m := range c.members[:2] {
-		eventually(t, "hand over to "+m.Name(), func() bool {
-			return c.members[2].raft.LeadershipTransferToServer(raft.ServerID(m.ID()), raft.ServerAddress(m.address)).Error() == nil
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(m *member) {
+			if m.cfg.Name != "n3" {
+				m.sealer.seal("no key in " + m.cfg.Name)
+			}
 		})
 		require.Equal(t, "n3", c.leader().Name())
-	}
-	require.True(t, c.members[0].journal.Has("no key in n1") || c.members[1].journal.Has("no key in n2"))
-	for _, m := range c.members[:2] {
-		require.Nil(t, m.session.Load())
-		check := m.Checks()[4]
-		require.False(t, check.OK)
-		require.Equal(t, "no key in "+m.Name(), check.Detail)
-	}
-	c.agree() // they replicate
+		c.done("x")
+		// The sealed members are elected, and transfer leadership back.
+		for _, m := range c.members[:2] {
+			eventually(t, "hand over to "+m.Name(), func() bool {
+				return c.members[2].raft.LeadershipTransferToServer(raft.ServerID(m.ID()), raft.ServerAddress(m.address)).Error() == nil
+			})
+			require.Equal(t, "n3", c.leader().Name())
+		}
+		require.True(t, c.members[0].journal.Has("no key in n1") || c.members[1].journal.Has("no key in n2"))
+		for _, m := range c.members[:2] {
+			require.Nil(t, m.session.Load())
+			check := m.Checks()[4]
+			require.False(t, check.OK)
+			require.Equal(t, "no key in "+m.Name(), check.Detail)
+		}
+		c.agree() // they replicate
+	})
 }
 
 func TestAllSealed(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(m *member) { m.sealer.seal("no key at all") })
-	eventually(t, "somebody says so", func() bool {
-		for _, m := range c.members {
-			if m.journal.Has("not eligible to lead") && m.journal.Has("no key at all") {
-				return true
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(m *member) { m.sealer.seal("no key at all") })
+		eventually(t, "somebody says so", func() bool {
+			for _, m := range c.members {
+				if m.journal.Has("not eligible to lead") && m.journal.Has("no key at all") {
+					return true
+				}
 			}
-		}
-		return false
-	})
-	var leader *member
-	eventually(t, "raft leads", func() bool {
-		for _, m := range c.members {
-			if m.raft.State() == raft.Leader {
-				leader = m
+			return false
+		})
+		var leader *member
+		eventually(t, "raft leads", func() bool {
+			for _, m := range c.members {
+				if m.raft.State() == raft.Leader {
+					leader = m
+				}
 			}
+			return leader != nil
+		})
+		for _, m := range c.members {
+			require.Nil(t, m.session.Load())
+			require.Empty(t, m.Status().LeaderAPI)
 		}
-		return leader != nil
+		for _, m := range c.members {
+			m.sealer.unseal() // its key is available again
+		}
+		c.done("x")
 	})
-	for _, m := range c.members {
-		require.Nil(t, m.session.Load())
-		require.Empty(t, m.Status().LeaderAPI)
-	}
-	for _, m := range c.members {
-		m.sealer.unseal() // its key is available again
-	}
-	c.done("x")
 }
 
 // If all nodes are sealed, they must not cause endless elections.

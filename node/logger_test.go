@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // decodingError is like the errors of msgpack, with which Raft decodes messages.
@@ -59,18 +61,20 @@ func TestRaftLoggerWhileLeaving(t *testing.T) {
 // An orderly stop logs no errors.
 func TestLeavingLogsNoErrors(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	c.done("x")
-	c.agree()
-	var all sync.WaitGroup
-	for _, m := range c.members {
-		m.leaving.Store(true) // as StepDown does
-	}
-	for _, m := range c.members {
-		all.Go(func() { assert.NoError(t, m.Close()) })
-	}
-	all.Wait()
-	for _, m := range c.members {
-		require.False(t, m.journal.Has("level=ERROR"), m.Name())
-	}
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.done("x")
+		c.agree()
+		var all sync.WaitGroup
+		for _, m := range c.members {
+			m.leaving.Store(true) // as StepDown does
+		}
+		for _, m := range c.members {
+			all.Go(func() { assert.NoError(t, m.Close()) })
+		}
+		all.Wait()
+		for _, m := range c.members {
+			require.False(t, m.journal.Has("level=ERROR"), m.Name())
+		}
+	})
 }

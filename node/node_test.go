@@ -14,25 +14,28 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 func TestStartAndCloseAtOnce(t *testing.T) {
 	t.Parallel()
-	m := newMember(t, &wires{}, "n1")
-	m.open()
-	require.NoError(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
-	var all sync.WaitGroup
-	for range 3 {
-		all.Go(func() { m.Start() })
-		all.Go(func() { _ = m.StepDown(t.Context()) })
-		all.Go(func() { assertThat(t, m.Close() == nil, nil) })
-	}
-	all.Wait()
-	require.NoError(t, m.Close())
-	m.Start() // has no effect after Close
-	require.NoError(t, m.StepDown(t.Context()))
-	_, err := m.Propose(t.Context(), write("x"))
-	require.ErrorIs(t, err, ErrNotLeader)
+	rafttest.Run(t, func(t *testing.T) {
+		m := newMember(t, &wires{}, "n1")
+		m.open()
+		require.NoError(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
+		var all sync.WaitGroup
+		for range 3 {
+			all.Go(func() { m.Start() })
+			all.Go(func() { _ = m.StepDown(t.Context()) })
+			all.Go(func() { assertThat(t, m.Close() == nil, nil) })
+		}
+		all.Wait()
+		require.NoError(t, m.Close())
+		m.Start() // has no effect after Close
+		require.NoError(t, m.StepDown(t.Context()))
+		_, err := m.Propose(t.Context(), write("x"))
+		require.ErrorIs(t, err, ErrNotLeader)
+	})
 }
 
 func TestOpenFails(t *testing.T) {
@@ -51,33 +54,39 @@ func TestOpenFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := newMember(t, &wires{}, "n1")
-			spoil(m)
-			k := m.listen()
-			_, err := Open(m.cfg, k)
-			require.Error(t, err)
-			_, err = k.PeerListener().Accept()
-			require.Error(t, err, "the link was taken over and has to be closed")
+			rafttest.Run(t, func(t *testing.T) {
+				m := newMember(t, &wires{}, "n1")
+				spoil(m)
+				k := m.listen()
+				_, err := Open(m.cfg, k)
+				require.Error(t, err)
+				_, err = k.PeerListener().Accept()
+				require.Error(t, err, "the link was taken over and has to be closed")
+			})
 		})
 	}
 }
 
 func TestTwoProcessesOnOneFolder(t *testing.T) {
 	t.Parallel()
-	m := newMember(t, &wires{}, "n1")
-	m.open()
-	twin := newMember(t, &wires{}, "n1")
-	twin.cfg.DataDir = m.cfg.DataDir
-	_, err := Open(twin.cfg, twin.listen())
-	require.ErrorIs(t, err, ErrFolderInUse)
-	require.NoError(t, m.Close())
+	rafttest.Run(t, func(t *testing.T) {
+		m := newMember(t, &wires{}, "n1")
+		m.open()
+		twin := newMember(t, &wires{}, "n1")
+		twin.cfg.DataDir = m.cfg.DataDir
+		_, err := Open(twin.cfg, twin.listen())
+		require.ErrorIs(t, err, ErrFolderInUse)
+		require.NoError(t, m.Close())
+	})
 }
 
 func TestBootstrapOfOldNode(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	m := c.leader()
-	require.Error(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		m := c.leader()
+		require.Error(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
+	})
 }
 
 // An entry that cannot be applied stops the node. Later entries are not applied, read or stored in a
@@ -95,24 +104,26 @@ func TestEntryThatCanNotBeApplied(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 3)
-			c.done("before")
-			leader := c.leader()
-			_, err := applied(leader.raft.Apply(tc.entry, patience), 1)
-			require.ErrorIs(t, err, ErrUnknownOutcome)
-			for _, m := range c.members {
-				select {
-				case err := <-m.Failed():
-					require.ErrorIs(t, err, tc.want)
-				case <-time.After(patience):
-					t.Fatal("the node goes on")
+			rafttest.Run(t, func(t *testing.T) {
+				c := newCluster(t, 3)
+				c.done("before")
+				leader := c.leader()
+				_, err := applied(leader.raft.Apply(tc.entry, patience), 1)
+				require.ErrorIs(t, err, ErrUnknownOutcome)
+				for _, m := range c.members {
+					select {
+					case err := <-m.Failed():
+						require.ErrorIs(t, err, tc.want)
+					case <-time.After(patience):
+						t.Fatal("the node goes on")
+					}
+					eventually(t, "session goes on", func() bool { return m.session.Load() == nil })
+					require.Equal(t, errBroken, m.replica.Apply(&raft.Log{}))
+					require.ErrorContains(t, m.raft.Snapshot().Error(), errBroken.Error())
+					require.ErrorIs(t, m.replica.Restore(nil), errBroken)
 				}
-				eventually(t, "session goes on", func() bool { return m.session.Load() == nil })
-				require.Equal(t, errBroken, m.replica.Apply(&raft.Log{}))
-				require.ErrorContains(t, m.raft.Snapshot().Error(), errBroken.Error())
-				require.ErrorIs(t, m.replica.Restore(nil), errBroken)
-			}
-			require.ErrorIs(t, newSession(leader.Node, 1).barrier(), ErrNotLeader)
+				require.ErrorIs(t, newSession(leader.Node, 1).barrier(), ErrNotLeader)
+			})
 		})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // TestPacedWriter: with writes of any size, all data is written, every part is synced, and pauses are
@@ -35,12 +37,15 @@ func TestPacedWriter(t *testing.T) {
 // TestSnapshotIsSyncedMeanwhile: syncSnapshot finds the file of a snapshot in progress.
 func TestSnapshotIsSyncedMeanwhile(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	c.done("a")
-	sink, err := c.members[0].snapshots.Create(1, 1, 1, c.members[0].raft.GetConfiguration().Configuration(), 1, c.members[0].trans)
-	require.NoError(t, err)
-	require.FileExists(t, snapshotFile(c.members[0].cfg.DataDir, sink.ID()))
-	require.NoError(t, sink.Cancel())
-	require.NoError(t, c.members[0].Snapshot())
-	require.NoError(t, c.members[0].Snapshot(), "nothing is new")
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.done("a")
+		sink, err := c.members[0].snapshots.Create(1, 1, 1, c.members[0].raft.GetConfiguration().Configuration(), 1, c.members[0].trans)
+		require.NoError(t, err)
+		require.FileExists(t, snapshotFile(c.members[0].cfg.DataDir, sink.ID()))
+		require.NoError(t, sink.Cancel())
+		require.NoError(t, c.members[0].Snapshot())
+		<-time.After(time.Millisecond) // Raft names a snapshot after the current millisecond.
+		require.NoError(t, c.members[0].Snapshot(), "nothing is new")
+	})
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // A pipeline whose responses are no longer read is closed after a timeout or when the node stops, so
@@ -19,42 +21,44 @@ func TestTrapPipelineThatBlocks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from, to, address := twoTransports(t)
-			from.timeout = time.Hour
-			stop(from)
-			done := make(chan struct{})
-			var answering sync.WaitGroup
-			defer answering.Wait()
-			defer close(done)
-			answering.Go(func() {
-				for {
-					select {
-					case rpc := <-to.Consumer():
-						rpc.Respond(&raft.AppendEntriesResponse{Success: false}, nil)
-					case <-done:
-						return
+			rafttest.Run(t, func(t *testing.T) {
+				from, to, address := twoTransports(t)
+				from.timeout = time.Hour
+				stop(from)
+				done := make(chan struct{})
+				var answering sync.WaitGroup
+				defer answering.Wait()
+				defer close(done)
+				answering.Go(func() {
+					for {
+						select {
+						case rpc := <-to.Consumer():
+							rpc.Respond(&raft.AppendEntriesResponse{Success: false}, nil)
+						case <-done:
+							return
+						}
 					}
+				})
+				p, err := from.AppendEntriesPipeline("b-1", address)
+				require.NoError(t, err)
+				ended := make(chan error, 1)
+				go func() { // like Raft after its reader has returned
+					for {
+						if _, err := p.AppendEntries(&raft.AppendEntriesRequest{RPCHeader: stranger()}, &raft.AppendEntriesResponse{}); err != nil {
+							ended <- err
+							return
+						}
+					}
+				}()
+				select {
+				case err := <-ended:
+					require.Error(t, err)
+				case <-time.After(patience):
+					t.Error("it blocks for good")
 				}
+				require.NoError(t, p.Close())
+				require.Empty(t, from.pipelines)
 			})
-			p, err := from.AppendEntriesPipeline("b-1", address)
-			require.NoError(t, err)
-			ended := make(chan error, 1)
-			go func() { // like Raft after its reader has returned
-				for {
-					if _, err := p.AppendEntries(&raft.AppendEntriesRequest{RPCHeader: stranger()}, &raft.AppendEntriesResponse{}); err != nil {
-						ended <- err
-						return
-					}
-				}
-			}()
-			select {
-			case err := <-ended:
-				require.Error(t, err)
-			case <-time.After(patience):
-				t.Error("it blocks for good")
-			}
-			require.NoError(t, p.Close())
-			require.Empty(t, from.pipelines)
 		})
 	}
 }

@@ -18,37 +18,40 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
-//nolint:paralleltest // encoding the large commands would delay the heartbeats of other tests
 func TestWaitingCommandsShareAnEntry(t *testing.T) {
-	c, leader := withoutTimeouts(t, 3)
-	before := leader.raft.LastIndex()
-	const writers = 400
-	large := strings.Repeat("x", MaxCommandBytes)
-	var all sync.WaitGroup
-	for i := range writers {
-		all.Go(func() {
-			id := fmt.Sprint("m", i)
-			switch i % 4 {
-			case 1: // the state machine refuses it
-				_, err := leader.Propose(t.Context(), write(""))
-				assertThat(t, isAny(err, fsm.Refused(fsm.Invalid)) && !isAny(err, ErrNotLeader, ErrUnknownOutcome), err)
-			case 2: // cannot be encoded
-				_, err := leader.Propose(t.Context(), write("\xff"))
-				assertThat(t, err != nil && !isAny(err, ErrNotLeader, ErrUnknownOutcome), err)
-			case 3: // too large
-				_, err := leader.Propose(t.Context(), write(large))
-				assertThat(t, isAny(err, ErrTooLarge), err)
-			default:
-				_, err := leader.Propose(t.Context(), write(id))
-				assertThat(t, err == nil && leader.View().Member(id) != nil, err)
-			}
-		})
-	}
-	all.Wait()
-	require.Less(t, leader.raft.LastIndex()-before, uint64(writers/2), "fewer log entries than commands that reach the log")
-	c.agree()
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c, leader := withoutTimeouts(t, 3)
+		before := leader.raft.LastIndex()
+		const writers = 400
+		large := strings.Repeat("x", MaxCommandBytes)
+		var all sync.WaitGroup
+		for i := range writers {
+			all.Go(func() {
+				id := fmt.Sprint("m", i)
+				switch i % 4 {
+				case 1: // the state machine refuses it
+					_, err := leader.Propose(t.Context(), write(""))
+					assertThat(t, isAny(err, fsm.Refused(fsm.Invalid)) && !isAny(err, ErrNotLeader, ErrUnknownOutcome), err)
+				case 2: // cannot be encoded
+					_, err := leader.Propose(t.Context(), write("\xff"))
+					assertThat(t, err != nil && !isAny(err, ErrNotLeader, ErrUnknownOutcome), err)
+				case 3: // too large
+					_, err := leader.Propose(t.Context(), write(large))
+					assertThat(t, isAny(err, ErrTooLarge), err)
+				default:
+					_, err := leader.Propose(t.Context(), write(id))
+					assertThat(t, err == nil && leader.View().Member(id) != nil, err)
+				}
+			})
+		}
+		all.Wait()
+		require.Less(t, leader.raft.LastIndex()-before, uint64(writers/2), "fewer log entries than commands that reach the log")
+		c.agree()
+	})
 }
 
 // assertThat can be called from any goroutine.
@@ -120,57 +123,61 @@ func TestCommandCarriesItsSession(t *testing.T) {
 // When leadership is lost, waiting callers immediately get ErrUnknownOutcome.
 func TestAnswersAreBounded(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	c.done("before")
-	leader := c.leader()
-	c.isolate(leader, true)
-	var answered atomic.Int64
-	var all sync.WaitGroup
-	for i := range 50 {
-		all.Go(func() {
-			for {
-				_, err := leader.Propose(t.Context(), write(fmt.Sprint("w", i)))
-				assertThat(t, isAny(err, ErrUnknownOutcome, ErrNotLeader), err)
-				answered.Add(1)
-				if !isAny(err, ErrUnknownOutcome) {
-					return
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.done("before")
+		leader := c.leader()
+		c.isolate(leader, true)
+		var answered atomic.Int64
+		var all sync.WaitGroup
+		for i := range 50 {
+			all.Go(func() {
+				for {
+					_, err := leader.Propose(t.Context(), write(fmt.Sprint("w", i)))
+					assertThat(t, isAny(err, ErrUnknownOutcome, ErrNotLeader), err)
+					answered.Add(1)
+					if !isAny(err, ErrUnknownOutcome) {
+						return
+					}
 				}
-			}
-		})
-	}
-	done := make(chan struct{})
-	go func() { all.Wait(); close(done) }()
-	select {
-	case <-done:
-	case <-time.After(enqueueTimeout - time.Second): // no caller may wait for a timeout
-		t.Error("proposers of an isolated leader still wait")
-	}
-	c.isolate(leader, false)
-	all.Wait()
+			})
+		}
+		done := make(chan struct{})
+		go func() { all.Wait(); close(done) }()
+		select {
+		case <-done:
+		case <-time.After(enqueueTimeout - time.Second): // no caller may wait for a timeout
+			t.Error("proposers of an isolated leader still wait")
+		}
+		c.isolate(leader, false)
+		all.Wait()
+	})
 }
 
 func TestCommandOfAnOldSessionIsRefused(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	c.done("before")
-	old := c.leader().session.Load().Number()
-	eventually(t, "transfer", func() bool { return c.leader().raft.LeadershipTransfer().Error() == nil }) // can time out on a busy machine
-	var leader *member
-	eventually(t, "next session", func() bool {
-		leader = c.leader()
-		return leader.session.Load() != nil && leader.session.Load().Number() > old
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.done("before")
+		old := c.leader().session.Load().Number()
+		require.NoError(t, c.leader().raft.LeadershipTransfer().Error())
+		var leader *member
+		eventually(t, "next session", func() bool {
+			leader = c.leader()
+			return leader.session.Load() != nil && leader.session.Load().Number() > old
+		})
+		cmd := write("late")
+		cmd.Version = fsm.CommandVersion
+		cmd.Session = old
+		entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
+		require.NoError(t, err)
+		results, err := applied(leader.raft.Apply(entry, patience), 1)
+		require.NoError(t, err)
+		require.Equal(t, fsm.StaleSession, results[0].Refusal.Code)
+		require.ErrorIs(t, refused(results[0].Refusal), ErrNotLeader)
+		require.ErrorIs(t, refused(results[0].Refusal), fsm.Refused(fsm.StaleSession))
+		require.Nil(t, leader.View().Member("late"))
 	})
-	cmd := write("late")
-	cmd.Version = fsm.CommandVersion
-	cmd.Session = old
-	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
-	require.NoError(t, err)
-	results, err := applied(leader.raft.Apply(entry, patience), 1)
-	require.NoError(t, err)
-	require.Equal(t, fsm.StaleSession, results[0].Refusal.Code)
-	require.ErrorIs(t, refused(results[0].Refusal), ErrNotLeader)
-	require.ErrorIs(t, refused(results[0].Refusal), fsm.Refused(fsm.StaleSession))
-	require.Nil(t, leader.View().Member("late"))
 }
 
 type fakeFuture struct {
@@ -219,55 +226,59 @@ func TestOutcomes(t *testing.T) {
 // Waiting reads share one barrier, and include all acknowledged writes.
 func TestBarrier(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	leader := c.leader()
-	var written, readers atomic.Int64
-	before := leader.raft.LastIndex()
-	var all sync.WaitGroup
-	for _, barrier := range slices.Repeat([]func(context.Context) error{leader.Barrier, leader.ReadBarrier}, 50) {
-		all.Go(func() {
-			for range 3 {
-				seen := written.Load()
-				err := barrier(t.Context())
-				assertThat(t, err == nil, err)
-				view := leader.View()
-				for i := range seen {
-					assertThat(t, view.Member(fmt.Sprint("b", i)) != nil, fmt.Errorf("write %d was acknowledged and is not there", i))
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		leader := c.leader()
+		var written, readers atomic.Int64
+		before := leader.raft.LastIndex()
+		var all sync.WaitGroup
+		for _, barrier := range slices.Repeat([]func(context.Context) error{leader.Barrier, leader.ReadBarrier}, 50) {
+			all.Go(func() {
+				for range 3 {
+					seen := written.Load()
+					err := barrier(t.Context())
+					assertThat(t, err == nil, err)
+					view := leader.View()
+					for i := range seen {
+						assertThat(t, view.Member(fmt.Sprint("b", i)) != nil, fmt.Errorf("write %d was acknowledged and is not there", i))
+					}
+					readers.Add(1)
 				}
-				readers.Add(1)
-			}
-		})
-	}
-	for i := range 10 {
-		_, err := leader.Propose(t.Context(), write(fmt.Sprint("b", i)))
-		require.NoError(t, err)
-		written.Add(1)
-	}
-	all.Wait()
-	require.EqualValues(t, 300, readers.Load())
-	require.Less(t, leader.raft.LastIndex()-before, uint64(150), "log entries of 300 reads and 10 writes")
+			})
+		}
+		for i := range 10 {
+			_, err := leader.Propose(t.Context(), write(fmt.Sprint("b", i)))
+			require.NoError(t, err)
+			written.Add(1)
+		}
+		all.Wait()
+		require.EqualValues(t, 300, readers.Load())
+		require.Less(t, leader.raft.LastIndex()-before, uint64(150), "log entries of 300 reads and 10 writes")
 
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	require.ErrorIs(t, leader.Barrier(ctx), context.Canceled)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.ErrorIs(t, leader.Barrier(ctx), context.Canceled)
+	})
 }
 
 func TestWithdrawnCommandsAreNotWritten(t *testing.T) {
 	t.Parallel()
-	c, leader, release := holdLeader(t, 1)
-	for _, id := range []string{"a", "b"} {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-		_, err := leader.Propose(ctx, write(id))
-		cancel()
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.NotErrorIs(t, err, ErrUnknownOutcome)
-		// "a" is first in the queue, and "b" between two commands that are written.
-		queued := len(leader.session.Load().queue)
-		go func() { _, _ = leader.Propose(t.Context(), write("after "+id)) }()
-		eventually(t, "not queued", func() bool { return len(leader.session.Load().queue) > queued })
-	}
-	release()
-	c.done("later")
-	require.Nil(t, leader.View().Member("a"))
-	require.Nil(t, leader.View().Member("b"))
+	rafttest.Run(t, func(t *testing.T) {
+		c, leader, release := holdLeader(t, 1)
+		for _, id := range []string{"a", "b"} {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+			_, err := leader.Propose(ctx, write(id))
+			cancel()
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.NotErrorIs(t, err, ErrUnknownOutcome)
+			// "a" is first in the queue, and "b" between two commands that are written.
+			queued := len(leader.session.Load().queue)
+			go func() { _, _ = leader.Propose(t.Context(), write("after "+id)) }()
+			eventually(t, "not queued", func() bool { return len(leader.session.Load().queue) > queued })
+		}
+		release()
+		c.done("later")
+		require.Nil(t, leader.View().Member("a"))
+		require.Nil(t, leader.View().Member("b"))
+	})
 }

@@ -13,13 +13,13 @@ import (
 
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 func twoTransports(t *testing.T) (from, to *transport, address raft.ServerAddress) {
 	t.Helper()
 	make1 := func(id string) (*transport, *link.Link) {
-		k, err := link.Listen(t.Context(), "127.0.0.1:0", "")
-		require.NoError(t, err)
+		k := rafttest.Link(t, rafttest.Address(), "", nil)
 		tr := newTransport(k, id, raftLogger(logTo(&logtest.Log{}), func() bool { return false }), logTo(&logtest.Log{}))
 		t.Cleanup(func() { _ = k.Close(); _ = tr.Close() })
 		return tr, k
@@ -33,73 +33,79 @@ func twoTransports(t *testing.T) (from, to *transport, address raft.ServerAddres
 // leader's term concurrently.
 func TestHeartbeatsAreSerial(t *testing.T) {
 	t.Parallel()
-	from, to, address := twoTransports(t)
-	to.SetHeartbeatHandler(func(raft.RPC) { t.Error("the fast path is installed") })
-	require.Equal(t, address, to.LocalAddr())
-	heartbeat := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("a-1"), Addr: []byte(from.LocalAddr())}, Term: 3,
-	}
-	var running sync.WaitGroup
-	running.Go(func() {
-		rpc := <-to.Consumer()
-		got, ok := rpc.Command.(*raft.AppendEntriesRequest)
-		assertThat(t, ok && got.Term == 3 && len(got.Entries) == 0, nil)
-		rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
+	rafttest.Run(t, func(t *testing.T) {
+		from, to, address := twoTransports(t)
+		to.SetHeartbeatHandler(func(raft.RPC) { t.Error("the fast path is installed") })
+		require.Equal(t, address, to.LocalAddr())
+		heartbeat := &raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("a-1"), Addr: []byte(from.LocalAddr())}, Term: 3,
+		}
+		var running sync.WaitGroup
+		running.Go(func() {
+			rpc := <-to.Consumer()
+			got, ok := rpc.Command.(*raft.AppendEntriesRequest)
+			assertThat(t, ok && got.Term == 3 && len(got.Entries) == 0, nil)
+			rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
+		})
+		var answer raft.AppendEntriesResponse
+		require.NoError(t, from.AppendEntries("b-1", address, heartbeat, &answer))
+		require.True(t, answer.Success)
+		running.Wait()
+		require.Zero(t, to.committed.Load(), "a heartbeat does not say what is committed")
 	})
-	var answer raft.AppendEntriesResponse
-	require.NoError(t, from.AppendEntries("b-1", address, heartbeat, &answer))
-	require.True(t, answer.Success)
-	running.Wait()
-	require.Zero(t, to.committed.Load(), "a heartbeat does not say what is committed")
 }
 
 func TestTransportNotesTheFirstCommit(t *testing.T) {
 	t.Parallel()
-	from, to, address := twoTransports(t)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for range 2 {
-			rpc := <-to.Consumer()
-			rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+	rafttest.Run(t, func(t *testing.T) {
+		from, to, address := twoTransports(t)
+		var running sync.WaitGroup
+		running.Go(func() {
+			for range 2 {
+				rpc := <-to.Consumer()
+				rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+			}
+		})
+		for _, commit := range []uint64{40, 50} {
+			require.NoError(t, from.AppendEntries("b-1", address, &raft.AppendEntriesRequest{LeaderCommitIndex: commit},
+				&raft.AppendEntriesResponse{}))
 		}
+		running.Wait()
+		require.EqualValues(t, 40, to.committed.Load())
 	})
-	for _, commit := range []uint64{40, 50} {
-		require.NoError(t, from.AppendEntries("b-1", address, &raft.AppendEntriesRequest{LeaderCommitIndex: commit},
-			&raft.AppendEntriesResponse{}))
-	}
-	running.Wait()
-	require.EqualValues(t, 40, to.committed.Load())
 }
 
 // Every kind of request contains its target.
 func TestRequestsForAnotherNode(t *testing.T) {
 	t.Parallel()
-	from, to, address := twoTransports(t)
-	var running sync.WaitGroup
-	stop, cancel := context.WithCancel(t.Context())
-	running.Go(func() {
-		select {
-		case rpc := <-to.Consumer():
-			t.Errorf("a request for another node came through: %T", rpc.Command)
-			rpc.Respond(nil, errCut)
-		case <-stop.Done():
+	rafttest.Run(t, func(t *testing.T) {
+		from, to, address := twoTransports(t)
+		var running sync.WaitGroup
+		stop, cancel := context.WithCancel(t.Context())
+		running.Go(func() {
+			select {
+			case rpc := <-to.Consumer():
+				t.Errorf("a request for another node came through: %T", rpc.Command)
+				rpc.Respond(nil, errCut)
+			case <-stop.Done():
+			}
+		})
+		require.Error(t, from.RequestVote("b-0", address, &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}))
+		require.Error(t, from.RequestPreVote("b-0", address, &raft.RequestPreVoteRequest{}, &raft.RequestPreVoteResponse{}))
+		require.Error(t, from.AppendEntries("b-0", address, &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}))
+		require.Error(t, from.TimeoutNow("b-0", address, &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{}))
+		require.Error(t, from.InstallSnapshot("b-0", address, &raft.InstallSnapshotRequest{}, &raft.InstallSnapshotResponse{},
+			strings.NewReader("")))
+		p, err := from.AppendEntriesPipeline("b-0", address)
+		require.NoError(t, err)
+		_, err = p.AppendEntries(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
+		if err == nil {
+			require.Error(t, (<-p.Consumer()).Error())
 		}
+		require.NoError(t, p.Close())
+		cancel()
+		running.Wait()
 	})
-	require.Error(t, from.RequestVote("b-0", address, &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}))
-	require.Error(t, from.RequestPreVote("b-0", address, &raft.RequestPreVoteRequest{}, &raft.RequestPreVoteResponse{}))
-	require.Error(t, from.AppendEntries("b-0", address, &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}))
-	require.Error(t, from.TimeoutNow("b-0", address, &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{}))
-	require.Error(t, from.InstallSnapshot("b-0", address, &raft.InstallSnapshotRequest{}, &raft.InstallSnapshotResponse{},
-		strings.NewReader("")))
-	p, err := from.AppendEntriesPipeline("b-0", address)
-	require.NoError(t, err)
-	_, err = p.AppendEntries(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
-	if err == nil {
-		require.Error(t, (<-p.Consumer()).Error())
-	}
-	require.NoError(t, p.Close())
-	cancel()
-	running.Wait()
 }
 
 func newTransport(k *link.Link, nodeID string, logger hclog.Logger, log *slog.Logger) *transport {

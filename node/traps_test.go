@@ -16,8 +16,8 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -28,29 +28,31 @@ import (
 // would then write entries in a term that it never led.
 func TestTrapHeartbeatRaisesTheTerm(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	c.done("before")
-	m := c.leader()
-	from := newStranger(t)
-	for trial := range 4 {
-		led := m.raft.CurrentTerm()
-		term := led + 5
-		heartbeat := &raft.AppendEntriesRequest{RPCHeader: stranger(), Term: term}
-		var answer raft.AppendEntriesResponse
-		require.NoError(t, from.AppendEntries(raft.ServerID(m.ID()), raft.ServerAddress(m.address), heartbeat, &answer))
-		cmd := write(fmt.Sprint("late", trial))
-		cmd.Version = fsm.CommandVersion
-		entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
-		require.NoError(t, err)
-		before := m.raft.LastIndex()
-		_ = m.raft.Apply(entry, time.Second).Error() // it no longer leads
-		var l raft.Log
-		for i := before + 1; i <= m.raft.LastIndex(); i++ {
-			require.NoError(t, m.store.GetLog(i, &l))
-			require.NotEqual(t, term, l.Term, "trial %d: entry %d was written in a term that this node never led", trial, i)
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.done("before")
+		m := c.leader()
+		from := newStranger(t)
+		for trial := range 4 {
+			led := m.raft.CurrentTerm()
+			term := led + 5
+			heartbeat := &raft.AppendEntriesRequest{RPCHeader: stranger(), Term: term}
+			var answer raft.AppendEntriesResponse
+			require.NoError(t, from.AppendEntries(raft.ServerID(m.ID()), raft.ServerAddress(m.address), heartbeat, &answer))
+			cmd := write(fmt.Sprint("late", trial))
+			cmd.Version = fsm.CommandVersion
+			entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
+			require.NoError(t, err)
+			before := m.raft.LastIndex()
+			_ = m.raft.Apply(entry, time.Second).Error() // it no longer leads
+			var l raft.Log
+			for i := before + 1; i <= m.raft.LastIndex(); i++ {
+				require.NoError(t, m.store.GetLog(i, &l))
+				require.NotEqual(t, term, l.Term, "trial %d: entry %d was written in a term that this node never led", trial, i)
+			}
+			eventually(t, "it leads again", func() bool { return m.session.Load() != nil && m.raft.State() == raft.Leader })
 		}
-		eventually(t, "it leads again", func() bool { return m.session.Load() != nil && m.raft.State() == raft.Leader })
-	}
+	})
 }
 
 func stranger() raft.RPCHeader {
@@ -60,8 +62,7 @@ func stranger() raft.RPCHeader {
 // newStranger returns a transport that sends forged requests.
 func newStranger(t *testing.T) *transport {
 	t.Helper()
-	k, err := link.Listen(t.Context(), "127.0.0.1:0", "")
-	require.NoError(t, err)
+	k := rafttest.Link(t, rafttest.Address(), "", nil)
 	j := &logtest.Log{}
 	s := newTransport(k, "x-1", raftLogger(logTo(j), func() bool { return false }), logTo(j))
 	t.Cleanup(func() {
@@ -176,7 +177,9 @@ func TestTrapStaleReadDuringATransfer(t *testing.T) {
 	for trial := range 10 {
 		t.Run(strconv.Itoa(trial), func(t *testing.T) {
 			t.Parallel()
-			staleReadTrial(t)
+			rafttest.Run(t, func(t *testing.T) {
+				staleReadTrial(t)
+			})
 		})
 	}
 }
@@ -230,72 +233,76 @@ func staleReadTrial(t *testing.T) {
 // TestWipedNodeHasNoVote.
 func TestTrapWipedDiskUnderTheSameName(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	c.done("before")
-	leader := c.leader()
-	wiped := c.others(leader)[0]
-	old := wiped.ID()
-	wiped.down()
-	wiped.cfg.DataDir = t.TempDir()
-	wiped.up()
-	require.NotEqual(t, old, wiped.ID())
-	require.Equal(t, wiped.cfg.Name, NameOf(old))
-	from := newStranger(t)
-	vote := &raft.RequestVoteRequest{
-		RPCHeader: stranger(), Term: 99, LastLogIndex: 1 << 40, LastLogTerm: 98,
-	}
-	var answer raft.RequestVoteResponse
-	require.Error(t, from.RequestVote(raft.ServerID(old), raft.ServerAddress(wiped.address), vote, &answer), "it answered for who it was")
-	require.False(t, answer.Granted)
-	require.False(t, wiped.HasState())
-	c.done("the others go on")
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.done("before")
+		leader := c.leader()
+		wiped := c.others(leader)[0]
+		old := wiped.ID()
+		wiped.down()
+		wiped.cfg.DataDir = t.TempDir()
+		wiped.up()
+		require.NotEqual(t, old, wiped.ID())
+		require.Equal(t, wiped.cfg.Name, NameOf(old))
+		from := newStranger(t)
+		vote := &raft.RequestVoteRequest{
+			RPCHeader: stranger(), Term: 99, LastLogIndex: 1 << 40, LastLogTerm: 98,
+		}
+		var answer raft.RequestVoteResponse
+		require.Error(t, from.RequestVote(raft.ServerID(old), raft.ServerAddress(wiped.address), vote, &answer), "it answered for who it was")
+		require.False(t, answer.Granted)
+		require.False(t, wiped.HasState())
+		c.done("the others go on")
+	})
 }
 
 // After a leadership transfer that hangs, the library's leader rejects all proposals, even after a new
 // election. The node stops such a leader and reports the reason.
 func TestTrapTransferThatHangs(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(m *member) {
-		m.cfg.CommitTimeout = time.Second
-		m.cfg.rpcTimeout = time.Minute
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(m *member) {
+			m.cfg.CommitTimeout = time.Second
+			m.cfg.rpcTimeout = time.Minute
+		})
+		old := c.leader()
+		heir := c.others(old)[0]
+		third := c.others(old)[1]
+		g := newGate()
+		old.gated(heir, g)
+		defer g.set(false, false)
+		c.done("all are connected again")
+		c.agree()
+		c.agree()
+		g.set(false, true) // the next leader receives nothing
+		c.wires.set(heir.address, third.address, true)
+		c.wires.set(heir.address, old.address, true)
+		hangs := make(chan error, 1)
+		go func() {
+			hangs <- old.raft.LeadershipTransferToServer(raft.ServerID(heir.ID()), raft.ServerAddress(heir.address)).Error()
+		}()
+		eventually(t, "it refuses", func() bool { // a change that is rejected anyway, so that nothing is logged
+			return errors.Is(old.raft.AddNonvoter("x-1", "127.0.0.1:1", 1<<40, time.Second).Error(), raft.ErrLeadershipTransferInProgress)
+		})
+		// It loses leadership and is elected again.
+		c.wires.set(old.address, third.address, true)
+		c.wires.set(third.address, old.address, true)
+		eventually(t, "it has lost", func() bool { return old.raft.State() != raft.Leader })
+		c.wires.set(old.address, third.address, false)
+		c.wires.set(third.address, old.address, false)
+		eventually(t, "it has won, and gives up", func() bool {
+			if third.raft.State() == raft.Leader {
+				_ = third.raft.LeadershipTransferToServer(raft.ServerID(old.ID()), raft.ServerAddress(old.address)).Error()
+			}
+			select {
+			case err := <-old.Failed():
+				require.ErrorIs(t, err, raft.ErrLeadershipTransferInProgress)
+				return true
+			default:
+				return false
+			}
+		})
+		require.Nil(t, old.session.Load(), "it leads nobody")
+		_ = <-hangs //nolint:staticcheck // of an error, which would have to be looked at
 	})
-	old := c.leader()
-	heir := c.others(old)[0]
-	third := c.others(old)[1]
-	g := newGate()
-	old.gated(heir, g)
-	defer g.set(false, false)
-	c.done("all are connected again")
-	c.agree()
-	c.agree()
-	g.set(false, true) // the next leader receives nothing
-	c.wires.set(heir.address, third.address, true)
-	c.wires.set(heir.address, old.address, true)
-	hangs := make(chan error, 1)
-	go func() {
-		hangs <- old.raft.LeadershipTransferToServer(raft.ServerID(heir.ID()), raft.ServerAddress(heir.address)).Error()
-	}()
-	eventually(t, "it refuses", func() bool { // a change that is rejected anyway, so that nothing is logged
-		return errors.Is(old.raft.AddNonvoter("x-1", "127.0.0.1:1", 1<<40, time.Second).Error(), raft.ErrLeadershipTransferInProgress)
-	})
-	// It loses leadership and is elected again.
-	c.wires.set(old.address, third.address, true)
-	c.wires.set(third.address, old.address, true)
-	eventually(t, "it has lost", func() bool { return old.raft.State() != raft.Leader })
-	c.wires.set(old.address, third.address, false)
-	c.wires.set(third.address, old.address, false)
-	eventually(t, "it has won, and gives up", func() bool {
-		if third.raft.State() == raft.Leader {
-			_ = third.raft.LeadershipTransferToServer(raft.ServerID(old.ID()), raft.ServerAddress(old.address)).Error()
-		}
-		select {
-		case err := <-old.Failed():
-			require.ErrorIs(t, err, raft.ErrLeadershipTransferInProgress)
-			return true
-		default:
-			return false
-		}
-	})
-	require.Nil(t, old.session.Load(), "it leads nobody")
-	_ = <-hangs //nolint:staticcheck // of an error, which would have to be looked at
 }

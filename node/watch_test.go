@@ -20,6 +20,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
@@ -53,47 +54,49 @@ func values(t *testing.T, c prometheus.Collector) map[string]float64 {
 
 func TestNodeIsMeasured(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
-	c.done("before")
-	leader := c.leader()
-	others := c.others(leader)
-	leader.RecordReport(others[0].ID(), MemberReport{Applied: leader.Status().AppliedIndex - 1})
-	leader.RecordNoAnswer(others[1].ID())
-	require.NoError(t, leader.Barrier(t.Context()))
-	require.NoError(t, leader.raft.Snapshot().Error())
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.done("before")
+		leader := c.leader()
+		others := c.others(leader)
+		leader.RecordReport(others[0].ID(), MemberReport{Applied: leader.Status().AppliedIndex - 1})
+		leader.RecordNoAnswer(others[1].ID())
+		require.NoError(t, leader.Barrier(t.Context()))
+		require.NoError(t, leader.raft.Snapshot().Error())
 
-	v := values(t, leader.Metrics())
-	require.GreaterOrEqual(t, v["commands_total set_member done"], 1.0)
-	require.InDelta(t, v["commit_duration_seconds"], v["apply_duration_seconds"], 0)
-	require.GreaterOrEqual(t, v["commit_duration_seconds"], 1.0)
-	require.InDelta(t, 1, v["read_barrier_duration_seconds"], 0)
-	require.InDelta(t, 1, v["snapshot_duration_seconds done"], 0)
-	require.Positive(t, v["snapshot_size_bytes"])
-	require.Positive(t, v["snapshot_index"])
-	require.InDelta(t, float64(time.Now().Unix()), v["snapshot_timestamp_seconds"], 60)
-	require.Positive(t, v["log_entries"])
-	require.Positive(t, v["data_size_bytes log"])
-	require.Positive(t, v["data_size_bytes snapshots"])
-	require.InDelta(t, 3, v["members yes"], 0)
-	require.Zero(t, v["members no"])
-	require.GreaterOrEqual(t, v["member_lag_entries "+others[0].ID()], 1.0)
-	require.InDelta(t, 1, v["member_silent "+others[1].ID()], 0)
-	require.NotContains(t, v, "member_lag_entries "+others[1].ID(), "who is silent does not tell")
-	require.InDelta(t, float64(leader.session.Load().Number()), v["session"], 0)
-	require.Zero(t, v["leader_contact_age_seconds"])
-	require.LessOrEqual(t, float64(leader.View().Meta().GetAppliedIndex()), v["commit_index"])
+		v := values(t, leader.Metrics())
+		require.GreaterOrEqual(t, v["commands_total set_member done"], 1.0)
+		require.InDelta(t, v["commit_duration_seconds"], v["apply_duration_seconds"], 0)
+		require.GreaterOrEqual(t, v["commit_duration_seconds"], 1.0)
+		require.InDelta(t, 1, v["read_barrier_duration_seconds"], 0)
+		require.InDelta(t, 1, v["snapshot_duration_seconds done"], 0)
+		require.Positive(t, v["snapshot_size_bytes"])
+		require.Positive(t, v["snapshot_index"])
+		require.InDelta(t, float64(time.Now().Unix()), v["snapshot_timestamp_seconds"], 60)
+		require.Positive(t, v["log_entries"])
+		require.Positive(t, v["data_size_bytes log"])
+		require.Positive(t, v["data_size_bytes snapshots"])
+		require.InDelta(t, 3, v["members yes"], 0)
+		require.Zero(t, v["members no"])
+		require.GreaterOrEqual(t, v["member_lag_entries "+others[0].ID()], 1.0)
+		require.InDelta(t, 1, v["member_silent "+others[1].ID()], 0)
+		require.NotContains(t, v, "member_lag_entries "+others[1].ID(), "who is silent does not tell")
+		require.InDelta(t, float64(leader.session.Load().Number()), v["session"], 0)
+		require.Zero(t, v["leader_contact_age_seconds"])
+		require.LessOrEqual(t, float64(leader.View().Meta().GetAppliedIndex()), v["commit_index"])
 
-	follower := values(t, others[0].Metrics())
-	require.NotContains(t, strings.Join(keysOf(follower), " "), "member_", "only a leader knows")
-	require.GreaterOrEqual(t, follower["leader_changes_total"], 1.0)
-	require.Zero(t, follower["commit_duration_seconds"])
-	elections := 0.0
-	for _, m := range c.members {
-		elections += testutil.ToFloat64(m.metrics.candidacies)
-	}
-	require.GreaterOrEqual(t, elections, 1.0)
-	require.NoError(t, leader.raft.LeadershipTransfer().Error())
-	eventually(t, "the change is counted", func() bool { return testutil.ToFloat64(others[0].metrics.leaderChanges) >= 2 })
+		follower := values(t, others[0].Metrics())
+		require.NotContains(t, strings.Join(keysOf(follower), " "), "member_", "only a leader knows")
+		require.GreaterOrEqual(t, follower["leader_changes_total"], 1.0)
+		require.Zero(t, follower["commit_duration_seconds"])
+		elections := 0.0
+		for _, m := range c.members {
+			elections += testutil.ToFloat64(m.metrics.candidacies)
+		}
+		require.GreaterOrEqual(t, elections, 1.0)
+		require.NoError(t, leader.raft.LeadershipTransfer().Error())
+		eventually(t, "the change is counted", func() bool { return testutil.ToFloat64(others[0].metrics.leaderChanges) >= 2 })
+	})
 }
 
 func keysOf(m map[string]float64) (list []string) {
@@ -132,44 +135,46 @@ func TestOutcomesAreCounted(t *testing.T) {
 // controllers.
 func TestCommandIsLoggedAndTraced(t *testing.T) {
 	t.Parallel()
-	spans := tracetest.NewSpanRecorder()
-	origins := tracing.NewOrigins()
-	tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
-	c := newCluster(t, 1, func(m *member) {
-		m.cfg.Tracer = tracer
-		m.cfg.Origins = origins
-		m.cfg.RequestLevel = slog.LevelInfo
+	rafttest.Run(t, func(t *testing.T) {
+		spans := tracetest.NewSpanRecorder()
+		origins := tracing.NewOrigins()
+		tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
+		c := newCluster(t, 1, func(m *member) {
+			m.cfg.Tracer = tracer
+			m.cfg.Origins = origins
+			m.cfg.RequestLevel = slog.LevelInfo
+		})
+		leader := c.leader()
+		require.Empty(t, spans.Ended(), "what nobody asked for begins no trace")
+		ctx, request := tracer.Start(t.Context(), "request")
+		cmd := &fsmpb.Command{RequestId: "r1", Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
+			Pod: &fsmpb.Pod{Namespace: "a", Name: "b", Uid: "u"}, Keys: 1,
+		}}}
+		_, err := leader.Propose(ctx, cmd)
+		require.NoError(t, err)
+		require.NoError(t, leader.Barrier(ctx))
+		request.End()
+
+		names := map[string]sdktrace.ReadOnlySpan{}
+		for _, s := range spans.Ended() {
+			require.Equal(t, request.SpanContext().TraceID(), s.SpanContext().TraceID())
+			names[s.Name()] = s
+		}
+		require.ElementsMatch(t, []string{"request", "propose", "queue", "commit", "apply", "barrier"}, keysOfSpans(names))
+		for _, step := range []string{"queue", "commit", "apply"} {
+			require.Equal(t, names["propose"].SpanContext().SpanID(), names[step].Parent().SpanID())
+		}
+		require.Equal(t, names["queue"].EndTime(), names["commit"].StartTime())
+		require.Equal(t, names["commit"].EndTime(), names["apply"].StartTime())
+		require.False(t, names["commit"].EndTime().Before(names["commit"].StartTime()))
+
+		got := origins.Of(tracing.Pod("a/b"))
+		require.Equal(t, "r1", got.RequestID)
+		require.Equal(t, names["propose"].SpanContext().SpanID(), got.Span.SpanID())
+		require.Regexp(t, `level=INFO msg=command kind=allocate request_id=r1 outcome=done session=\d+ took=\S+ index=\d+ term=\d+ trace_id=`+
+			request.SpanContext().TraceID().String(), leader.journal.String())
+		require.NotContains(t, leader.journal.String(), "kind=set_member", "nobody asked for that")
 	})
-	leader := c.leader()
-	require.Empty(t, spans.Ended(), "what nobody asked for begins no trace")
-	ctx, request := tracer.Start(t.Context(), "request")
-	cmd := &fsmpb.Command{RequestId: "r1", Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{
-		Pod: &fsmpb.Pod{Namespace: "a", Name: "b", Uid: "u"}, Keys: 1,
-	}}}
-	_, err := leader.Propose(ctx, cmd)
-	require.NoError(t, err)
-	require.NoError(t, leader.Barrier(ctx))
-	request.End()
-
-	names := map[string]sdktrace.ReadOnlySpan{}
-	for _, s := range spans.Ended() {
-		require.Equal(t, request.SpanContext().TraceID(), s.SpanContext().TraceID())
-		names[s.Name()] = s
-	}
-	require.ElementsMatch(t, []string{"request", "propose", "queue", "commit", "apply", "barrier"}, keysOfSpans(names))
-	for _, step := range []string{"queue", "commit", "apply"} {
-		require.Equal(t, names["propose"].SpanContext().SpanID(), names[step].Parent().SpanID())
-	}
-	require.Equal(t, names["queue"].EndTime(), names["commit"].StartTime())
-	require.Equal(t, names["commit"].EndTime(), names["apply"].StartTime())
-	require.False(t, names["commit"].EndTime().Before(names["commit"].StartTime()))
-
-	got := origins.Of(tracing.Pod("a/b"))
-	require.Equal(t, "r1", got.RequestID)
-	require.Equal(t, names["propose"].SpanContext().SpanID(), got.Span.SpanID())
-	require.Regexp(t, `level=INFO msg=command kind=allocate request_id=r1 outcome=done session=\d+ took=\S+ index=\d+ term=\d+ trace_id=`+
-		request.SpanContext().TraceID().String(), leader.journal.String())
-	require.NotContains(t, leader.journal.String(), "kind=set_member", "nobody asked for that")
 }
 
 func keysOfSpans(m map[string]sdktrace.ReadOnlySpan) (list []string) {
@@ -182,22 +187,24 @@ func keysOfSpans(m map[string]sdktrace.ReadOnlySpan) (list []string) {
 // The span of a refused command has the reason, but no values of the request.
 func TestSpanOfARefusal(t *testing.T) {
 	t.Parallel()
-	spans := tracetest.NewSpanRecorder()
-	tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
-	c := newCluster(t, 1, func(m *member) { m.cfg.Tracer = tracer })
-	ctx := trace.ContextWithRemoteSpanContext(t.Context(), trace.NewSpanContext(trace.SpanContextConfig{
-		TraceID: trace.TraceID{1}, SpanID: trace.SpanID{1}, TraceFlags: trace.FlagsSampled,
-	}))
-	_, err := c.leader().Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: "geheim"}}})
-	var refusal *fsm.Refusal
-	require.ErrorAs(t, err, &refusal)
-	for _, s := range spans.Ended() {
-		if s.Name() == "propose" {
-			require.Equal(t, "refused", s.Status().Description)
+	rafttest.Run(t, func(t *testing.T) {
+		spans := tracetest.NewSpanRecorder()
+		tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
+		c := newCluster(t, 1, func(m *member) { m.cfg.Tracer = tracer })
+		ctx := trace.ContextWithRemoteSpanContext(t.Context(), trace.NewSpanContext(trace.SpanContextConfig{
+			TraceID: trace.TraceID{1}, SpanID: trace.SpanID{1}, TraceFlags: trace.FlagsSampled,
+		}))
+		_, err := c.leader().Propose(ctx, &fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: "geheim"}}})
+		var refusal *fsm.Refusal
+		require.ErrorAs(t, err, &refusal)
+		for _, s := range spans.Ended() {
+			if s.Name() == "propose" {
+				require.Equal(t, "refused", s.Status().Description)
+			}
+			require.NotContains(t, fmt.Sprint(s), "geheim")
 		}
-		require.NotContains(t, fmt.Sprint(s), "geheim")
-	}
-	require.NotEmpty(t, spans.Ended())
+		require.NotEmpty(t, spans.Ended())
+	})
 }
 
 func TestDataSizes(t *testing.T) {

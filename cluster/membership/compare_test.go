@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 func TestMajorityMark(t *testing.T) {
@@ -62,100 +63,110 @@ func TestCommonFeatureLevel(t *testing.T) {
 // A script that waits for readiness, as helm does, can use every command at once.
 func TestNewClusterIsReadyOnlyAtItsFeatureLevel(t *testing.T) {
 	t.Parallel()
-	list := testNodes(t, "n1", "n2", "n3")
-	for _, p := range list {
-		p.up()
-	}
-	for _, p := range list {
-		eventually(t, p.name+" is ready", func() bool {
-			return !slices.ContainsFunc(p.node.Checks(), func(c node.Check) bool { return !c.OK })
-		})
-		require.EqualValues(t, fsm.FeatureLevel, p.node.View().Meta().GetFeatureLevel(), p.name)
-	}
+	rafttest.Run(t, func(t *testing.T) {
+		list := testNodes(t, "n1", "n2", "n3")
+		for _, p := range list {
+			p.up()
+		}
+		for _, p := range list {
+			eventually(t, p.name+" is ready", func() bool {
+				return !slices.ContainsFunc(p.node.Checks(), func(c node.Check) bool { return !c.OK })
+			})
+			require.EqualValues(t, fsm.FeatureLevel, p.node.View().Meta().GetFeatureLevel(), p.name)
+		}
+	})
 }
 
 func TestNewClusterWaitsForTheFeatureLevelOfASlowFounder(t *testing.T) {
 	t.Parallel()
-	list := testNodes(t, "n1", "n2", "n3")
-	var servers []raft.Server
-	for _, p := range list {
-		p.open()
-		servers = append(servers, raft.Server{ID: raft.ServerID(p.node.ID()), Address: raft.ServerAddress(p.address)})
-	}
-	list[2].down()
-	require.NoError(t, list[0].node.Bootstrap(servers))
-	list[0].start()
-	list[1].start()
-	for _, p := range list[:2] {
-		eventually(t, p.name+" announces itself", func() bool { return len(apis(p)) > 0 || p.journal.Has("has not reported its feature level") })
-		require.Empty(t, apis(p))
-	}
-	list[2].up()
-	eventually(t, "a member is recorded", func() bool { return len(apis(list[0])) > 0 })
-	require.EqualValues(t, fsm.FeatureLevel, list[0].node.View().Meta().GetFeatureLevel())
+	rafttest.Run(t, func(t *testing.T) {
+		list := testNodes(t, "n1", "n2", "n3")
+		var servers []raft.Server
+		for _, p := range list {
+			p.open()
+			servers = append(servers, raft.Server{ID: raft.ServerID(p.node.ID()), Address: raft.ServerAddress(p.address)})
+		}
+		list[2].down()
+		require.NoError(t, list[0].node.Bootstrap(servers))
+		list[0].start()
+		list[1].start()
+		for _, p := range list[:2] {
+			eventually(t, p.name+" announces itself", func() bool { return len(apis(p)) > 0 || p.journal.Has("has not reported its feature level") })
+			require.Empty(t, apis(p))
+		}
+		list[2].up()
+		eventually(t, "a member is recorded", func() bool { return len(apis(list[0])) > 0 })
+		require.EqualValues(t, fsm.FeatureLevel, list[0].node.View().Meta().GetFeatureLevel())
+	})
 }
 
 func TestMembersAreComparedAfterRaisingTheLevel(t *testing.T) {
 	t.Parallel()
-	list := testNodes(t, "n1", "n2", "n3")
-	for _, p := range list {
-		p.up()
-	}
-	lead := leader(t, list...)
-	for _, p := range list {
-		eventually(t, "the level on "+p.name, func() bool { return p.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
-	}
-	eventually(t, "a comparison", func() bool {
+	rafttest.Run(t, func(t *testing.T) {
+		list := testNodes(t, "n1", "n2", "n3")
 		for _, p := range list {
-			if p.journal.Has("members compared") {
-				return true
-			}
+			p.up()
 		}
-		return false
+		lead := leader(t, list...)
+		for _, p := range list {
+			eventually(t, "the level on "+p.name, func() bool { return p.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
+		}
+		eventually(t, "a comparison", func() bool {
+			for _, p := range list {
+				if p.journal.Has("members compared") {
+					return true
+				}
+			}
+			return false
+		})
+		require.NotEmpty(t, lead.node.View().Meta().GetRunningHash())
 	})
-	require.NotEmpty(t, lead.node.View().Meta().GetRunningHash())
 }
 
 // The last changes before a quiet time are compared too, and then the log stops growing.
 func TestEverythingIsComparedInAnIdleCluster(t *testing.T) {
 	t.Parallel()
-	list := testNodes(t, "n1", "n2", "n3")
-	for _, p := range list {
-		p.up()
-	}
-	lead := leader(t, list...)
-	eventually(t, "the level", func() bool { return lead.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
-	report := new(Report)
-	c := new(comparison)
-	changed := lead.node.View().Meta().GetAppliedIndex()
-	eventually(t, "a round that logs nothing, with all entries compared", func() bool {
-		lead = leader(t, list...)
-		p := newPeers(Config{Node: lead.node, Link: lead.link, Report: report, Logger: slog.New(slog.DiscardHandler)})
-		before := lead.node.View().Meta().GetAppliedIndex()
-		c.waits = 0 // rounds are faster here than the members' reports
-		err := p.compareHashes(t.Context(), lead.node.Status(), c)
-		return err == nil && before == c.final && before == lead.node.View().Meta().GetAppliedIndex()
+	rafttest.Run(t, func(t *testing.T) {
+		list := testNodes(t, "n1", "n2", "n3")
+		for _, p := range list {
+			p.up()
+		}
+		lead := leader(t, list...)
+		eventually(t, "the level", func() bool { return lead.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
+		report := new(Report)
+		c := new(comparison)
+		changed := lead.node.View().Meta().GetAppliedIndex()
+		eventually(t, "a round that logs nothing, with all entries compared", func() bool {
+			lead = leader(t, list...)
+			p := newPeers(Config{Node: lead.node, Link: lead.link, Report: report, Logger: slog.New(slog.DiscardHandler)})
+			before := lead.node.View().Meta().GetAppliedIndex()
+			c.waits = 0 // rounds are faster here than the members' reports
+			err := p.compareHashes(t.Context(), lead.node.Status(), c)
+			return err == nil && before == c.final && before == lead.node.View().Meta().GetAppliedIndex()
+		})
+		require.GreaterOrEqual(t, testutil.ToFloat64(report.Metrics()), float64(changed), "that entry can be a checkpoint")
 	})
-	require.GreaterOrEqual(t, testutil.ToFloat64(report.Metrics()), float64(changed), "that entry can be a checkpoint")
 }
 
 // An unreachable member may have an old version.
 func TestFeatureLevelWaitsForAllMembers(t *testing.T) {
 	t.Parallel()
-	list := testNodes(t, "n1", "n2", "n3")
-	for _, p := range list {
-		p.up()
-	}
-	lead := leader(t, list...)
-	status := lead.node.Status()
-	for i := range status.Peers {
-		status.Peers[i].FeatureLevel = fsm.FeatureLevel + 1
-	}
-	status.Peers[2].FeatureLevel = 0
-	before := lead.node.View().Meta().GetFeatureLevel()
-	require.NoError(t, newPeers(Config{Node: lead.node, Link: lead.link}).raiseFeatureLevel(t.Context(), status))
-	require.GreaterOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), before)
-	require.LessOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), uint32(fsm.FeatureLevel))
+	rafttest.Run(t, func(t *testing.T) {
+		list := testNodes(t, "n1", "n2", "n3")
+		for _, p := range list {
+			p.up()
+		}
+		lead := leader(t, list...)
+		status := lead.node.Status()
+		for i := range status.Peers {
+			status.Peers[i].FeatureLevel = fsm.FeatureLevel + 1
+		}
+		status.Peers[2].FeatureLevel = 0
+		before := lead.node.View().Meta().GetFeatureLevel()
+		require.NoError(t, newPeers(Config{Node: lead.node, Link: lead.link}).raiseFeatureLevel(t.Context(), status))
+		require.GreaterOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), before)
+		require.LessOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), uint32(fsm.FeatureLevel))
+	})
 }
 
 func TestNodeIsNotReadyIfMembersDifferWithoutMajority(t *testing.T) {

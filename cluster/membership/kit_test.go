@@ -16,12 +16,10 @@ import (
 	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
-	"github.com/keysteward/keysteward/node/porttest"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 func TestMain(m *testing.M) {
-	rafttest.RunManyAtOnce()
 	goleak.VerifyTestMain(m)
 }
 
@@ -70,9 +68,9 @@ func testNodesAt(t *testing.T, hosts []string, names ...string) []*testNode {
 	var list []*testNode
 	var peers []string
 	for i, name := range names {
-		address := porttest.ReserveOn(t, hosts[i])[0]
+		address := rafttest.Addresses(hosts[i])[0]
 		p := &testNode{
-			t: t, name: name, address: address.String(), folder: t.TempDir(), api: "http://" + name + ".test:80", journal: &logtest.Log{},
+			t: t, name: name, address: address, folder: t.TempDir(), api: "http://" + name + ".test:80", journal: &logtest.Log{},
 			report: new(Report),
 		}
 		peers = append(peers, name+"="+p.address)
@@ -102,15 +100,7 @@ func certificates(t *testing.T, ca *pkitest.Authority, hosts ...string) *pki.Sou
 // open opens the node without starting it.
 func (p *testNode) open() {
 	p.t.Helper()
-	eventually(p.t, "listen on "+p.address, func() bool {
-		var err error
-		if p.security != nil {
-			p.link, err = link.ListenTLS(p.t.Context(), p.address, "", *p.security)
-		} else {
-			p.link, err = link.Listen(p.t.Context(), p.address, "")
-		}
-		return err == nil
-	})
+	p.link = rafttest.Link(p.t, p.address, "", p.security)
 	log := slog.New(slog.NewTextHandler(p.journal, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	var err error
 	p.node, err = node.Open(node.Config{

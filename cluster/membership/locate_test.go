@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // configure gives all nodes their present addresses as --peers and, with a CA, certificates for them.
@@ -53,29 +54,31 @@ func TestAllMembersMove(t *testing.T) {
 	for _, how := range []string{"other hosts", "each other's addresses"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			ca := pkitest.NewAuthority(t, "members")
-			names := []string{"east", "south", "west"}
-			list := testNodesAt(t, []string{"127.0.31.1", "127.0.31.2", "127.0.31.3"}, names...)
-			configure(t, ca, list...)
-			founded(t, list)
-			ids := idsOf(list...)
-			next := []string{list[1].address, list[2].address, list[0].address}
-			if how == "other hosts" {
-				for i, p := range testNodesAt(t, []string{"127.0.32.1", "127.0.32.2", "127.0.32.3"}, names...) {
-					next[i] = p.address
+			rafttest.Run(t, func(t *testing.T) {
+				ca := pkitest.NewAuthority(t, "members")
+				names := []string{"east", "south", "west"}
+				list := testNodesAt(t, []string{"127.0.31.1", "127.0.31.2", "127.0.31.3"}, names...)
+				configure(t, ca, list...)
+				founded(t, list)
+				ids := idsOf(list...)
+				next := []string{list[1].address, list[2].address, list[0].address}
+				if how == "other hosts" {
+					for i, p := range testNodesAt(t, []string{"127.0.32.1", "127.0.32.2", "127.0.32.3"}, names...) {
+						next[i] = p.address
+					}
 				}
-			}
-			for i, p := range list {
-				p.down()
-				p.address = next[i]
-			}
-			configure(t, ca, list...)
-			list[0].up()
-			requireWaits(t, list[0], "to "+next[0]+": start all nodes with the new addresses in --peers")
-			list[1].up()
-			list[2].up()
-			requireStored(t, list...)
-			require.Equal(t, ids, idsOf(list...))
+				for i, p := range list {
+					p.down()
+					p.address = next[i]
+				}
+				configure(t, ca, list...)
+				list[0].up()
+				requireWaits(t, list[0], "to "+next[0]+": start all nodes with the new addresses in --peers")
+				list[1].up()
+				list[2].up()
+				requireStored(t, list...)
+				require.Equal(t, ids, idsOf(list...))
+			})
 		})
 	}
 }
@@ -83,80 +86,90 @@ func TestAllMembersMove(t *testing.T) {
 // The others keep running with their old --peers.
 func TestOneMemberMoves(t *testing.T) {
 	t.Parallel()
-	ca := pkitest.NewAuthority(t, "members")
-	list := testNodesAt(t, []string{"127.0.33.1", "127.0.33.2", "127.0.33.3"}, "east", "south", "west")
-	configure(t, ca, list...)
-	founded(t, list)
-	moved := list[2]
-	moveTo := func(host string) {
-		moved.down()
-		moved.address = testNodesAt(t, []string{host}, "spare")[0].address
+	rafttest.Run(t, func(t *testing.T) {
+		ca := pkitest.NewAuthority(t, "members")
+		list := testNodesAt(t, []string{"127.0.33.1", "127.0.33.2", "127.0.33.3"}, "east", "south", "west")
 		configure(t, ca, list...)
-		moved.up()
-	}
-	moveTo("127.0.33.3") // its certificate is still for the host that the others know
-	requireStored(t, list...)
+		founded(t, list)
+		moved := list[2]
+		moveTo := func(host string) {
+			moved.down()
+			moved.address = testNodesAt(t, []string{host}, "spare")[0].address
+			configure(t, ca, list...)
+			moved.up()
+		}
+		moveTo("127.0.33.3") // its certificate is still for the host that the others know
+		requireStored(t, list...)
 
-	moveTo("127.0.33.9")
-	requireWaits(t, moved, "keysteward cluster join "+moved.address)
-	eventually(t, "the operator's word", func() bool {
-		_, err := leader(t, list...).cluster.Join(t.Context(), node.Requester{Caller: &fsmpb.Caller{Name: "ada", Role: "admin"}}, moved.address)
-		return err == nil
+		moveTo("127.0.33.9")
+		requireWaits(t, moved, "keysteward cluster join "+moved.address)
+		eventually(t, "the operator's word", func() bool {
+			_, err := leader(t, list...).cluster.Join(t.Context(), node.Requester{Caller: &fsmpb.Caller{Name: "ada", Role: "admin"}}, moved.address)
+			return err == nil
+		})
+		requireStored(t, list...)
 	})
-	requireStored(t, list...)
 }
 
 func TestMemberCannotMoveAnotherToItsOwnHost(t *testing.T) {
 	t.Parallel()
-	ca := pkitest.NewAuthority(t, "members")
-	list := testNodesAt(t, []string{"127.0.34.1", "127.0.34.2", "127.0.34.3"}, "east", "south", "west")
-	configure(t, ca, list...)
-	founded(t, list)
-	east := list[0]
-	west := list[2]
-	was := list[2].address
-	west.down()
-	west.address = testNodesAt(t, []string{"127.0.34.2"}, "spare")[0].address // with a certificate like that of south
-	configure(t, ca, list...)
-	west.up()
-	eventually(t, "its request is rejected", func() bool {
-		return strings.Contains(east.journal.String()+list[1].journal.String(), "is a member at "+was)
+	rafttest.Run(t, func(t *testing.T) {
+		ca := pkitest.NewAuthority(t, "members")
+		list := testNodesAt(t, []string{"127.0.34.1", "127.0.34.2", "127.0.34.3"}, "east", "south", "west")
+		configure(t, ca, list...)
+		founded(t, list)
+		east := list[0]
+		west := list[2]
+		was := list[2].address
+		west.down()
+		west.address = testNodesAt(t, []string{"127.0.34.2"}, "spare")[0].address // with a certificate like that of south
+		configure(t, ca, list...)
+		west.up()
+		eventually(t, "its request is rejected", func() bool {
+			return strings.Contains(east.journal.String()+list[1].journal.String(), "is a member at "+was)
+		})
+		for _, p := range list[:2] {
+			_, claimed := p.cluster.peers.claimed.Load(west.node.ID())
+			m, _ := p.configuration().Find(west.node.ID())
+			require.False(t, claimed)
+			require.Equal(t, was, m.Address)
+		}
 	})
-	for _, p := range list[:2] {
-		_, claimed := p.cluster.peers.claimed.Load(west.node.ID())
-		m, _ := p.configuration().Find(west.node.ID())
-		require.False(t, claimed)
-		require.Equal(t, was, m.Address)
-	}
 }
 
 func TestCopiesOfRunningMembersFormNoSecondCluster(t *testing.T) {
 	t.Parallel()
-	for name, ca := range map[string]*pkitest.Authority{"runs twice": nil, "still listens": pkitest.NewAuthority(t, "members")} {
+	for name, withTLS := range map[string]bool{"runs twice": false, "still listens": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			list := testNodesAt(t, []string{"127.0.35.1", "127.0.35.2", "127.0.35.3"}, "east", "south", "west")
-			copies := testNodesAt(t, []string{"127.0.36.1", "127.0.36.2", "127.0.36.3"}, "east", "south", "west")
-			configure(t, ca, list...)
-			configure(t, ca, copies...)
-			founded(t, list)
-			for i, p := range list {
-				p.down()
-				copies[i].folder = filepath.Join(t.TempDir(), "copy")
-				require.NoError(t, os.CopyFS(copies[i].folder, os.DirFS(p.folder)))
-				require.NoError(t, os.Chmod(copies[i].folder, 0o700))
-			}
-			founded(t, list)
-			writers(t, list)() // the copies are outdated
-			for _, p := range copies {
-				p.up()
-			}
-			for _, p := range copies {
-				requireWaits(t, p, name)
-				require.Empty(t, p.node.Status().ElectedID)
-				require.False(t, slices.ContainsFunc(p.node.Status().Peers, func(p node.Peer) bool { return p.Moved }))
-			}
-			requireStored(t, list...)
+			rafttest.Run(t, func(t *testing.T) {
+				var ca *pkitest.Authority
+				if withTLS {
+					ca = pkitest.NewAuthority(t, "members")
+				}
+				list := testNodesAt(t, []string{"127.0.35.1", "127.0.35.2", "127.0.35.3"}, "east", "south", "west")
+				copies := testNodesAt(t, []string{"127.0.36.1", "127.0.36.2", "127.0.36.3"}, "east", "south", "west")
+				configure(t, ca, list...)
+				configure(t, ca, copies...)
+				founded(t, list)
+				for i, p := range list {
+					p.down()
+					copies[i].folder = filepath.Join(t.TempDir(), "copy")
+					require.NoError(t, os.CopyFS(copies[i].folder, os.DirFS(p.folder)))
+					require.NoError(t, os.Chmod(copies[i].folder, 0o700))
+				}
+				founded(t, list)
+				writers(t, list)() // the copies are outdated
+				for _, p := range copies {
+					p.up()
+				}
+				for _, p := range copies {
+					requireWaits(t, p, name)
+					require.Empty(t, p.node.Status().ElectedID)
+					require.False(t, slices.ContainsFunc(p.node.Status().Peers, func(p node.Peer) bool { return p.Moved }))
+				}
+				requireStored(t, list...)
+			})
 		})
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -135,9 +135,8 @@ func writers(t *testing.T, list []*testNode) (stop func()) {
 			end()
 			if err == nil {
 				done.Add(1)
-			} else {
-				_ = sleep.For(ctx, time.Millisecond)
 			}
+			_ = sleep.For(ctx, 10*time.Millisecond) // Virtual time advances only during a pause.
 		}
 	})
 	eventually(t, "the first write", func() bool { return done.Load() > 0 })
@@ -171,26 +170,22 @@ func (f *fakeScale) Wanted(context.Context) (int, error) {
 
 func (f *fakeScale) Confirmed(ctx context.Context) (int, error) { return f.Wanted(ctx) }
 
-// loopbacks counts the used loopback subnets, one for each test.
-var loopbacks atomic.Int64
-
 // replicas reserves a series of nodes on separate hosts and with TLS. The first are founders.
 func replicas(t *testing.T, founders, all int) ([]*testNode, *fakeScale) {
 	t.Helper()
-	net1 := fmt.Sprintf("127.0.%d.", 40+loopbacks.Add(1))
 	var hosts, names []string
 	for i := range all {
-		hosts = append(hosts, fmt.Sprintf("%s%d", net1, i+1))
+		hosts = append(hosts, fmt.Sprintf("127.0.40.%d", i+1))
 		names = append(names, fmt.Sprintf("n%d", i+1))
 	}
 	ca := pkitest.NewAuthority(t, "Raft CA")
 	list := testNodesAt(t, hosts, names...)
 	scale := &fakeScale{}
 	scale.replicas.Store(int64(founders))
-	addresses := porttest.ReserveOn(t, hosts...)
+	addresses := rafttest.Addresses(hosts...)
 	var peers []string
 	for i, p := range list {
-		p.address = addresses[i].String()
+		p.address = addresses[i]
 		if i < founders {
 			peers = append(peers, p.name+"="+p.address)
 		}

@@ -9,77 +9,82 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // A failed operation has a second record.
 func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 	t.Parallel()
-	list := testNodes(t, "n1", "n2", "n3")
-	founded(t, list)
-	var from string
-	// Raft gives a transfer up after one election timeout, which a busy machine can exceed.
-	eventually(t, "a transfer succeeds", func() bool {
-		l := leader(t, list...)
-		from = l.node.ID()
-		return l.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel && err2(l.cluster.Transfer(t.Context(), alice(), "")) == nil
-	})
-	for _, p := range list {
-		eventually(t, "the record on "+p.name, func() bool {
-			actions := byOperator(p, from)
-			return len(actions) > 0 && actions[0] == "leadership.transfer r1"
+	rafttest.Run(t, func(t *testing.T) {
+		list := testNodes(t, "n1", "n2", "n3")
+		founded(t, list)
+		var from string
+		// Raft gives a transfer up after one election timeout, which a busy machine can exceed.
+		eventually(t, "a transfer succeeds", func() bool {
+			l := leader(t, list...)
+			from = l.node.ID()
+			return l.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel && err2(l.cluster.Transfer(t.Context(), alice(), "")) == nil
 		})
-	}
+		for _, p := range list {
+			eventually(t, "the record on "+p.name, func() bool {
+				actions := byOperator(p, from)
+				return len(actions) > 0 && actions[0] == "leadership.transfer r1"
+			})
+		}
 
-	promotion := operation{"member.promote", "n9-00000000", "votes"}
-	require.NoError(t, led(t, list, func(l *testNode) error {
-		if err := l.cluster.recordOperation(t.Context(), alice(), promotion); err != nil {
-			return err
-		}
-		l.cluster.recordFailure(t.Context(), alice(), promotion, node.MembershipErrorf(node.NotCaughtUp, "unreachable"))
-		if len(byOperator(l, promotion.object)) < 2 {
-			return node.ErrNotLeader
-		}
-		for a := range l.node.View().Audit(0) {
-			if a.GetObject() == promotion.object && a.GetOutcome() != "done" {
-				require.Equal(t, "refused: failed", a.GetOutcome())
-				require.Contains(t, a.GetDetail(), "unreachable")
+		promotion := operation{"member.promote", "n9-00000000", "votes"}
+		require.NoError(t, led(t, list, func(l *testNode) error {
+			if err := l.cluster.recordOperation(t.Context(), alice(), promotion); err != nil {
+				return err
 			}
-		}
-		return nil
-	}))
+			l.cluster.recordFailure(t.Context(), alice(), promotion, node.MembershipErrorf(node.NotCaughtUp, "unreachable"))
+			if len(byOperator(l, promotion.object)) < 2 {
+				return node.ErrNotLeader
+			}
+			for a := range l.node.View().Audit(0) {
+				if a.GetObject() == promotion.object && a.GetOutcome() != "done" {
+					require.Equal(t, "refused: failed", a.GetOutcome())
+					require.Contains(t, a.GetDetail(), "unreachable")
+				}
+			}
+			return nil
+		}))
+	})
 }
 
 // The founders do not run membership's tasks, so the member is not promoted automatically.
 func TestPromotionByOperatorIsAudited(t *testing.T) {
 	t.Parallel()
-	list := withOutsider(t)
-	founders := list[:3]
-	west := list[3]
-	eventually(t, "operations can be audited", func() bool {
-		return founders[0].node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel
-	})
-	for _, p := range founders {
-		p.rest()
-	}
-	west.up()
-	require.NoError(t, led(t, founders, func(l *testNode) error { return err2(l.cluster.Join(t.Context(), alice(), west.address)) }))
-	id := west.node.ID()
-	promote := func(l *testNode) error { return l.cluster.Promote(t.Context(), alice(), id) }
-	var err error
-	eventually(t, "it has caught up", func() bool {
-		require.NotContains(t, leader(t, founders...).voters(), id, "promoted automatically")
-		err = led(t, founders, promote)
-		kept, is := errors.AsType[*node.MembershipError](err)
-		return !is || kept.Code != node.NotCaughtUp
-	})
-	require.NoError(t, err)
-	for _, p := range list {
-		eventually(t, "voter on "+p.name, func() bool { return slices.Contains(p.voters(), id) })
-		eventually(t, "the record on "+p.name, func() bool {
-			return slices.Contains(byOperator(p, id), "member.promote r1")
+	rafttest.Run(t, func(t *testing.T) {
+		list := withOutsider(t)
+		founders := list[:3]
+		west := list[3]
+		eventually(t, "operations can be audited", func() bool {
+			return founders[0].node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel
 		})
-	}
-	acts := byOperator(leader(t, founders...), id)
-	require.NoError(t, led(t, founders, promote), "already a voter")
-	require.Equal(t, acts, byOperator(leader(t, founders...), id), "record without a change")
+		for _, p := range founders {
+			p.rest()
+		}
+		west.up()
+		require.NoError(t, led(t, founders, func(l *testNode) error { return err2(l.cluster.Join(t.Context(), alice(), west.address)) }))
+		id := west.node.ID()
+		promote := func(l *testNode) error { return l.cluster.Promote(t.Context(), alice(), id) }
+		var err error
+		eventually(t, "it has caught up", func() bool {
+			require.NotContains(t, leader(t, founders...).voters(), id, "promoted automatically")
+			err = led(t, founders, promote)
+			kept, is := errors.AsType[*node.MembershipError](err)
+			return !is || kept.Code != node.NotCaughtUp
+		})
+		require.NoError(t, err)
+		for _, p := range list {
+			eventually(t, "voter on "+p.name, func() bool { return slices.Contains(p.voters(), id) })
+			eventually(t, "the record on "+p.name, func() bool {
+				return slices.Contains(byOperator(p, id), "member.promote r1")
+			})
+		}
+		acts := byOperator(leader(t, founders...), id)
+		require.NoError(t, led(t, founders, promote), "already a voter")
+		require.Equal(t, acts, byOperator(leader(t, founders...), id), "record without a change")
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 var (
@@ -202,49 +203,53 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 
 func TestFoundersWithoutDisksJoinTheGrownCluster(t *testing.T) {
 	t.Parallel()
-	list, scale := replicas(t, 3, 7)
-	founded(t, list[:3])
-	scale.replicas.Store(7)
-	for _, p := range list[3:] {
-		p.up()
-	}
-	requireMembers(t, list...)
-	cluster := list[6].node.ClusterID()
-	for _, p := range list {
-		p.down()
-	}
-	for _, p := range list[:3] {
-		p.journal = new(logtest.Log)
-		p.wipe()
-	}
-	requireWaits(t, list[0], "7 replicas are configured, and n4 at "+list[3].address)
-	list[6].up() // has no majority
-	for _, p := range list[:3] {
-		requireWaits(t, p, "n7 already has data")
-		require.False(t, p.node.HasState())
-	}
-	for _, p := range list[3:6] {
-		p.up()
-	}
-	requireMembers(t, list...)
-	for _, p := range list[:3] {
-		require.Equal(t, cluster, p.node.ClusterID())
-		require.False(t, p.journal.Has("bootstrapping cluster"))
-	}
+	rafttest.Run(t, func(t *testing.T) {
+		list, scale := replicas(t, 3, 7)
+		founded(t, list[:3])
+		scale.replicas.Store(7)
+		for _, p := range list[3:] {
+			p.up()
+		}
+		requireMembers(t, list...)
+		cluster := list[6].node.ClusterID()
+		for _, p := range list {
+			p.down()
+		}
+		for _, p := range list[:3] {
+			p.journal = new(logtest.Log)
+			p.wipe()
+		}
+		requireWaits(t, list[0], "7 replicas are configured, and n4 at "+list[3].address)
+		list[6].up() // has no majority
+		for _, p := range list[:3] {
+			requireWaits(t, p, "n7 already has data")
+			require.False(t, p.node.HasState())
+		}
+		for _, p := range list[3:6] {
+			p.up()
+		}
+		requireMembers(t, list...)
+		for _, p := range list[:3] {
+			require.Equal(t, cluster, p.node.ClusterID())
+			require.False(t, p.journal.Has("bootstrapping cluster"))
+		}
+	})
 }
 
 func TestBootstrapWaitsForAllReplicas(t *testing.T) {
 	t.Parallel()
-	list, scale := replicas(t, 3, 5)
-	scale.replicas.Store(5)
-	scale.unknown.Store(true)
-	for _, p := range list[:4] {
-		p.up()
-	}
-	requireWaits(t, list[0], "the number of replicas is not known")
-	scale.unknown.Store(false)
-	requireWaits(t, list[0], "5 replicas are configured, and n5 at "+list[4].address)
-	require.False(t, list[0].node.HasState())
-	list[4].up()
-	requireMembers(t, list...)
+	rafttest.Run(t, func(t *testing.T) {
+		list, scale := replicas(t, 3, 5)
+		scale.replicas.Store(5)
+		scale.unknown.Store(true)
+		for _, p := range list[:4] {
+			p.up()
+		}
+		requireWaits(t, list[0], "the number of replicas is not known")
+		scale.unknown.Store(false)
+		requireWaits(t, list[0], "5 replicas are configured, and n5 at "+list[4].address)
+		require.False(t, list[0].node.HasState())
+		list[4].up()
+		requireMembers(t, list...)
+	})
 }

@@ -73,21 +73,29 @@ func Listen(ctx context.Context, address, advertise string) (*Link, error) {
 
 // ListenTLS opens the port for members, which authenticate each other with certificates.
 func ListenTLS(ctx context.Context, address, advertise string, security Security) (*Link, error) {
-	return open(ctx, address, advertise, newMemberAuth(security))
+	return open(ctx, address, advertise, &security)
 }
 
-func open(ctx context.Context, address, advertise string, g *memberAuth) (*Link, error) {
+func open(ctx context.Context, address, advertise string, security *Security) (*Link, error) {
 	// Accepted connections inherit the timeout and the keep-alive settings from the listener.
 	lc := net.ListenConfig{Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()}
 	l, err := lc.Listen(ctx, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("listen for members: %w", err)
 	}
-	if a, ok := l.Addr().(*net.TCPAddr); g == nil && (!ok || !a.IP.IsLoopback()) {
+	return Serve(l, advertise, security)
+}
+
+// Serve is like [ListenTLS], or like [Listen] if security is nil, for a port that is already open. The link closes l.
+func Serve(l net.Listener, advertise string, security *Security) (*Link, error) {
+	if a, ok := l.Addr().(*net.TCPAddr); security == nil && (!ok || !a.IP.IsLoopback()) {
 		_ = l.Close()
 		return nil, fmt.Errorf("listen for members on %s: %w", l.Addr(), errNotLoopback)
 	}
-	k := &Link{listener: l, auth: g, address: raft.ServerAddress(advertise), open: make(map[*linkConn]struct{})}
+	k := &Link{listener: l, address: raft.ServerAddress(advertise), open: make(map[*linkConn]struct{})}
+	if security != nil {
+		k.auth = newMemberAuth(*security)
+	}
 	if advertise == "" {
 		k.address = raft.ServerAddress(l.Addr().String())
 	}

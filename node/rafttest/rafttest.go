@@ -1,13 +1,13 @@
-// Package rafttest provides shared settings for tests that run real Raft nodes inside the test process.
+// Package rafttest runs real Raft nodes inside a test's process, in virtual time and on a network in memory.
 package rafttest
 
 import (
-	"flag"
+	"testing"
+	"testing/synctest"
 	"time"
 )
 
-// These timeouts are long enough that a busy machine causes no election. A test that must not see
-// any election sets longer ones and elects its leader itself. No test sets shorter ones.
+// These timeouts are for all nodes in tests. In real time, shorter ones would let a busy machine cause elections.
 const (
 	HeartbeatTimeout = time.Second
 	ElectionTimeout  = HeartbeatTimeout
@@ -17,11 +17,14 @@ const (
 // Patience is how long a test waits for a condition before it fails.
 const Patience = time.Minute
 
-// RunManyAtOnce sets the default of -parallel to parallelTests. Go's default is the number of processors. That number is too
-// low for tests that spend most of their time waiting for elections. Call it in TestMain.
-func RunManyAtOnce() {
-	err := flag.Set("test.parallel", parallelTests)
-	if err != nil {
-		panic(err)
-	}
+// Run runs a test in virtual time, which advances only while all of the test's goroutines wait. So neither a busy processor
+// nor a slow disk causes a timeout. The nodes must use [Link], because a goroutine that waits for a real socket stops the
+// time. So does one that waits for a mutex, or that never waits.
+func Run(t *testing.T, test func(t *testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		// Some goroutines of Raft wait for a timer before they notice a shutdown. One that is left after this fails the test.
+		t.Cleanup(func() { <-time.After(Patience) })
+		test(t)
+	})
 }
