@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ethereum/go-ethereum"
 	"github.com/ethereum/go-ethereum/accounts/keystore"
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/core/types"
@@ -114,10 +115,15 @@ func send(ctx context.Context, chain *ethclient.Client, from *keystore.Key, to c
 	if err != nil {
 		return err
 	}
+	// Since Amsterdam, a transfer that creates the account costs more than 21,000 gas.
+	gas, err := chain.EstimateGas(ctx, ethereum.CallMsg{From: from.Address, To: &to, Value: wei})
+	if err != nil {
+		return err
+	}
 	tip := big.NewInt(params.GWei)
 	limit := new(big.Int).Add(new(big.Int).Mul(head.BaseFee, big.NewInt(2)), tip)
 	tx, err := types.SignNewTx(from.PrivateKey, types.LatestSignerForChainID(id), &types.DynamicFeeTx{
-		ChainID: id, Nonce: nonce, To: &to, Value: wei, Gas: params.TxGas, GasFeeCap: limit, GasTipCap: tip,
+		ChainID: id, Nonce: nonce, To: &to, Value: wei, Gas: gas, GasFeeCap: limit, GasTipCap: tip,
 	})
 	if err != nil {
 		return err

@@ -65,7 +65,7 @@ func (s *site) startChainWithStakes(t *testing.T, keys []*validator.SecretKey) *
 		data, wei, err := chain.DepositCall(deposit)
 		require.NoError(t, err)
 		tx, err := types.SignNewTx(payer, types.LatestSignerForChainID(id), &types.DynamicFeeTx{
-			ChainID: id, Nonce: uint64(nonce), To: new(started.DepositContract()), Value: wei, Data: data, Gas: 200_000,
+			ChainID: id, Nonce: uint64(nonce), To: new(started.DepositContract()), Value: wei, Data: data, Gas: 400_000,
 			GasFeeCap: big.NewInt(100 * params.GWei), GasTipCap: big.NewInt(params.GWei),
 		})
 		require.NoError(t, err)

@@ -59,9 +59,13 @@ func Start(ctx context.Context, config Config) (*Chain, error) {
 
 // open opens the chain's data folder and serves the chain on listener. If open fails, the caller must close listener.
 func open(ctx context.Context, config Config, first *core.Genesis, listener net.Listener) (*Chain, error) {
-	ours := marker{ChainID: config.ChainID, Funded: config.Funded, Genesis: first.ToBlock().Hash()}
-	if err := claimFolder(config.Dir, ours); err != nil {
+	ours := marker{ChainID: config.ChainID, Funded: config.Funded, Genesis: first.ToBlock().Hash(), Amsterdam: true}
+	found, err := claimFolder(config.Dir, ours)
+	if err != nil {
 		return nil, err
+	}
+	if found.Amsterdam {
+		first.Config.AmsterdamTime = new(first.Timestamp + 1) // The fork begins with block 1, so the genesis block stays the same.
 	}
 	c := &Chain{
 		config: config,

@@ -37,8 +37,8 @@ func TestDeposit(t *testing.T) {
 
 	for n := range byte(3) {
 		receipt := d.mined(d.send(n))
-		require.Len(t, receipt.Logs, 1)
-		require.Equal(t, depositEvent, receipt.Logs[0].Topics[0])
+		require.Len(t, receipt.Logs, 2, "Amsterdam also logs the transfer")
+		require.Equal(t, depositEvent, receipt.Logs[1].Topics[0])
 	}
 	require.Equal(t, uint64(3), d.count())
 	require.NotEqual(t, emptyRoot, d.root())
@@ -93,10 +93,10 @@ func TestPeriod(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	const period = 30 * time.Millisecond
+	began := time.Now()
 	d := newDepositor(t, start(t, devchain.Config{Dir: t.TempDir(), Funded: address(key), Period: period}).RPC(), key)
 
 	first := d.head()
-	began := time.Now()
 	const blocks = 70 // includes the second finalized block
 	require.Eventually(t, func() bool {
 		return d.head().Number.Uint64() >= first.Number.Uint64()+blocks

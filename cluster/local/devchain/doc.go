@@ -6,6 +6,10 @@
 // signed for this chain are invalid on public networks, because its fork version is
 // not one of theirs.
 //
+// # Forks
+//
+// A new chain runs Amsterdam from block 1 on. A chain that an earlier release created stays on Osaka.
+//
 // # Durability
 //
 // A chain continues at its last block after Close and Start, and after its process

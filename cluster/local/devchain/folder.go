@@ -19,27 +19,30 @@ type marker struct {
 	ChainID uint64         `json:"chainId"`
 	Funded  common.Address `json:"fundedAddress"`
 	Genesis common.Hash    `json:"genesisHash"`
+	// Amsterdam is false for the chains of earlier releases, which stay on Osaka. Those releases refuse a folder with this
+	// field, whose blocks they could not execute.
+	Amsterdam bool `json:"amsterdam,omitempty"`
 }
 
-// claimFolder creates the folder, or checks that it belongs to this chain.
-func claimFolder(dir string, want marker) error {
+// claimFolder creates the folder, or checks that it belongs to this chain. It returns the folder's marker.
+func claimFolder(dir string, want marker) (marker, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("create the development chain's folder: %w", err)
+		return marker{}, fmt.Errorf("create the development chain's folder: %w", err)
 	}
 	raw, err := os.ReadFile(filepath.Join(dir, markerName))
 	if errors.Is(err, os.ErrNotExist) {
-		return claimEmpty(dir, want)
+		return want, claimEmpty(dir, want)
 	}
 	if err != nil {
-		return fmt.Errorf("read the development chain's folder: %w", err)
+		return marker{}, fmt.Errorf("read the development chain's folder: %w", err)
 	}
 	var have marker
 	decoder := json.NewDecoder(bytes.NewReader(raw))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&have); err != nil {
-		return fmt.Errorf("%w: %s in %s cannot be read: %w", ErrForeignDir, markerName, dir, err)
+		return marker{}, fmt.Errorf("%w: %s in %s cannot be read: %w", ErrForeignDir, markerName, dir, err)
 	}
-	return have.check(dir, want)
+	return have, have.check(dir, want)
 }
 
 // check returns an error if m, the marker that was found in dir, differs from want.

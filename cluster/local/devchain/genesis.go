@@ -54,6 +54,7 @@ func chainConfig(chainID uint64) *params.ChainConfig {
 	config := *params.AllDevChainProtocolChanges
 	config.ChainID = new(big.Int).SetUint64(chainID)
 	config.DepositContractAddress = depositContract()
+	config.AmsterdamTime = nil
 	config.BogotaTime = nil
 	return &config
 }

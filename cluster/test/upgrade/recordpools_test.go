@@ -136,7 +136,7 @@ func (r *recording) pay(d validator.DepositData) {
 	require.NoError(t, err)
 	id := new(big.Int).SetUint64(r.chain.ChainID())
 	tx, err := types.SignNewTx(customerKey(), types.LatestSignerForChainID(id), &types.DynamicFeeTx{
-		ChainID: id, Nonce: nonce, To: new(r.chain.DepositContract()), Value: wei, Data: data, Gas: 200_000,
+		ChainID: id, Nonce: nonce, To: new(r.chain.DepositContract()), Value: wei, Data: data, Gas: 400_000,
 		GasFeeCap: big.NewInt(100 * params.GWei), GasTipCap: big.NewInt(params.GWei),
 	})
 	require.NoError(t, err)

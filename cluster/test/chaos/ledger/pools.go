@@ -147,7 +147,7 @@ func Pay(ctx context.Context, client *ethclient.Client, d validator.DepositData)
 	id := new(big.Int).SetUint64(devchain.DefaultChainID)
 	to := devchain.DepositContract()
 	tx, err := types.SignNewTx(payerKey(), types.LatestSignerForChainID(id), &types.DynamicFeeTx{
-		ChainID: id, Nonce: nonce, To: &to, Value: wei, Data: data, Gas: 200_000,
+		ChainID: id, Nonce: nonce, To: &to, Value: wei, Data: data, Gas: 400_000,
 		GasFeeCap: big.NewInt(100 * params.GWei), GasTipCap: big.NewInt(params.GWei),
 	})
 	if err == nil {
