@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
@@ -97,10 +96,11 @@ func (s *indexScene) requireAll(x *Index) {
 // The number of blocks per request has a maximum, and adapts to the number of events.
 func TestIndexLimitsRequests(t *testing.T) {
 	t.Parallel()
-	blocks := uint64(1200)
-	if chaintest.Sampled {
-		blocks = 400
-	}
+	testRequestLimits(t, 400)
+}
+
+func testRequestLimits(t *testing.T, blocks uint64) {
+	t.Helper()
 	s := newIndexScene(t, blocks, 20)
 	x := s.open()
 	s.finish(x)

@@ -49,43 +49,48 @@ func (s *scene) requireWaits(d *Controller, leader Session, code waiting.Code) {
 
 func TestFirstDepositWithPrunedHistory(t *testing.T) {
 	t.Parallel()
-	for fork, size := range map[string][2]uint64{"fulu": {mainnetValidators, mainnetPending}, "gloas": {3, 2}} {
+	for fork, rules := range map[string]chaintest.Fork{"fulu": chaintest.Osaka, "gloas": chaintest.Amsterdam} {
 		t.Run(fork, func(t *testing.T) {
 			t.Parallel()
-			s := freshScene(t, chaintest.NewChain(t, chaintest.EarlierDeposits(int64(size[0]+size[1]))), 1)
-			b := s.useBeacon(size[0], size[1])
-			s.deposited(1, 0) // pending, processed
-			s.Front.Prune(b.Finalize())
-			s.deposited(2) // just included
-			requests := make(map[string]int)
-			b.Set(func(state *beaconState) {
-				state.ProcessLast()
-				state.After = func(_ *beaconState, name string) { requests[name]++ }
-				state.Fork = fork
-			})
-			s.Ask("a", 1)
-			d := s.controller()
-			leader := s.Begin()
-			require.NoError(t, d.pass(t.Context(), leader))
-			require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SENT, s.only().GetState(), "in the first pass: %s", s.Detail())
-			require.Equal(t, []uint64{0, 1, 2}, s.adopted())
-			s.runUntilStable(d, leader)
-			s.requirePaid(1)
-			require.Empty(t, s.Status(), s.Detail())
-			b.Set(func(*beaconState) {
-				require.Equal(t, 1, requests["pending_deposits"])
-				clear(requests)
-			})
-
-			s.Front.Prune(b.Finalize())
-			s.Ask("b", 1)
-			s.runUntilStable(s.controller(), s.Begin())
-			s.requirePaid(2)
-			b.Set(func(*beaconState) {
-				require.Equal(t, 1, requests["validators"], "a new member asks only for the new key")
-			})
+			testPrunedHistory(t, fork, rules, 3, 2)
 		})
 	}
+}
+
+func testPrunedHistory(t *testing.T, fork string, rules chaintest.Fork, validators, pending uint64) {
+	t.Helper()
+	s := freshScene(t, chaintest.NewChainAt(t, rules, chaintest.EarlierDeposits(int64(validators+pending))), 1)
+	b := s.useBeacon(validators, pending)
+	s.deposited(1, 0) // pending, processed
+	s.Front.Prune(b.Finalize())
+	s.deposited(2) // just included
+	requests := make(map[string]int)
+	b.Set(func(state *beaconState) {
+		state.ProcessLast()
+		state.After = func(_ *beaconState, name string) { requests[name]++ }
+		state.Fork = fork
+	})
+	s.Ask("a", 1)
+	d := s.controller()
+	leader := s.Begin()
+	require.NoError(t, d.pass(t.Context(), leader))
+	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SENT, s.only().GetState(), "in the first pass: %s", s.Detail())
+	require.Equal(t, []uint64{0, 1, 2}, s.adopted())
+	s.runUntilStable(d, leader)
+	s.requirePaid(1)
+	require.Empty(t, s.Status(), s.Detail())
+	b.Set(func(*beaconState) {
+		require.Equal(t, 1, requests["pending_deposits"])
+		clear(requests)
+	})
+
+	s.Front.Prune(b.Finalize())
+	s.Ask("b", 1)
+	s.runUntilStable(s.controller(), s.Begin())
+	s.requirePaid(2)
+	b.Set(func(*beaconState) {
+		require.Equal(t, 1, requests["validators"], "a new member asks only for the new key")
+	})
 }
 
 // The finalized state changes between any two requests.

@@ -101,8 +101,8 @@ func TestRequestsReachTheBeaconChain(t *testing.T) {
 }
 
 // The client rejects the first attempt, so the steps include a replacement.
-func TestTopUpIsPaidOnceWhereverTheLeaderFails(t *testing.T) {
-	t.Parallel()
+func testTopUpIsPaidOnce(t *testing.T, stride int) {
+	t.Helper()
 	for _, fault := range []string{"killed before a step", "killed after a step", "paused"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()

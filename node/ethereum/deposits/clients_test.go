@@ -98,8 +98,8 @@ func TestFailover(t *testing.T) {
 	s.requirePaid(8)
 }
 
-func TestFailoverAtAnyRequest(t *testing.T) { //nolint:tparallel // the steps share a chain
-	t.Parallel()
+func testClientFails(t *testing.T, stride int) {
+	t.Helper()
 	c := chaintest.NewChain(t)
 	scene := func(t *testing.T, number int) *pair {
 		t.Helper()

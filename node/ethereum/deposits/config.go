@@ -97,6 +97,8 @@ type Config struct {
 	// shortSearch makes the search for the seed's existing deposits skip distant key indexes (see needsWideSearch). It is set
 	// by tests that share one chain.
 	shortSearch bool
+	// searchedKeys derives the keys of that search. Tests replace it, so that they derive each key only once.
+	searchedKeys func(context.Context, *validator.Seed, []uint64) ([][]byte, error)
 }
 
 // complete sets defaults and checks the result.
@@ -106,6 +108,9 @@ func (c Config) complete() (Config, error) {
 	}
 	if c.Metrics == nil {
 		c.Metrics = prometheus.NewRegistry()
+	}
+	if c.searchedKeys == nil {
+		c.searchedKeys = publicKeys
 	}
 	if c.Now == nil {
 		c.Now = time.Now

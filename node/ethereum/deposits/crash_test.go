@@ -63,35 +63,58 @@ func (x *trap) after(f *chaintest.Front, in *fsmtest.Session) {
 	in.After = func(*fsmpb.Command) bool { return x.step() }
 }
 
-// run makes passes, with a block after each, until ctx ends or nothing changes.
+// run makes passes, with a block after each, until ctx ends or nothing changes. It gives up after ten failed passes, because
+// a deposed leader fails forever.
 func (x *trap) run(ctx context.Context, s *scene, d *Controller, in *fsmtest.Session) {
+	failures := 0
 	for range 100 {
 		before := s.Machine.View().Meta().GetAppliedIndex()
 		err := d.pass(ctx, in)
-		if ctx.Err() != nil || err == nil && s.Machine.View().Meta().GetAppliedIndex() == before {
+		if err != nil {
+			failures++
+		}
+		stable := err == nil && s.Machine.View().Meta().GetAppliedIndex() == before
+		if ctx.Err() != nil || stable || failures == 10 {
 			return
 		}
 		s.mine() //nolint:contextcheck // The chain goes on when the leader's context has ended.
 	}
 }
 
-// stride is 1 if walk tests all steps.
-var stride = map[bool]int{false: 1, true: 5}[chaintest.Sampled]
+// TestFaultsAtEveryStep, which needs the tag integration, leaves no step out.
+func TestFaultsAtEveryFifthStep(t *testing.T) {
+	t.Parallel()
+	testFaults(t, 5)
+}
+
+// testFaults injects each kind of fault at steps that are stride apart.
+func testFaults(t *testing.T, stride int) {
+	t.Helper()
+	for name, test := range map[string]func(*testing.T, int){
+		"leader fails": testLeaderFails, "response is lost": testResponseIsLost, "leader is paused": testLeaderIsPaused,
+		"top-up is paid once": testTopUpIsPaidOnce, "execution client fails": testClientFails,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, stride)
+		})
+	}
+}
 
 const (
 	crashKeys   = 2
 	crashFlight = 1 // so that there are several passes
 )
 
-// walk calls do for every step of a leader that makes deposits, each time with a new cluster,
+// walk calls do for the steps of a leader that makes deposits, each time with a new cluster,
 // account and seed. do must complete the deposits. It runs without and with other problems.
-func walk(t *testing.T, do func(t *testing.T, s *scene, step int)) {
+func walk(t *testing.T, stride int, do func(t *testing.T, s *scene, step int)) {
 	t.Helper()
 	t.Run("no other problems", func(t *testing.T) {
-		walkOver(t, crashKeys, func(*scene) {}, do)
+		walkOver(t, stride, crashKeys, func(*scene) {}, do)
 	})
 	t.Run("trouble", func(t *testing.T) {
-		walkOver(t, 1, (*scene).trouble, do)
+		walkOver(t, stride, 1, (*scene).trouble, do)
 	})
 }
 
@@ -127,7 +150,7 @@ func (s *scene) cheap(call chaintest.Call) bool {
 	return false
 }
 
-func walkOver(t *testing.T, keys int, prepare func(*scene), do func(t *testing.T, s *scene, step int)) {
+func walkOver(t *testing.T, stride, keys int, prepare func(*scene), do func(t *testing.T, s *scene, step int)) {
 	t.Helper()
 	c := chaintest.NewChain(t)
 	newCrashScene := func(t *testing.T, number int) *scene {
@@ -164,9 +187,9 @@ func walkOver(t *testing.T, keys int, prepare func(*scene), do func(t *testing.T
 }
 
 // The next leader has only the state and the chain.
-func TestLeaderFailsAtAnyStep(t *testing.T) { //nolint:tparallel // the steps share a chain
-	t.Parallel()
-	walk(t, func(t *testing.T, s *scene, step int) {
+func testLeaderFails(t *testing.T, stride int) {
+	t.Helper()
+	walk(t, stride, func(t *testing.T, s *scene, step int) {
 		t.Helper()
 		ctx, die := context.WithCancel(t.Context())
 		defer die()
@@ -181,9 +204,9 @@ func TestLeaderFailsAtAnyStep(t *testing.T) { //nolint:tparallel // the steps sh
 }
 
 // The leader continues without knowing the result of a step.
-func TestResponseIsLostAtAnyStep(t *testing.T) { //nolint:tparallel // the steps share a chain
-	t.Parallel()
-	walk(t, func(t *testing.T, s *scene, step int) {
+func testResponseIsLost(t *testing.T, stride int) {
+	t.Helper()
+	walk(t, stride, func(t *testing.T, s *scene, step int) {
 		t.Helper()
 		x := newTrap(step, func() bool { return false })
 		leader := s.Begin()
@@ -196,9 +219,9 @@ func TestResponseIsLostAtAnyStep(t *testing.T) { //nolint:tparallel // the steps
 }
 
 // The next leader completes the deposits. Then the paused one continues.
-func TestLeaderIsPausedAtAnyStep(t *testing.T) { //nolint:tparallel // the steps share a chain
-	t.Parallel()
-	walk(t, func(t *testing.T, s *scene, step int) {
+func testLeaderIsPaused(t *testing.T, stride int) {
+	t.Helper()
+	walk(t, stride, func(t *testing.T, s *scene, step int) {
 		t.Helper()
 		paused, wake := context.WithCancel(t.Context())
 		defer wake()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"math/big"
+	"sync"
 	"testing"
 	"time"
 
@@ -31,6 +32,28 @@ func (s seeds) Seed(context.Context) (*validator.Seed, error) {
 		return nil, s.err
 	}
 	return validator.SeedFromBytes(bytes.Repeat([]byte{s.number}, 64))
+}
+
+// derivedKeys has the public keys of each seed by index. Most tests use one seed, and a restore searches thousands of keys.
+var derivedKeys sync.Map
+
+func cachedPublicKeys(ctx context.Context, seed *validator.Seed, indexes []uint64) ([][]byte, error) {
+	ofSeed, _ := derivedKeys.LoadOrStore(string(seed.Bytes()), new(sync.Map))
+	cache := ofSeed.(*sync.Map)
+	pubkeys := make([][]byte, len(indexes))
+	for i, index := range indexes {
+		pubkey, known := cache.Load(index)
+		if !known {
+			derived, err := publicKeys(ctx, seed, []uint64{index})
+			if err != nil {
+				return nil, err
+			}
+			pubkey = derived[0]
+			cache.Store(index, pubkey)
+		}
+		pubkeys[i] = bytes.Clone(pubkey.([]byte))
+	}
+	return pubkeys, ctx.Err()
 }
 
 // wallet is a Signer with an unencrypted key.
@@ -80,6 +103,7 @@ func freshScene(t *testing.T, c *chaintest.Chain, number int, changes ...func(*C
 	s.cfg = Config{
 		Config:     depositindex.Config{RPC: []string{c.Front.URL}, Network: c.Network(), Confirmations: 1, Poll: 10 * time.Millisecond},
 		Withdrawal: Withdrawal{Kind: BLS}, AmountGwei: validator.ActivationGwei, Funding: wallet{s.account}, shortSearch: true,
+		searchedKeys: cachedPublicKeys,
 	}
 	for _, change := range changes {
 		change(&s.cfg)

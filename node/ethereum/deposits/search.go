@@ -114,7 +114,7 @@ func (p *pass) searchNext(ctx context.Context, seed *validator.Seed, holes []ind
 // findKeys returns one entry per index: the key if it has a final deposit, and nil if it has no deposit. The list ends
 // before the first key whose deposit is not final.
 func (p *pass) findKeys(ctx context.Context, seed *validator.Seed, indexes []uint64) ([]*fsmpb.FoundKey, *pendingDeposit, error) {
-	pubkeys, err := publicKeys(ctx, seed, indexes)
+	pubkeys, err := p.cfg.searchedKeys(ctx, seed, indexes)
 	if err != nil {
 		return nil, nil, err
 	}
