@@ -101,10 +101,21 @@ func TestCreateAndDeleteAfterLostAnswers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			cluster := clienttest.Start(t, 3)
-			lose(cluster, 2, true, test.lost)
+			// The requests of describe must not use up the lost answer.
+			var described atomic.Bool
+			var attempts atomic.Int32
+			lose(cluster, 2, true, func(r *http.Request) bool {
+				if !described.Load() || !test.lost(r) {
+					return false
+				}
+				attempts.Add(1)
+				return true
+			})
 			c, _ := connect(t, cluster)
 			describe(t, c)
+			described.Store(true)
 			require.NoError(t, test.do(t.Context(), c))
+			require.EqualValues(t, 2, attempts.Load(), "the attempt whose answer was lost, and one more")
 		})
 	}
 }

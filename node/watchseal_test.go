@@ -14,16 +14,10 @@ func TestSealedLeaderTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		var old *member
-		for sealed := false; !sealed; { // on a busy machine it can lose leadership for another reason
-			if old != nil {
-				old.sealer.unseal()
-			}
-			old = c.leader()
-			old.sealer.seal("its key is gone")
-			eventually(t, "another leads", func() bool { return c.leader() != old })
-			sealed = old.journal.Has("its key is gone")
-		}
+		old := c.leader()
+		old.sealer.seal("its key is gone")
+		c.leader(old)
+		require.True(t, old.journal.Has("its key is gone"))
 		c.done("x")
 		eventually(t, "the sealed one is patient", func() bool {
 			return old.raft.ReloadableConfig().ElectionTimeout == sealedTimeoutFactor*old.cfg.ElectionTimeout

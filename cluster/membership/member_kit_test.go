@@ -136,7 +136,7 @@ func writers(t *testing.T, list []*testNode) (stop func()) {
 			if err == nil {
 				done.Add(1)
 			}
-			_ = sleep.For(ctx, 10*time.Millisecond) // Virtual time advances only during a pause.
+			_ = sleep.For(ctx, 50*time.Millisecond) // Virtual time advances only during a pause.
 		}
 	})
 	eventually(t, "the first write", func() bool { return done.Load() > 0 })

@@ -18,13 +18,11 @@ func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
 		founded(t, list)
-		var from string
-		// Raft gives a transfer up after one election timeout, which a busy machine can exceed.
-		eventually(t, "a transfer succeeds", func() bool {
-			l := leader(t, list...)
-			from = l.node.ID()
-			return l.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel && err2(l.cluster.Transfer(t.Context(), alice(), "")) == nil
-		})
+		first := leader(t, list...)
+		from := first.node.ID()
+		eventually(t, "the feature level is raised", func() bool { return first.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
+		eventually(t, "all are known to answer", func() bool { return len(silentOf(first)) == 0 })
+		require.NoError(t, err2(first.cluster.Transfer(t.Context(), alice(), "")))
 		for _, p := range list {
 			eventually(t, "the record on "+p.name, func() bool {
 				actions := byOperator(p, from)
