@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/big"
 	"net/http"
 	"net/http/httptest"
@@ -112,7 +111,7 @@ func (b *Backend) Commit() (hash common.Hash) {
 		if err != nil {
 			return fmt.Errorf("build a block: %w", err)
 		}
-		if _, err := b.geth.BlockChain().InsertBlockWithoutSetHead(context.Background(), block, false); err != nil {
+		if _, err := b.geth.BlockChain().InsertBlockWithoutSetHead(b.t.Context(), block, false); err != nil {
 			return fmt.Errorf("insert block %d: %w", block.Number(), err)
 		}
 		hash = block.Hash()
@@ -163,33 +162,24 @@ func (b *Backend) Rollback() {
 	})
 }
 
-// answer returns the response to a JSON-RPC request.
-func (b *Backend) answer(body []byte) ([]byte, error) {
-	response := httptest.NewRecorder()
-	err := b.do(func() error {
-		request := httptest.NewRequestWithContext(context.Background(), http.MethodPost, "/", bytes.NewReader(body))
-		request.Header.Set("Content-Type", "application/json")
-		b.rpc.ServeHTTP(response, request)
-		if response.Code != http.StatusOK {
-			return fmt.Errorf("go-ethereum answered with status %d: %s", response.Code, response.Body)
-		}
+// ServeHTTP answers a JSON-RPC request.
+func (b *Backend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_ = b.do(func() error {
+		b.rpc.ServeHTTP(w, r.WithContext(context.WithoutCancel(r.Context())))
 		return nil
 	})
-	return response.Body.Bytes(), err
 }
 
-// RoundTrip implements http.RoundTripper without a connection.
-func (b *Backend) RoundTrip(r *http.Request) (*http.Response, error) {
-	defer r.Body.Close()
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		return nil, err
+// answer returns the response to a JSON-RPC request.
+func (b *Backend) answer(body []byte) ([]byte, error) {
+	request := httptest.NewRequestWithContext(b.t.Context(), http.MethodPost, "/", bytes.NewReader(body))
+	request.Header.Set("Content-Type", "application/json")
+	response := httptest.NewRecorder()
+	b.ServeHTTP(response, request)
+	if response.Code != http.StatusOK {
+		return nil, fmt.Errorf("go-ethereum answered with status %d: %s", response.Code, response.Body)
 	}
-	answer, err := b.answer(body)
-	if err != nil {
-		return nil, err
-	}
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(answer))}, nil
+	return response.Body.Bytes(), nil
 }
 
 // submitter replaces go-ethereum's eth_sendRawTransaction, which returns before the transaction counts as pending.

@@ -5,7 +5,6 @@ package chaintest
 import (
 	"crypto/ecdsa"
 	"math/big"
-	"net/http"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -16,7 +15,6 @@ import (
 	"github.com/ethereum/go-ethereum/crypto"
 	"github.com/ethereum/go-ethereum/ethclient"
 	"github.com/ethereum/go-ethereum/params"
-	"github.com/ethereum/go-ethereum/rpc"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/chain"
@@ -59,9 +57,9 @@ func NewChainAt(t testing.TB, fork Fork, changes ...func(types.GenesisAlloc)) *C
 		change(genesis.Alloc)
 	}
 	backend := newBackend(t, genesis)
-	client, err := rpc.DialOptions(t.Context(), "http://127.0.0.1", rpc.WithHTTPClient(&http.Client{Transport: backend}))
+	client, err := ethclient.DialContext(t.Context(), ServeInProcess(t, backend))
 	require.NoError(t, err)
-	return &Chain{t: t, Backend: backend, Client: ethclient.NewClient(client), Front: NewFront(t, backend)}
+	return &Chain{t: t, Backend: backend, Client: client, Front: NewFront(t, backend)}
 }
 
 // InVirtualTime runs a test with a new chain in a bubble of package synctest. The chain is outside the bubble, so time stands
@@ -69,7 +67,7 @@ func NewChainAt(t testing.TB, fork Fork, changes ...func(types.GenesisAlloc)) *C
 func InVirtualTime(t *testing.T, test func(t *testing.T, c *Chain)) {
 	t.Helper()
 	c := NewChain(t)
-	c.Front.server.Config.SetKeepAlivesEnabled(false) // An idle connection would stop the time too.
+	c.Front.URL = ServeInProcess(t, c.Front.server.Config.Handler)
 	synctest.Test(t, func(t *testing.T) {
 		c.t = t
 		test(t, c)

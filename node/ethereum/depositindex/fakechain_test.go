@@ -6,11 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strconv"
 	"strings"
 	"sync"
-	"testing"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/common/hexutil"
@@ -187,13 +185,6 @@ func (f *fakeChain) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(err)
 	}
 	_, _ = w.Write(body)
-}
-
-func (f *fakeChain) serve(t *testing.T) string {
-	t.Helper()
-	server := httptest.NewServer(f)
-	t.Cleanup(server.Close)
-	return server.URL
 }
 
 // spans returns the requested ranges since its last call.

@@ -1,7 +1,6 @@
 package depositindex
 
 import (
-	"context"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
@@ -23,14 +23,12 @@ type indexScene struct {
 	url string
 	cfg Config
 	log *strings.Builder
-	// timeouts counts the updates of finish that the fake chain did not answer in time.
-	timeouts int
 }
 
 func newIndexScene(t *testing.T, head, perBlock uint64) *indexScene {
 	t.Helper()
 	s := &indexScene{fakeChain: &fakeChain{head: head, perBlock: perBlock}, t: t, log: &strings.Builder{}}
-	s.url = s.serve(t)
+	s.url = chaintest.ServeInProcess(t, s.fakeChain)
 	s.cfg = Config{
 		RPC: []string{s.url}, Network: fakeNetwork, Confirmations: 64, Poll: time.Millisecond, Now: time.Now,
 		IndexFile: filepath.Join(t.TempDir(), "deposit-events.db"), Logger: slog.New(slog.NewTextHandler(s.log, nil)),
@@ -66,11 +64,6 @@ func (s *indexScene) finish(x *Index) {
 	s.t.Helper()
 	for range 1000 {
 		complete, err := s.round(x)
-		// Under the race detector on a busy machine, a long answer can take that long. A node tries again too.
-		if err != nil && strings.Contains(err.Error(), context.DeadlineExceeded.Error()) && s.timeouts < 3 {
-			s.timeouts++
-			continue
-		}
 		require.NoError(s.t, err)
 		if complete {
 			return
@@ -109,10 +102,6 @@ func testRequestLimits(t *testing.T, blocks uint64) {
 	require.Equal(t, Status{NextBlock: blocks + 1, Head: blocks, Events: blocks * s.perBlock, Complete: true}, status)
 	next := uint64(0)
 	for i, span := range s.spans() {
-		if span.from < next && s.timeouts > 0 {
-			s.timeouts--
-			next = span.from
-		}
 		require.Equal(t, next, span.from, "each block is asked once")
 		next = span.to + 1
 		length := span.to - span.from + 1
