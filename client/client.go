@@ -32,6 +32,8 @@ type Client struct {
 	members []*url.URL
 	// leader is the server that gave the last successful answer. It is nil after a failure.
 	leader *url.URL
+	// forwardUntil is when the client stops asking followers to forward its requests.
+	forwardUntil time.Time
 	// cluster is the cluster's ID, once it is known.
 	cluster string
 	// fences holds the highest fencing token that the client has seen for each pod.

@@ -18,22 +18,15 @@ const maxRedirects = 5
 // errLoop means that servers disagree about the leader. It is temporary, because they agree again after the election.
 var errLoop = errors.New("servers redirect to each other")
 
-// attempt sends a request to one server and follows redirects to the leader.
-func (c *Client) attempt(ctx context.Context, base *url.URL, q call) (reply, error) {
+// sendAndFollow sends a request to one server and follows redirects to the leader.
+func (c *Client) sendAndFollow(ctx context.Context, base *url.URL, q call) (reply, error) {
 	target := requestURL(base, q)
 	visited := map[string]bool{}
 	for range maxRedirects + 1 {
 		visited[target.String()] = true
-		// With skipSilent, the client gives up early on a server that does not answer. Do that only once per server and call,
-		// and allow the full RequestTimeout on later attempts. This also applies to the target of a redirect: the other
-		// servers still hear from that leader, so it is probably just slow.
-		one := q
-		one.skipSilent = q.skipSilent && !q.silent[origin(target)]
-		r, err := c.sendReported(ctx, target, one)
+		r, err := c.sendNotingSilence(ctx, target, q)
 		if err != nil {
-			if q.silent != nil && (errors.Is(err, errNoAnswer) || errors.Is(err, errNoConnection)) {
-				q.silent[origin(target)] = true
-			}
+			r.redirectFailed = len(visited) > 1 && r.status == 0
 			r.leaderDown = len(visited) > 1 && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET))
 			return r, err
 		}
@@ -43,15 +36,29 @@ func (c *Client) attempt(ctx context.Context, base *url.URL, q call) (reply, err
 		}
 		base, err = c.follow(ctx, target, r)
 		if err != nil {
+			r.redirectFailed = true
 			return r, err
 		}
 		target = requestURL(base, q)
 		if visited[target.String()] {
+			r.redirectFailed = true
 			return r, fmt.Errorf("%s: %w", origin(base), errLoop)
 		}
 		c.config.Logger.DebugContext(ctx, "follow redirect", "to", origin(base))
 	}
 	return reply{}, fmt.Errorf("%s: %w", origin(base), errLoop)
+}
+
+// sendNotingSilence gives up early on a server that does not answer, if q.skipSilent is set. It does that only once per server and
+// call, and allows the full RequestTimeout on later attempts. This also applies to the target of a redirect: the other servers
+// still hear from that leader, so it is probably just slow.
+func (c *Client) sendNotingSilence(ctx context.Context, target *url.URL, q call) (reply, error) {
+	q.skipSilent = q.skipSilent && !q.silent[origin(target)]
+	r, err := c.sendReported(ctx, target, q)
+	if q.silent != nil && (errors.Is(err, errNoAnswer) || errors.Is(err, errNoConnection)) {
+		q.silent[origin(target)] = true
+	}
+	return r, err
 }
 
 func requestURL(base *url.URL, q call) *url.URL {

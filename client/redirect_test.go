@@ -147,7 +147,7 @@ func TestRedirectLoopsAreRetried(t *testing.T) {
 	_, _, err := c.Allocate(t.Context(), ask("a", 1), 0)
 	require.NoError(t, err)
 	require.Len(t, clock.pauses(), 3)
-	require.Len(t, cluster.Requests(), 3*4+1, "two requests per server and round, then one that succeeds")
+	require.Len(t, cluster.Requests(), 3*4+2, "two requests per server and round, one that asks to forward, then one that succeeds")
 }
 
 // While no server can list the members, the redirect is retried.

@@ -237,7 +237,7 @@ func (c *Client) backoff(ctx context.Context, t *callState) error {
 // RetryFor has passed.
 func (t *callState) timeout(cause error) error {
 	what := ErrUnavailable
-	why := t.last
+	why := t.mostTelling()
 	if t.beacon != nil {
 		what = unavailableError("no beacon node of the servers could answer")
 		why = t.beacon
@@ -259,6 +259,19 @@ func (t *callState) timeout(cause error) error {
 	default:
 		return t.withOutcome(fmt.Errorf("%w: %w", what, why))
 	}
+}
+
+// mostTelling returns the failure to report. A server that answered says more than one that the client cannot reach, and behind
+// a tunnel or a load balancer that is true of all members that the client has learned.
+func (t *callState) mostTelling() error {
+	answered := func(err error) bool {
+		_, isProblem := errors.AsType[*Problem](err)
+		return isProblem || errors.Is(err, ErrLeaderUnreachable)
+	}
+	if i := slices.IndexFunc(t.failures, answered); i >= 0 && !answered(t.last) {
+		return t.failures[i]
+	}
+	return t.last
 }
 
 // unavailableError matches ErrUnavailable. It is used when servers do answer, but lack a leader or a beacon node.

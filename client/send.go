@@ -13,6 +13,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
 )
 
 const (
@@ -50,6 +52,8 @@ type call struct {
 	once bool
 	// stream is set if the body or the answer is too large for memory.
 	stream *stream
+	// forward asks a follower to fetch the leader's answer instead of redirecting.
+	forward bool
 	// skipSilent cancels the request if the server does not answer within silentAfter.
 	skipSilent bool
 	// silent contains the origins that did not answer in time during this call. The map is shared with callState.silent.
@@ -64,8 +68,10 @@ type reply struct {
 	from *url.URL
 	// uncertain means that an earlier attempt may have succeeded.
 	uncertain bool
-	// leaderDown means that a redirect led to a server that refused or reset the connection. It is set only together with an error.
+	// leaderDown means that a redirect led to a server that refused or reset the connection.
 	leaderDown bool
+	// redirectFailed means that a redirect could not be followed, or that its target did not answer.
+	redirectFailed bool
 }
 
 // errNoAnswer is the error of a request that exceeded RequestTimeout. It replaces the deadline error, which would be
@@ -119,6 +125,9 @@ func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Re
 	}
 	if q.idempotencyKey != "" {
 		request.Header.Set("Idempotency-Key", q.idempotencyKey)
+	}
+	if q.forward {
+		request.Header.Set(wire.ForwardHeader, "true")
 	}
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+string(token))

@@ -18,31 +18,35 @@ import (
 // authenticate identifies the caller. It uses the first credential that the request has: the bearer token, a valid session
 // cookie, or the client certificate.
 func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, error) {
+	if d := delegationOf(r); d != nil {
+		return g.authenticateDelegated(r.Context(), d, remote, rule)
+	}
 	if token, given := bearer(r); given {
 		return g.authenticateToken(r.Context(), token, remote, rule)
 	}
 	if s, valid := g.sessionOf(r); valid && !rule.signing {
-		caller, _, err := g.callerOfSession(s, remote)
+		caller, _, err := g.callerOfSession(s, remote, rule)
 		return caller, err
 	}
 	certificate := certificateOf(r)
 	if certificate == nil {
-		return Caller{}, g.Deny(remote, "no-credentials",
-			challenge("", "send the header Authorization: Bearer <token>; most HTTP clients drop it after a redirect to the leader: "+
-				"use curl --location-trusted, or ask the leader directly"))
+		return Caller{}, g.noCredentials(remote)
 	}
-	caller, err := g.callerOfCertificate(certificate, remote)
-	if err == nil {
-		g.uses.noteCertificate(certificate, caller, rule, failpoint.Now())
-	}
-	return caller, err
+	return g.callerOfCertificate(certificate, remote, rule)
 }
 
-func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string) (Caller, error) {
+func (g *Gate) noCredentials(remote string) error {
+	return g.Deny(remote, "no-credentials",
+		challenge("", "send the header Authorization: Bearer <token>; most HTTP clients drop it after a redirect to the leader: "+
+			"avoid the redirect with the header X-Keysteward-Forward: true, or use curl --location-trusted"))
+}
+
+func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string, rule Rule) (Caller, error) {
 	caller, err := g.cfg.Certificates.Lookup(certificate, failpoint.Now())
 	if err != nil {
 		return Caller{}, g.Deny(remote, "certificate", problem.New(problem.Forbidden, "%v", err))
 	}
+	g.uses.noteCertificate(certificate, caller, rule, failpoint.Now())
 	return caller, nil
 }
 
@@ -111,6 +115,9 @@ func (g *Gate) tooManyLogins(remote string, wait time.Duration) error {
 
 // HasBearer reports whether a request has a bearer token. If it has one, its other credentials are ignored.
 func HasBearer(r *http.Request) bool {
+	if d := delegationOf(r); d != nil {
+		return d.Kind == kindBearer
+	}
 	_, given := bearer(r)
 	return given
 }

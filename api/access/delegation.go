@@ -4,96 +4,130 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"math/big"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
+
+// Audience says which leaders can decrypt a delegation. Its value enters the derivation of the key.
+type Audience string
 
 const (
-	delegationPurpose = "forwarded request"
-	// delegationLife is how long a delegation is valid. It is generous because the members' clocks can differ.
-	delegationLife = 5 * time.Minute
+	// AnyLeader includes the versions up to feature level 6, which take every delegation for a browser session.
+	AnyLeader Audience = "forwarded request"
+	// CurrentLeader excludes those versions. They reject the request before they act on it.
+	CurrentLeader Audience = "forwarded request with its kind of credential"
 )
 
-// delegation accompanies a request that a follower forwards to the leader, and tells the leader who the original caller is.
-// It is encrypted like a cookie.
+// delegationLife is how long a delegation is valid. It is generous because the members' clocks can differ.
+const delegationLife = 5 * time.Minute
+
+// credentialKind says what the caller of a forwarded request showed to the follower.
+type credentialKind string
+
+const (
+	// kindUnstated comes from followers of older versions. It counts as a session, which is the most restricted kind.
+	kindUnstated    credentialKind = ""
+	kindSession     credentialKind = "session"
+	kindBearer      credentialKind = "bearer"
+	kindCertificate credentialKind = "certificate"
+	kindNone        credentialKind = "none"
+)
+
+// delegation accompanies a request that a follower forwards to the leader. It is encrypted like a cookie. It has the caller's
+// credential but no role, so the leader must authenticate the caller by its own state and files.
 type delegation struct {
+	Kind credentialKind `json:"kind,omitempty"`
+	// Session refers to the credential, of whatever kind. Its expiry is that of the delegation.
 	Session session `json:"session"`
-	Remote  string  `json:"remote"`
+	// PodToken is the whole token, which Kubernetes needs for a review. Of an access token, only the hash is sent.
+	PodToken string `json:"podToken,omitempty"`
+	Remote   string `json:"remote"`
+	// Request ties the delegation to one method and URL. Older versions omit it.
+	Request []byte `json:"request,omitempty"`
 }
+
+func (d *delegation) isSession() bool { return d.Kind == kindSession || d.Kind == kindUnstated }
 
 type delegationKey struct{}
 
-// Delegate returns an encrypted text that describes the credential of a request. The request must have passed [Gate.Admit].
-// The member that receives the forwarded request passes the text to [Gate.Delegated].
-func (g *Gate) Delegate(r *http.Request) (string, error) {
-	s, valid := g.sessionOf(r)
-	if !valid {
-		token, _ := bearer(r)
-		s, _ = sessionFor(r, token)
-	}
-	s.Expires = failpoint.Now().Add(delegationLife)
-	return g.cookies.encrypt(delegationPurpose, delegation{Session: s, Remote: remoteOf(r)})
+// delegationOf returns nil unless another member forwarded the request.
+func delegationOf(r *http.Request) *delegation {
+	d, _ := r.Context().Value(delegationKey{}).(*delegation)
+	return d
 }
 
-// Delegated attaches the original caller's credential and address to a forwarded request. It only checks that the text is
-// authentic and has not expired: the request must still pass [Gate.Admit].
+func requestDigest(r *http.Request) []byte {
+	sum := sha256.Sum256([]byte(r.Method + " " + r.URL.RequestURI()))
+	return sum[:]
+}
+
+// Delegate returns an encrypted text that describes the credential of a request. The request must have passed [Gate.Admit].
+// The member that receives the forwarded request passes the text to [Gate.Delegated].
+func (g *Gate) Delegate(r *http.Request, to Audience) (string, error) {
+	d := g.describeCredential(r)
+	d.Session.Expires = failpoint.Now().Add(delegationLife)
+	d.Remote = remoteOf(r)
+	d.Request = requestDigest(r)
+	return g.cookies.encrypt(string(to), d)
+}
+
+// describeCredential chooses among the credentials of a request in the same order as [Gate.authenticate].
+func (g *Gate) describeCredential(r *http.Request) delegation {
+	if token, given := bearer(r); given {
+		hash := sha256.Sum256([]byte(token))
+		d := delegation{Kind: kindBearer, Session: session{TokenHash: hash[:]}}
+		if podtoken.IsJWT(token) {
+			d.PodToken = token
+		}
+		return d
+	}
+	if s, valid := g.sessionOf(r); valid {
+		return delegation{Kind: kindSession, Session: s}
+	}
+	if c := certificateOf(r); c != nil {
+		return delegation{Kind: kindCertificate, Session: session{Certificate: namesOf(c)}}
+	}
+	return delegation{Kind: kindNone}
+}
+
+// Delegated returns a copy of a forwarded request whose only credential is the delegation in text. r must have the original
+// method and URL. Delegated checks that the text is authentic, belongs to this request and has not expired: the request must
+// still pass [Gate.Admit].
 func (g *Gate) Delegated(r *http.Request, text string) (_ *http.Request, valid bool) {
-	var d delegation
-	if !g.cookies.decrypt(delegationPurpose, text, &d) || !failpoint.Now().Before(d.Session.Expires) {
+	d := new(delegation)
+	authentic := g.cookies.decrypt(string(CurrentLeader), text, d) || g.cookies.decrypt(string(AnyLeader), text, d)
+	forThisRequest := d.Kind == kindUnstated || bytes.Equal(d.Request, requestDigest(r))
+	if !authentic || !forThisRequest || !failpoint.Now().Before(d.Session.Expires) {
 		return nil, false
 	}
-	r = r.WithContext(context.WithValue(r.Context(), delegationKey{}, d))
+	r = r.Clone(context.WithValue(r.Context(), delegationKey{}, d))
 	r.RemoteAddr = d.Remote
+	r.TLS = nil
+	r.Header.Del("Authorization")
+	r.Header.Del("Cookie")
 	return r, true
 }
 
+// authenticateDelegated identifies the original caller of a forwarded request.
+func (g *Gate) authenticateDelegated(ctx context.Context, d *delegation, remote string, rule Rule) (Caller, error) {
+	switch {
+	case d.PodToken != "":
+		return g.authenticateToken(ctx, d.PodToken, remote, rule)
+	case d.isSession(), d.Kind == kindBearer, d.Kind == kindCertificate:
+		caller, _, err := g.callerOfSession(d.Session, remote, rule)
+		return caller, err
+	}
+	return Caller{}, g.noCredentials(remote)
+}
+
 // IsDelegated reports whether another member forwarded the request.
-func IsDelegated(r *http.Request) bool { return r.Context().Value(delegationKey{}) != nil }
+func IsDelegated(r *http.Request) bool { return delegationOf(r) != nil }
 
-// certificateNames has the parts of a certificate that [CertificateRoles.Lookup] needs. A whole certificate may not fit into
-// a cookie.
-type certificateNames struct {
-	SHA256        []byte    `json:"sha256"`
-	Serial        *big.Int  `json:"serial"`
-	NotAfter      time.Time `json:"notAfter"`
-	CommonName    string    `json:"cn"`
-	Organizations []string  `json:"o,omitempty"`
-	DNSNames      []string  `json:"dns,omitempty"`
-	Emails        []string  `json:"email,omitempty"`
-	URIs          []string  `json:"uri,omitempty"`
-}
-
-func namesOf(c *x509.Certificate) *certificateNames {
-	sum := sha256.Sum256(c.Raw)
-	n := &certificateNames{
-		SHA256: sum[:], Serial: c.SerialNumber, NotAfter: c.NotAfter, CommonName: c.Subject.CommonName,
-		Organizations: c.Subject.Organization, DNSNames: c.DNSNames, Emails: c.EmailAddresses,
-	}
-	for _, u := range c.URIs {
-		n.URIs = append(n.URIs, u.String())
-	}
-	return n
-}
-
-func (n *certificateNames) describes(c *x509.Certificate) bool {
-	return c != nil && bytes.Equal(n.SHA256, namesOf(c).SHA256)
-}
-
-func (n *certificateNames) certificate() *x509.Certificate {
-	c := &x509.Certificate{
-		SerialNumber: n.Serial, NotAfter: n.NotAfter, DNSNames: n.DNSNames, EmailAddresses: n.Emails,
-		Subject: pkix.Name{CommonName: n.CommonName, Organization: n.Organizations},
-	}
-	for _, text := range n.URIs {
-		if u, err := url.Parse(text); err == nil {
-			c.URIs = append(c.URIs, u)
-		}
-	}
-	return c
+// IsFromOlderFollower reports whether a member forwarded the request without stating the kind of its credential.
+func IsFromOlderFollower(r *http.Request) bool {
+	d := delegationOf(r)
+	return d != nil && d.Kind == kindUnstated
 }

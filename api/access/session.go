@@ -64,7 +64,7 @@ func sessionFor(r *http.Request, token string) (s session, given bool) {
 }
 
 func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, error) {
-	caller, expires, err := g.callerOfSession(s, remoteOf(r))
+	caller, expires, err := g.callerOfSession(s, remoteOf(r), Readers)
 	if err == nil {
 		caller.Remote = remoteOf(r)
 		err = g.checkRole(caller, Readers)
@@ -84,7 +84,10 @@ func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, e
 // sessionOf returns the session of a request, and whether it is valid. For a forwarded request it returns the session that
 // the forwarding member sent along. A request with a bearer token has no session.
 func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
-	if d, forwarded := r.Context().Value(delegationKey{}).(delegation); forwarded {
+	if d := delegationOf(r); d != nil {
+		if !d.isSession() {
+			return session{}, false
+		}
 		return d.Session, true
 	}
 	if HasBearer(r) {
@@ -121,10 +124,10 @@ func (g *Gate) SessionEnd(r *http.Request) time.Time {
 
 // callerOfSession returns the caller for the credential that a session was started with. It also returns when the credential
 // expires, or the zero time if it never does.
-func (g *Gate) callerOfSession(s session, remote string) (caller Caller, expires time.Time, err error) {
+func (g *Gate) callerOfSession(s session, remote string, rule Rule) (caller Caller, expires time.Time, err error) {
 	switch {
 	case s.Certificate != nil:
-		caller, err = g.callerOfCertificate(s.Certificate.certificate(), remote)
+		caller, err = g.callerOfCertificate(s.Certificate.certificate(), remote, rule)
 		return caller, s.Certificate.NotAfter, err
 	case s.User != nil:
 		if caller, found := g.cfg.Users.lookup(*s.User); found {
@@ -138,7 +141,7 @@ func (g *Gate) callerOfSession(s session, remote string) (caller Caller, expires
 	if !known {
 		return caller, expires, g.wrongToken(remote, "unknown-token", "unknown or revoked token")
 	}
-	return t.caller, t.expires, g.checkToken(t, remote, Rule{})
+	return t.caller, t.expires, g.checkToken(t, remote, rule)
 }
 
 // checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates automatically, even

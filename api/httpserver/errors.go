@@ -23,7 +23,7 @@ func (s *Server) problemOf(err error, r *http.Request) *problem.Problem {
 	switch {
 	case errors.As(err, &p):
 		return p
-	case errors.Is(err, node.ErrNotLeader), errors.Is(err, fsm.Refused(fsm.StaleSession)):
+	case isForLeader(err):
 		return s.redirectToLeader(r)
 	case errors.Is(err, node.ErrUnknownOutcome):
 		return problem.New(problem.OutcomeUnknown, "outcome unknown: the change may have been applied; repeating it is safe")
@@ -37,6 +37,14 @@ func (s *Server) problemOf(err error, r *http.Request) *problem.Problem {
 		return echoProblem(http)
 	}
 	return problem.New(problem.Internal, "internal error: search the server logs for the request ID")
+}
+
+// isForLeader reports whether a request failed only because this node does not lead.
+func isForLeader(err error) bool {
+	if err == nil {
+		return false
+	}
+	return errors.Is(err, node.ErrNotLeader) || errors.Is(err, fsm.Refused(fsm.StaleSession))
 }
 
 // statusClientGone is the status that metrics and logs show if the client has disconnected.

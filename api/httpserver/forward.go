@@ -1,21 +1,24 @@
 package httpserver
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/labstack/echo/v4"
+	"go.opentelemetry.io/otel/propagation"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // ForwardPath is the URL path on the Raft port where [Server.ServeForwarded] receives requests from other members.
@@ -28,61 +31,103 @@ const (
 	callerHeader = "Keysteward-Caller"
 )
 
-// forwards reports whether this node fetches the leader's answer instead of redirecting the caller. A browser cannot follow
-// a redirect to the leader, because the leader has another origin and is often unreachable from outside.
+// formerLeaderGrace is how long a follower still waits for the answer of a node that no longer leads. The request itself may have
+// transferred the leadership.
+const formerLeaderGrace = 3 * time.Second
+
+// forwards reports whether this node fetches the leader's answer instead of redirecting the caller. No request is forwarded twice.
 func (c *Call) forwards() bool {
 	if c.server.cfg.Members == nil || access.IsDelegated(c.Request()) {
 		return false
 	}
+	wanted, err := strconv.ParseBool(c.Request().Header.Get(wire.ForwardHeader))
+	if err != nil {
+		wanted = c.server.cfg.ForwardToLeader
+	}
+	return wanted || c.cannotRedirect()
+}
+
+// cannotRedirect reports whether a redirect is of no use to the caller. A browser cannot follow one, because the leader has
+// another origin.
+func (c *Call) cannotRedirect() bool {
 	return c.route.forwarded || c.Context().Value(invokedKey{}) != nil || c.inSession()
 }
 
-// forward sends the request to the leader, and relays the leader's answer to the caller.
+// redirectOr is the result of a request that cannot be forwarded: a redirect if the caller might follow it, or else err.
+func (c *Call) redirectOr(err error) error {
+	if c.cannotRedirect() {
+		return err
+	}
+	return node.ErrNotLeader
+}
+
+func leaderChanged() error {
+	return problem.New(problem.NoLeader, "the leader has just changed: repeat the request")
+}
+
+// forward sends the request to the leader, and relays the leader's answer. It never repeats the request, because only the caller
+// knows whether that is safe.
 func (c *Call) forward() error {
+	if err := c.RequireUnsealed(); err != nil {
+		return c.redirectOr(err)
+	}
+	body, err := c.bodyToForward()
+	if err != nil {
+		return err
+	}
+	defer body.detach()
+	leave, err := c.server.forwardSlots.enter(c)
+	if err != nil {
+		return err
+	}
+	defer leave()
+
 	st := c.Node().Status()
 	i := slices.IndexFunc(st.Peers, func(p node.Peer) bool { return p.ID == st.LeaderID && p.ID != st.NodeID })
 	if i < 0 {
 		return problem.New(problem.NoLeader, "no leader is ready")
 	}
-	if err := c.RequireUnsealed(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), writeTimeout)
+	ctx, cancel := c.forwardContext()
 	defer cancel()
-	request, err := c.forwarded(ctx, st.Peers[i].Raft)
+	request, err := c.forwarded(ctx, st.Peers[i].Raft, body)
 	if err != nil {
 		return err
 	}
-	answer, err := c.server.cfg.Members.RoundTrip(request)
+	answer, err := c.askLeader(request, st.LeaderID, cancel)
 	if err != nil {
-		return problem.New(problem.OutcomeUnknown, "leader %s did not answer: a change may have been applied; repeating it is safe", st.LeaderID)
+		return err
 	}
 	defer answer.Body.Close()
 	switch {
 	case answer.Header.Get(echo.HeaderXRequestID) == "":
-		return problem.New(problem.NoLeader,
-			"leader %s rejected the forwarded request: upgrade it, check the nodes' clocks, or open the page on the leader", st.LeaderID)
+		return c.redirectOr(problem.New(problem.NoLeader,
+			"leader %s rejected the forwarded request: upgrade it, check the nodes' clocks, or open the page on the leader", st.LeaderID))
 	case answer.StatusCode == http.StatusTemporaryRedirect:
-		return problem.New(problem.NoLeader, "the leader has just changed: repeat the request")
+		return leaderChanged()
 	}
-	w := c.echo.Response()
-	maps.Copy(w.Header(), answer.Header)
-	w.WriteHeader(answer.StatusCode)
-	_, err = io.Copy(w, answer.Body)
-	return err
+	c.relay(answer, cancel)
+	return nil
 }
 
-func (c *Call) forwarded(ctx context.Context, address string) (*http.Request, error) {
+// forwardContext keeps a long poll from delaying this node's shutdown. Other requests may finish.
+func (c *Call) forwardContext() (context.Context, context.CancelFunc) {
+	if c.Query.Has(waitParam) {
+		return c.UntilShutdown()
+	}
+	return context.WithCancel(c.Context())
+}
+
+func (c *Call) forwarded(ctx context.Context, address string, body *forwardedBody) (*http.Request, error) {
 	in := c.Request()
-	caller, err := c.server.gate.Delegate(in)
+	audience := access.CurrentLeader
+	if c.cannotRedirect() {
+		audience = access.AnyLeader
+	}
+	caller, err := c.server.gate.Delegate(in, audience)
 	if err != nil {
 		return nil, err
 	}
-	body, err := readAll(c.Response(), in)
-	if err != nil {
-		return nil, err
-	}
-	out, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+ForwardPath, bytes.NewReader(body))
+	out, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+ForwardPath, http.NoBody)
 	if err != nil {
 		return nil, fmt.Errorf("forward to %s: %w", address, err)
 	}
@@ -90,26 +135,72 @@ func (c *Call) forwarded(ctx context.Context, address string) (*http.Request, er
 		methodHeader: {in.Method}, targetHeader: {in.URL.RequestURI()}, callerHeader: {caller}, echo.HeaderXRequestID: {c.RequestID()},
 	}
 	for _, name := range []string{"Accept", "Content-Type", "Idempotency-Key"} {
-		if value := in.Header.Get(name); value != "" {
-			out.Header.Set(name, value)
+		for _, value := range in.Header.Values(name) {
+			out.Header.Add(name, value)
 		}
 	}
+	propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(out.Header))
+	body.attachTo(out)
 	return out, nil
+}
+
+// askLeader waits for the beginning of the leader's answer. That has no time limit, because a restore can take an hour. Instead
+// it calls cancel if the leader is replaced, which is what happens to a leader that hangs.
+func (c *Call) askLeader(request *http.Request, leader string, cancel func()) (*http.Response, error) {
+	waiting, answered := context.WithCancel(request.Context())
+	defer answered()
+	go cancelIfReplaced(waiting, c.Node(), leader, cancel)
+
+	control := http.NewResponseController(c.Response())
+	_ = control.SetWriteDeadline(time.Time{})
+	answer, err := c.server.cfg.Members.RoundTrip(request)
+	_ = control.SetWriteDeadline(time.Now().Add(stallTimeout))
+	switch {
+	case errors.Is(err, link.ErrVacant):
+		return nil, problem.New(problem.NoLeader, "this node cannot connect to leader %s: repeat the request", leader)
+	case err != nil:
+		return nil, problem.New(problem.OutcomeUnknown, "leader %s did not answer: a change may have been applied", leader)
+	}
+	return answer, nil
+}
+
+func cancelIfReplaced(ctx context.Context, n Node, leader string, cancel func()) {
+	lastLed := time.Now()
+	for sleep.For(ctx, leadershipCheckInterval) == nil {
+		st := n.Status()
+		if st.LeaderID == leader || st.ElectedID == leader {
+			lastLed = time.Now()
+		}
+		if time.Since(lastLed) > formerLeaderGrace {
+			cancel()
+		}
+	}
 }
 
 // ServeForwarded answers a request that a follower has forwarded. The request goes through all checks again.
 func (s *Server) ServeForwarded(w http.ResponseWriter, r *http.Request) {
-	target, err := url.ParseRequestURI(r.Header.Get(targetHeader))
-	inner, valid := s.gate.Delegated(r, r.Header.Get(callerHeader))
-	if err != nil || !valid {
+	inner, valid := s.originalRequest(r)
+	if !valid {
 		http.Error(w, "invalid forwarded request", http.StatusForbidden)
 		return
 	}
+	// The timeouts of the Raft port are only seconds. These are the ones of the API's port.
+	link.AllowPauses(link.ConnOf(r.Context()))
 	control := http.NewResponseController(w)
-	deadline := time.Now().Add(writeTimeout) // The default timeouts of the Raft port are only seconds.
-	_ = control.SetReadDeadline(deadline)
-	_ = control.SetWriteDeadline(deadline)
-	inner.Method = r.Header.Get(methodHeader)
-	inner.URL = target
+	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
+	if r.ContentLength != 0 {
+		_ = control.SetReadDeadline(time.Now().Add(BodyTimeout))
+	}
 	s.echo.ServeHTTP(w, inner)
+}
+
+func (s *Server) originalRequest(r *http.Request) (_ *http.Request, valid bool) {
+	target, err := url.ParseRequestURI(r.Header.Get(targetHeader))
+	if err != nil {
+		return nil, false
+	}
+	original := *r
+	original.Method = r.Header.Get(methodHeader)
+	original.URL = target
+	return s.gate.Delegated(&original, r.Header.Get(callerHeader))
 }

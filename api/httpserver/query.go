@@ -11,6 +11,7 @@ import (
 
 // These are the limits of query parameters.
 const (
+	waitParam = "wait"
 	// MaxWait is the largest allowed value of the query parameter "wait".
 	MaxWait      = time.Minute
 	defaultLimit = 1000
@@ -37,12 +38,12 @@ func knownQuery(u *url.URL, known, lists []string) (url.Values, error) {
 
 // Wait returns the query parameter "wait", which says how long the request may wait for a state change.
 func (c *Call) Wait() (time.Duration, error) {
-	if !c.Query.Has("wait") {
+	if !c.Query.Has(waitParam) {
 		return 0, nil
 	}
-	d, err := time.ParseDuration(c.Query.Get("wait"))
+	d, err := time.ParseDuration(c.Query.Get(waitParam))
 	if err != nil || d < 0 || d > MaxWait {
-		return 0, problem.BadField("wait", "%s is not a duration between 0s and %s, such as 30s", problem.Quote(c.Query.Get("wait")), MaxWait)
+		return 0, problem.BadField(waitParam, "%s is not a duration between 0s and %s, such as 30s", problem.Quote(c.Query.Get(waitParam)), MaxWait)
 	}
 	return d, nil
 }

@@ -159,6 +159,9 @@ func (c *Call) serve() error {
 		return err
 	}
 	a, err := r.handle(c)
+	if isForLeader(err) && c.forwards() {
+		return leaderChanged() // The handler has consumed the body, so it is too late to forward.
+	}
 	if err != nil {
 		return err
 	}

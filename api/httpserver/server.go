@@ -44,8 +44,10 @@ type Config struct {
 	Registry *prometheus.Registry
 	// Shares assigns the keys of shared pools to pods. It is nil if the remote signer is disabled.
 	Shares *shares.Shares
-	// Members sends requests to other members. If it is nil, browsers are redirected to the leader.
+	// Members sends requests to other members. If it is nil, all callers are redirected to the leader.
 	Members http.RoundTripper
+	// ForwardToLeader makes a follower forward the requests that do not say whether they want a redirect.
+	ForwardToLeader bool
 }
 
 // Node is a member of the cluster.
@@ -82,8 +84,9 @@ type Server struct {
 	metrics *metrics
 	holds   *holds
 	// connections applies one limit to all listeners together.
-	connections *connections
-	Routes      []Route
+	connections  *connections
+	forwardSlots forwardSlots
+	Routes       []Route
 	// guarded is the lock of [Call.Guard].
 	guarded chan struct{}
 }
@@ -98,7 +101,7 @@ func New(cfg Config, gate *access.Gate, routes []Route) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, gate: gate, Routes: routes, holds: newHolds(cfg.Node, cfg.MaxHeld), connections: newConnections(cfg.MaxConnections),
-		guarded: make(chan struct{}, 1),
+		guarded: make(chan struct{}, 1), forwardSlots: newForwardSlots(cfg.MaxConnections),
 	}
 	var err error
 	s.metrics, err = newMetrics(s)

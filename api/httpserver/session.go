@@ -65,9 +65,9 @@ var notForSessions = map[[2]string]bool{
 }
 
 func (c *Call) checkSession(r *Route) error {
-	if r.forwarded && access.IsDelegated(c.Request()) {
-		// Skip the check, because every forwarded request looks like a browser session here. The follower that forwarded the
-		// request saw the real credential, and has already made this check.
+	if r.forwarded && access.IsFromOlderFollower(c.Request()) {
+		// Skip the check, because every request from such a follower looks like a browser session here. The follower
+		// saw the real credential, and has already made this check.
 		return nil
 	}
 	if notForSessions[[2]string{r.Method, r.Path}] && c.inSession() {

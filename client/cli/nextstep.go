@@ -27,6 +27,10 @@ func nextStep(cmd *cobra.Command, err error) string {
 	if client.IsType(err, client.TypeBeaconUnavailable) {
 		return "check the beacon node of the servers' --beacon-api: see keysteward status"
 	}
+	if errors.Is(err, client.ErrLeaderUnreachable) && serverCertificateStep(value, err) == "" {
+		return "add an address of the leader to --server, or correct its --advertise-api; " +
+			"followers forward requests only if they are unsealed and all nodes are upgraded"
+	}
 	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))
 }
 

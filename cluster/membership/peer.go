@@ -101,13 +101,10 @@ func newPeers(cfg Config) *peers {
 	return p
 }
 
-// connKey is the key of the connection in a request's context.
-type connKey struct{}
-
 // verifySender checks that a request comes from the member at this address.
 func verifySender(ctx context.Context, address string) error {
-	conn, ok := ctx.Value(connKey{}).(net.Conn)
-	if !ok {
+	conn := link.ConnOf(ctx)
+	if conn == nil {
 		return link.ErrNotMember
 	}
 	return link.VerifyPeer(conn, address)
@@ -126,9 +123,7 @@ func (p *peers) serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{
 		Handler: mux, IdleTimeout: idleTimeout, ReadHeaderTimeout: peerTimeout, ReadTimeout: peerTimeout, WriteTimeout: 2 * peerTimeout,
 		BaseContext: func(net.Listener) context.Context { return ctx },
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, connKey{}, c)
-		},
+		ConnContext: link.WithConn,
 	}
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(l) }()

@@ -256,7 +256,8 @@ func (o *options) addAPI(
 func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 	return api.Config{
 		HTTP: httpserver.Config{
-			Node: c.node, MaxConnections: o.listen.connections(c.log), Members: c.members, Shares: c.signer.Shares(),
+			Node: c.node, MaxConnections: o.listen.connections(c.log), Shares: c.signer.Shares(),
+			Members: c.link.StreamTransport(), ForwardToLeader: o.listen.forwardToLeader,
 			Logger: c.log, RequestLevel: c.requestLevel, Tracer: c.tracing.Tracer(), Registry: c.metrics,
 		},
 		Access:   callers,

@@ -22,6 +22,7 @@ type listenOptions struct {
 	raftAddr, raftAdvertise string
 	peers                   []string
 	invited                 bool
+	forwardToLeader         bool
 	maxConnections          int
 }
 
@@ -34,6 +35,8 @@ func (o *listenOptions) bind(f *pflag.FlagSet) {
 	f.StringSliceVar(&o.peers, "peers", nil,
 		"founding members, NAME=HOST:PORT,…; nodes that continue the series (ks-3 after ks-2) join automatically (required)")
 	f.BoolVar(&o.invited, "invited", false, "wait for an operator to add this node (keysteward cluster join)")
+	f.BoolVar(&o.forwardToLeader, "forward-to-leader", false,
+		"make a follower forward API requests to the leader instead of redirecting them, for use behind a load balancer")
 	f.IntVar(&o.maxConnections, "max-connections", httpserver.DefaultMaxConnections,
 		"maximum open API connections; the longest idle one is closed first; if none is idle, new ones are rejected")
 }

@@ -21,16 +21,59 @@ func (k *Link) Client(idle time.Duration) *http.Client {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
-			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-				conn, err := k.Dial(ctx, address)
-				if err != nil {
-					return nil, vacant{err}
-				}
-				return conn, nil
-			},
-			IdleConnTimeout: idle, DisableKeepAlives: idle == 0, DisableCompression: true,
+			DialContext: k.dialHTTP, IdleConnTimeout: idle, DisableKeepAlives: idle == 0, DisableCompression: true,
 		},
 	}
+}
+
+// StreamTransport returns a transport for the peer protocol whose connections allow pauses. See [AllowPauses].
+func (k *Link) StreamTransport() http.RoundTripper {
+	return &http.Transport{
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := k.dialHTTP(ctx, network, address)
+			AllowPauses(conn)
+			return conn, err
+		},
+		IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 32, ExpectContinueTimeout: helloTimeout, DisableCompression: true,
+	}
+}
+
+func (k *Link) dialHTTP(ctx context.Context, _, address string) (net.Conn, error) {
+	conn, err := k.Dial(ctx, address)
+	if err != nil {
+		return nil, vacant{err}
+	}
+	return conn, nil
+}
+
+// AllowPauses lifts [AckTimeout] from a connection of a link, and ignores any other value. Linux applies that timeout also to a
+// receiver that does not read, such as a follower that passes a backup on to a slow client.
+func AllowPauses(conn net.Conn) {
+	c, ok := conn.(*linkConn)
+	if !ok {
+		return
+	}
+	tcp, ok := c.raw.(*net.TCPConn)
+	lift := tcpUserTimeout(0)
+	if !ok || lift == nil {
+		return
+	}
+	if socket, err := tcp.SyscallConn(); err == nil {
+		_ = lift("tcp", "", socket)
+	}
+}
+
+type connKey struct{}
+
+// WithConn is the ConnContext of the HTTP server for the peer protocol.
+func WithConn(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, conn)
+}
+
+// ConnOf returns the connection on which a member's request arrived, or nil.
+func ConnOf(ctx context.Context) net.Conn {
+	conn, _ := ctx.Value(connKey{}).(net.Conn)
+	return conn
 }
 
 type vacant struct{ error }

@@ -63,6 +63,8 @@ maxExitsPerDay: 0
 maxFeatureLevel: 0
 # Requests per second and caller. 0: no limit.
 rateLimit: 500
+# Followers forward API requests to the leader instead of redirecting them. Set it behind an ingress or a load balancer.
+forwardToLeader: false
 # Serve /assignments without authentication.
 assignmentsPublic: false
 # Time after which a browser must sign in again, 1m to 24h. Default: 4h.

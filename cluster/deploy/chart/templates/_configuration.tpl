@@ -18,6 +18,9 @@ KEYSTEWARD_POD_TOKEN_AUDIENCE: {{ .Values.podTokenAudience | quote }}
 KEYSTEWARD_MAX_KEYS_PER_POD: {{ int .Values.maxKeysPerPod | quote }}
 KEYSTEWARD_RATE_LIMIT: {{ int .Values.rateLimit | quote }}
 KEYSTEWARD_ASSIGNMENTS_PUBLIC: {{ .Values.assignmentsPublic | quote }}
+{{- if .Values.forwardToLeader }}
+KEYSTEWARD_FORWARD_TO_LEADER: "true"
+{{- end }}
 {{- with .Values.sessionDuration }}
 KEYSTEWARD_SESSION_DURATION: {{ . | quote }}
 {{- end }}

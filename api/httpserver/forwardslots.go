@@ -1,0 +1,69 @@
+package httpserver
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/problem"
+)
+
+const (
+	// maxForwarded is how many requests a follower forwards at once. Each takes one of the 1,024 connections of the leader's
+	// Raft port, which replication and signing need too.
+	maxForwarded = 128
+	// slotTimeout is how long a further request waits for its turn.
+	slotTimeout = 5 * time.Second
+)
+
+// forwardSlots limits the requests that are forwarded at once. Long polls get half of the slots, and a quarter is kept for the
+// cluster's operators, so that waiting pods block neither the renewal of a lease nor a pause.
+type forwardSlots struct {
+	all, ordinary, longPolls chan struct{}
+}
+
+func newForwardSlots(maxConnections int) forwardSlots {
+	n := min(maxForwarded, max(4, maxConnections/4)) // A node with few open files forwards less.
+	return forwardSlots{all: make(chan struct{}, n), ordinary: make(chan struct{}, n*3/4), longPolls: make(chan struct{}, n/2)}
+}
+
+// enter takes a slot. A long poll that finds none is turned into a request that the leader answers at once.
+func (s forwardSlots) enter(c *Call) (leave func(), err error) {
+	var taken []chan struct{}
+	leave = func() {
+		for _, slots := range taken {
+			<-slots
+		}
+	}
+	if c.Query.Has(waitParam) {
+		select {
+		case s.longPolls <- struct{}{}:
+			taken = append(taken, s.longPolls)
+		default:
+			c.Query.Del(waitParam)
+			c.Request().URL.RawQuery = c.Query.Encode()
+		}
+	}
+	needed := []chan struct{}{s.ordinary, s.all}
+	if c.operatesCluster() && !c.Query.Has(waitParam) {
+		needed = []chan struct{}{s.all}
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), slotTimeout)
+	defer cancel()
+	for _, slots := range needed {
+		select {
+		case slots <- struct{}{}:
+			taken = append(taken, slots)
+		case <-ctx.Done():
+			leave()
+			return nil, problem.New(problem.Overloaded, "this node already forwards %d requests: repeat later, or ask the leader", cap(slots))
+		}
+	}
+	return leave, nil
+}
+
+// operatesCluster reports whether the caller is an operator or admin without limits.
+func (c *Call) operatesCluster() bool {
+	return slices.Contains(access.Changers.Roles, c.Caller.Role) && !c.Caller.Limited()
+}
