@@ -137,3 +137,20 @@ func TestNodeWhoseDiskHangsDeniesPreVotes(t *testing.T) {
 		require.False(t, answer.Granted)
 	})
 }
+
+func TestAbandonedLeaderIsRejectedForAWhile(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		_, to, _ := twoTransports(t)
+		to.abandoning = abandonment{term: 3, until: time.Now().Add(time.Second)}
+		responses := make(chan raft.RPCResponse, 1)
+		rejects := func(term uint64) bool {
+			return to.interceptLeader(raft.RPC{Command: &raft.AppendEntriesRequest{Term: term}, RespChan: responses})
+		}
+		require.True(t, rejects(3))
+		require.ErrorIs(t, (<-responses).Error, errAbandoned)
+		require.False(t, rejects(4), "its successor")
+		<-time.After(time.Second)
+		require.False(t, rejects(3))
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -89,7 +90,9 @@ func (s *indexScene) requireAll(x *Index) {
 // The number of blocks per request has a maximum, and adapts to the number of events.
 func TestIndexLimitsRequests(t *testing.T) {
 	t.Parallel()
-	testRequestLimits(t, 400)
+	synctest.Test(t, func(t *testing.T) {
+		testRequestLimits(t, 400)
+	})
 }
 
 func testRequestLimits(t *testing.T, blocks uint64) {
@@ -116,11 +119,12 @@ func testRequestLimits(t *testing.T, blocks uint64) {
 // The index continues at its last checkpoint after every request.
 func TestIndexContinuesAfterARestart(t *testing.T) {
 	t.Parallel()
-	s := newIndexScene(t, 4000, 8)
+	s := newIndexScene(t, 400, 8)
 	next := uint64(0)
 	rounds := 0
 	for complete := false; !complete; rounds++ {
 		x := New(s.cfg)
+		*x.spanOf(s.url) = span{blocks: 10, hold: holdRequests} // so that a short chain needs several updates
 		var err error
 		complete, err = s.round(x)
 		require.NoError(t, err)
@@ -223,18 +227,20 @@ func TestDrain(t *testing.T) {
 // A client that is behind does not remove checkpoints.
 func TestIndexWaitsForAClientThatIsBehind(t *testing.T) {
 	t.Parallel()
-	s := newIndexScene(t, 5000, 1)
-	s.cfg.Confirmations = 4990
-	x := s.open()
-	s.finish(x)
-	s.set(func(f *fakeChain) { f.head = 100 })
-	_, err := s.round(x)
-	requireWaits(t, err, waiting.ChainBehind, "is at block 100, but the deposit index is at block 5000")
-	require.Equal(t, waiting.ChainBehind, x.Status().Code)
-	s.set(func(f *fakeChain) { f.head = 5001 })
-	s.spans()
-	s.finish(x)
-	require.Equal(t, []blockSpan{{5001, 5001}}, s.spans())
+	synctest.Test(t, func(t *testing.T) {
+		s := newIndexScene(t, 5000, 1)
+		s.cfg.Confirmations = 4990
+		x := s.open()
+		s.finish(x)
+		s.set(func(f *fakeChain) { f.head = 100 })
+		_, err := s.round(x)
+		requireWaits(t, err, waiting.ChainBehind, "is at block 100, but the deposit index is at block 5000")
+		require.Equal(t, waiting.ChainBehind, x.Status().Code)
+		s.set(func(f *fakeChain) { f.head = 5001 })
+		s.spans()
+		s.finish(x)
+		require.Equal(t, []blockSpan{{5001, 5001}}, s.spans())
+	})
 }
 
 func requireWaits(t *testing.T, err error, code waiting.Code, says string) {
@@ -287,20 +293,22 @@ func TestIndexOfAnotherChainIsReplaced(t *testing.T) {
 // Indexing continues when the disk has space again.
 func TestIndexOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	s := newIndexScene(t, 5000, 1)
-	x := s.open()
-	_, err := s.round(x)
-	require.NoError(t, err)
-	x.file.fault = func() error { return syscall.ENOSPC }
-	s.set(func(f *fakeChain) { f.head += 10 })
-	_, err = s.round(x)
-	requireWaits(t, err, waiting.IndexFailed, "no space left on device")
-	require.Equal(t, waiting.IndexFailed, x.Status().Code)
-	require.Contains(t, s.log.String(), "no space left on device")
-	x.file.fault = nil
-	s.finish(x)
-	require.Empty(t, x.Status().Code)
-	s.requireAll(x)
+	synctest.Test(t, func(t *testing.T) {
+		s := newIndexScene(t, 5000, 1)
+		x := s.open()
+		_, err := s.round(x)
+		require.NoError(t, err)
+		x.file.fault = func() error { return syscall.ENOSPC }
+		s.set(func(f *fakeChain) { f.head += 10 })
+		_, err = s.round(x)
+		requireWaits(t, err, waiting.IndexFailed, "no space left on device")
+		require.Equal(t, waiting.IndexFailed, x.Status().Code)
+		require.Contains(t, s.log.String(), "no space left on device")
+		x.file.fault = nil
+		s.finish(x)
+		require.Empty(t, x.Status().Code)
+		s.requireAll(x)
+	})
 }
 
 func TestIndexCannotBeCreated(t *testing.T) {

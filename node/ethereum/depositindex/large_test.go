@@ -2,9 +2,14 @@
 
 package depositindex
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+)
 
 func TestIndexLimitsRequestsOnALongerChain(t *testing.T) {
 	t.Parallel()
-	testRequestLimits(t, 1200)
+	synctest.Test(t, func(t *testing.T) {
+		testRequestLimits(t, 1200)
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
@@ -156,26 +157,28 @@ func TestDamagedIndexIsRebuilt(t *testing.T) {
 
 func TestIndexDamagedWhileOpenIsRebuilt(t *testing.T) {
 	t.Parallel()
-	s := newIndexScene(t, 1000, 3)
-	x := s.open()
-	s.finish(x)
-	file, err := os.OpenFile(s.cfg.IndexFile, os.O_RDWR, 0)
-	require.NoError(t, err)
-	defer file.Close()
-	info, err := file.Stat()
-	require.NoError(t, err)
-	_, err = file.WriteAt(make([]byte, info.Size()-4096*3), 4096*3)
-	require.NoError(t, err)
-	var failed error
-	for i := range s.count(s.head) {
-		_, failed = x.Seen(s.key(i))
-		if failed != nil {
-			break
+	synctest.Test(t, func(t *testing.T) {
+		s := newIndexScene(t, 1000, 3)
+		x := s.open()
+		s.finish(x)
+		file, err := os.OpenFile(s.cfg.IndexFile, os.O_RDWR, 0)
+		require.NoError(t, err)
+		defer file.Close()
+		info, err := file.Stat()
+		require.NoError(t, err)
+		_, err = file.WriteAt(make([]byte, info.Size()-4096*3), 4096*3)
+		require.NoError(t, err)
+		var failed error
+		for i := range s.count(s.head) {
+			_, failed = x.Seen(s.key(i))
+			if failed != nil {
+				break
+			}
 		}
-	}
-	requireWaits(t, failed, waiting.IndexFailed, "damaged")
-	s.finish(x)
-	s.requireAll(x)
+		requireWaits(t, failed, waiting.IndexFailed, "damaged")
+		s.finish(x)
+		s.requireAll(x)
+	})
 }
 
 // The sum does not depend on the order of changes, and forgets what was taken away.
