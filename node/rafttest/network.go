@@ -26,7 +26,8 @@ func Address() string { return Addresses("127.0.0.1")[0] }
 
 // Addresses returns an address on each of the hosts, all with the same new port.
 func Addresses(hosts ...string) []string {
-	const firstPort, ports = 10_000, 50_000
+	const firstPort = 10_000
+	const ports = 50_000
 	port := uint16(firstPort + portsUsed.Add(1)%ports)
 	addresses := make([]string, len(hosts))
 	for i, host := range hosts {

@@ -32,7 +32,9 @@ type pair struct {
 
 func newPair(t *testing.T, first, second *chaintest.Chain, number int, changes ...func(*Config)) *pair {
 	t.Helper()
-	p := &pair{a: chaintest.NewFront(t, first.Backend), b: chaintest.NewFront(t, second.Backend), log: new(bytes.Buffer), clock: time.Unix(0, 0)}
+	p := &pair{
+		a: chaintest.NewFront(t, first.Backend), b: chaintest.NewFront(t, second.Backend), log: new(bytes.Buffer), clock: time.Unix(0, 0),
+	}
 	p.scene = newScene(t, first, number, append(changes, func(cfg *Config) {
 		cfg.RPC = []string{p.a.URL + "/v3/access-key", p.b.URL + "/access-key"}
 		cfg.Logger = slog.New(slog.NewTextHandler(p.log, nil))
