@@ -81,7 +81,9 @@ func callerOf(r *http.Request) string { return r.TLS.PeerCertificates[0].Subject
 
 func (k *simulatedCluster) answer(w http.ResponseWriter, value any) {
 	text, err := json.Marshal(value)
-	assert.NoError(k.t, err)
+	if !assert.NoError(k.t, err) {
+		return
+	}
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(text)
 	_ = http.NewResponseController(w).Flush()

@@ -164,15 +164,16 @@ func (b *Backend) Rollback() {
 
 // ServeHTTP answers a JSON-RPC request.
 func (b *Backend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	detached := r.WithContext(context.WithoutCancel(r.Context()))
 	_ = b.do(func() error {
-		b.rpc.ServeHTTP(w, r.WithContext(context.WithoutCancel(r.Context())))
+		b.rpc.ServeHTTP(w, detached)
 		return nil
 	})
 }
 
 // answer returns the response to a JSON-RPC request.
-func (b *Backend) answer(body []byte) ([]byte, error) {
-	request := httptest.NewRequestWithContext(b.t.Context(), http.MethodPost, "/", bytes.NewReader(body))
+func (b *Backend) answer(ctx context.Context, body []byte) ([]byte, error) {
+	request := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", bytes.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
 	response := httptest.NewRecorder()
 	b.ServeHTTP(response, request)

@@ -1,6 +1,7 @@
 package chaintest
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -46,7 +47,7 @@ func NewFront(t testing.TB, backend *Backend) *Front {
 		if before, _ := f.hooks(); before != nil && !before(methods) {
 			panic(http.ErrAbortHandler)
 		}
-		answer, err := f.forward(backend, body)
+		answer, err := f.forward(r.Context(), backend, body)
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}
@@ -91,7 +92,7 @@ func (f *Front) Changing(change func(call Call, result json.RawMessage) json.Raw
 }
 
 // forward sends a request to the client, and injects the faults that were set with Refusing, Changing and Prune.
-func (f *Front) forward(backend *Backend, body []byte) (json.RawMessage, error) {
+func (f *Front) forward(ctx context.Context, backend *Backend, body []byte) (json.RawMessage, error) {
 	f.mu.Lock()
 	refuse := f.refuse
 	change := f.change
@@ -101,7 +102,7 @@ func (f *Front) forward(backend *Backend, body []byte) (json.RawMessage, error) 
 	var calls []Call
 	faultless := refuse == nil && change == nil && pruned == 0
 	if faultless || json.Unmarshal(body, &batch) != nil || json.Unmarshal(body, &calls) != nil {
-		return backend.answer(body)
+		return backend.answer(ctx, body)
 	}
 	byID := make(map[string]Call)
 	for i, call := range calls {
@@ -114,7 +115,7 @@ func (f *Front) forward(backend *Backend, body []byte) (json.RawMessage, error) 
 	if err != nil {
 		return nil, err
 	}
-	answer, err := backend.answer(body)
+	answer, err := backend.answer(ctx, body)
 	var results []map[string]json.RawMessage
 	if err != nil || json.Unmarshal(answer, &results) != nil {
 		return answer, err
