@@ -49,6 +49,7 @@ var commands = commandTable(
 		return subject{"restore.finish", c.GetClusterId()}
 	}),
 	row((*entryTxn).settleAccount, RestoreLevel, duringRestore, nil),
+	row((*entryTxn).allowReplacements, GateLevel, duringRestore, nil),
 	row((*entryTxn).confirmRestore, RestoreLevel, duringRestore, func(*fsmpb.ConfirmRestore) subject {
 		return subject{"restore.confirm", ""}
 	}),

@@ -87,7 +87,7 @@ func writeDecided(t *testing.T) {
 		require.NoError(t, out.Encode(sequences.Example(seed)))
 	}
 	for seed := range *decide / 6 {
-		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anySigning).Example(seed).log)))
+		require.NoError(t, out.Encode(withHashes(t, play(t, FeatureLevel, uint64(seed), incident(uint64(seed))).r.log)))
 		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anyStakeChanges).Example(seed).log)))
 		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anyPools).Example(seed).log)))
 		require.NoError(t, out.Encode(rapid.Custom(anyCloudSequence).Example(seed).taken))

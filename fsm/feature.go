@@ -31,9 +31,11 @@ const (
 	// SafeguardLevel added pools that ban keystores, the daily limit of exits, and pauses that withhold keystores. For each
 	// pod of a shared pool, it also records the pod's group and whether the pod has failed.
 	SafeguardLevel = 6
+	// GateLevel made restores carry over every block of a key or an account, and replaced their waits by one barrier.
+	GateLevel = 7
 
 	// FeatureLevel is the highest level that this program supports.
-	FeatureLevel = SafeguardLevel
+	FeatureLevel = GateLevel
 )
 
 // FeatureRefused means that the cluster's feature level is too low for the command.

@@ -324,7 +324,7 @@ func (r *replica) holder(pubkey []byte) string { return r.View().Key(pubkey).Get
 func TestCommandWrapsEveryKind(t *testing.T) {
 	t.Parallel()
 	fields := (&fsmpb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
-	require.Equal(t, 71, fields.Len(), "a new kind of command: add it to the property test")
+	require.Equal(t, 72, fields.Len(), "a new kind of command: add it to the property test")
 }
 
 func sumOf(b []byte) []byte {
@@ -359,3 +359,17 @@ func sameResult(t rapid.TB, want, got Result) {
 
 // records lists all rows in the order of a snapshot.
 func (v *View) records() iter.Seq[*fsmpb.Record] { return v.recordsWith(nil) }
+
+// restoreBackup stages a backup in parts of this many bytes, and finishes it.
+func (r *replica) restoreBackup(id string, data []byte, part int) Result {
+	r.t.Helper()
+	for i, sequence := 0, uint32(0); i < len(data); i, sequence = i+part, sequence+1 {
+		r.ok(&fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: data[i:min(i+part, len(data))]})
+	}
+	m := New()
+	require.NoError(r.t, m.Restore(bytes.NewReader(data)))
+	return Result{Value: r.ok(&fsmpb.FinishRestore{
+		RestoreId: id, Sha256: sumOf(data), Index: m.View().Meta().GetAppliedIndex(), ClusterId: m.View().Meta().GetClusterId(),
+		MadeWallMs: 1, Force: true, Replaces: r.View().Meta().GetClusterId(),
+	})}
+}

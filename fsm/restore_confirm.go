@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -42,6 +41,13 @@ func (m Missing) recordText() string {
 }
 
 func isRestoreOpen(m *fsmpb.Meta) bool { return m.GetRestore().GetOpen() }
+
+// changeRestore returns the record of the restore for the caller to change. It first replaces the record with a copy, because
+// earlier views of the state share the original.
+func (w *entryTxn) changeRestore() *fsmpb.Restore {
+	w.meta.Restore = proto.CloneOf(w.meta.GetRestore())
+	return w.meta.GetRestore()
+}
 
 // RestoreOpen reports whether a restore is unconfirmed. During that time no key is assigned, no new deposit is signed, and
 // nothing is applied to logical clouds.
@@ -184,50 +190,6 @@ func (w *entryTxn) resumeShared(k *fsmpb.Key) {
 	k.ProofFence = k.GetFence()
 	k.Restored = false
 	w.record("key.free", hexName(k.GetPubkey()), "")
-}
-
-// settleAccount records the next nonce of a funding account after a restore. It skips the nonces of transactions that were
-// sent after the backup was made. If the restore is still unconfirmed, it also restarts the search for existing deposits of
-// the seed's keys. The earlier search may have missed those transactions, if they were included after it began.
-func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
-	a := w.account(c.GetChainId(), c.GetAccount())
-	switch next := c.GetNextNonce(); {
-	case a == nil:
-		return Result{Refusal: refuseAccountUnknown(c.GetAccount(), c.GetChainId())}
-	case next > maxNonce:
-		return Result{Refusal: refuseNonceInvalid(next)}
-	case !a.GetUnsettled() && next == a.GetNextNonce():
-		return Result{}
-	case !a.GetUnsettled() && !isRestoreOpen(w.meta):
-		return Result{Refusal: refuseAccountSettled(c.GetAccount(), c.GetChainId())}
-	case next < a.GetNextNonce():
-		return Result{Refusal: refuseNonceOutdated(next, a.GetNextNonce())}
-	}
-	if isRestoreOpen(w.meta) {
-		w.meta.SeedSearch = nil
-	}
-	from := a.GetNextNonce()
-	a = proto.CloneOf(a)
-	a.Unsettled = false
-	if c.GetNextNonce() > from {
-		giveUp(a, from, c.GetNextNonce()-1)
-	}
-	w.moveNonce(a, c.GetNextNonce())
-	w.record("account.settle", hexName(a.GetAddress()),
-		fmt.Sprintf("the next nonce was %d and is %d, by block %d", from, c.GetNextNonce(), c.GetBlockNumber()))
-	return Result{}
-}
-
-// giveUp adds the inclusive range [from, to] to the account's sorted list of skipped nonces. A skipped nonce is used up, but
-// belongs to no deposit in this state.
-func giveUp(a *fsmpb.Account, from, to uint64) {
-	at, _ := slices.BinarySearchFunc(a.GetGivenUp(), from, func(r *fsmpb.NonceRange, n uint64) int {
-		if r.GetFirst() < n {
-			return -1
-		}
-		return 1
-	})
-	a.GivenUp = slices.Insert(a.GetGivenUp(), at, &fsmpb.NonceRange{First: from, Last: to})
 }
 
 // confirmToken reactivates a token that a restore suspended. The result is the resulting [*fsmpb.Token].

@@ -788,6 +788,65 @@ func (Pause_Cause) EnumDescriptor() ([]byte, []int) {
 	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{56, 0}
 }
 
+// Why a key's own row keeps the key out of use until an operator acts.
+type Pause_Block int32
+
+const (
+	Pause_BLOCK_UNSPECIFIED Pause_Block = 0
+	Pause_BLOCK_EXPORTED    Pause_Block = 1
+	// An operator retired the key, or a third party paid for it.
+	Pause_BLOCK_RETIRED Pause_Block = 2
+	// The key was found on the chain, and is not cleared yet.
+	Pause_BLOCK_ADOPTED Pause_Block = 3
+	// The key was imported or ran elsewhere, and is not cleared yet.
+	Pause_BLOCK_USED_OUTSIDE Pause_Block = 4
+)
+
+// Enum value maps for Pause_Block.
+var (
+	Pause_Block_name = map[int32]string{
+		0: "BLOCK_UNSPECIFIED",
+		1: "BLOCK_EXPORTED",
+		2: "BLOCK_RETIRED",
+		3: "BLOCK_ADOPTED",
+		4: "BLOCK_USED_OUTSIDE",
+	}
+	Pause_Block_value = map[string]int32{
+		"BLOCK_UNSPECIFIED":  0,
+		"BLOCK_EXPORTED":     1,
+		"BLOCK_RETIRED":      2,
+		"BLOCK_ADOPTED":      3,
+		"BLOCK_USED_OUTSIDE": 4,
+	}
+)
+
+func (x Pause_Block) Enum() *Pause_Block {
+	p := new(Pause_Block)
+	*p = x
+	return p
+}
+
+func (x Pause_Block) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Pause_Block) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
+}
+
+func (Pause_Block) Type() protoreflect.EnumType {
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
+}
+
+func (x Pause_Block) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Pause_Block.Descriptor instead.
+func (Pause_Block) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{56, 1}
+}
+
 type PoolPod_State int32
 
 const (
@@ -827,11 +886,11 @@ func (x PoolPod_State) String() string {
 }
 
 func (PoolPod_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[13].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
 }
 
 func (PoolPod_State) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[13]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
 }
 
 func (x PoolPod_State) Number() protoreflect.EnumNumber {
@@ -879,11 +938,11 @@ func (x PoolPod_Work) String() string {
 }
 
 func (PoolPod_Work) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[14].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[15].Descriptor()
 }
 
 func (PoolPod_Work) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[14]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[15]
 }
 
 func (x PoolPod_Work) Number() protoreflect.EnumNumber {
@@ -946,11 +1005,11 @@ func (x Proof_Kind) String() string {
 }
 
 func (Proof_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[15].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[16].Descriptor()
 }
 
 func (Proof_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[15]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[16]
 }
 
 func (x Proof_Kind) Number() protoreflect.EnumNumber {
@@ -959,7 +1018,7 @@ func (x Proof_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Proof_Kind.Descriptor instead.
 func (Proof_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103, 0}
 }
 
 // What the beacon chain shows after the confirmation for an imported or adopted key.
@@ -998,11 +1057,11 @@ func (x Proof_Check) String() string {
 }
 
 func (Proof_Check) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[16].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[17].Descriptor()
 }
 
 func (Proof_Check) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[16]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[17]
 }
 
 func (x Proof_Check) Number() protoreflect.EnumNumber {
@@ -1011,7 +1070,7 @@ func (x Proof_Check) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Proof_Check.Descriptor instead.
 func (Proof_Check) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101, 1}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103, 1}
 }
 
 type StakeChange_State int32
@@ -1059,11 +1118,11 @@ func (x StakeChange_State) String() string {
 }
 
 func (StakeChange_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[17].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[18].Descriptor()
 }
 
 func (StakeChange_State) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[17]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[18]
 }
 
 func (x StakeChange_State) Number() protoreflect.EnumNumber {
@@ -1072,7 +1131,7 @@ func (x StakeChange_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeChange_State.Descriptor instead.
 func (StakeChange_State) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119, 0}
 }
 
 type StakeOperation_Kind int32
@@ -1117,11 +1176,11 @@ func (x StakeOperation_Kind) String() string {
 }
 
 func (StakeOperation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[18].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[19].Descriptor()
 }
 
 func (StakeOperation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[18]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[19]
 }
 
 func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
@@ -1130,7 +1189,7 @@ func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeOperation_Kind.Descriptor instead.
 func (StakeOperation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121, 0}
 }
 
 type ActOnCloud_Action int32
@@ -1175,11 +1234,11 @@ func (x ActOnCloud_Action) String() string {
 }
 
 func (ActOnCloud_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[19].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[20].Descriptor()
 }
 
 func (ActOnCloud_Action) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[19]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[20]
 }
 
 func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
@@ -1188,7 +1247,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -1258,11 +1317,11 @@ func (x CertificateObservation_Kind) String() string {
 }
 
 func (CertificateObservation_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_fsmpb_fsm_proto_enumTypes[20].Descriptor()
+	return file_fsm_fsmpb_fsm_proto_enumTypes[21].Descriptor()
 }
 
 func (CertificateObservation_Kind) Type() protoreflect.EnumType {
-	return &file_fsm_fsmpb_fsm_proto_enumTypes[20]
+	return &file_fsm_fsmpb_fsm_proto_enumTypes[21]
 }
 
 func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
@@ -1271,7 +1330,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156, 0}
 }
 
 // Batch is one Raft log entry. It has the commands that were waiting at the same time. Each command
@@ -1411,6 +1470,7 @@ type Command struct {
 	//	*Command_ApproveDeposit
 	//	*Command_SetPoolPod
 	//	*Command_AllowExits
+	//	*Command_AllowReplacements
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2134,6 +2194,15 @@ func (x *Command) GetAllowExits() *AllowExits {
 	return nil
 }
 
+func (x *Command) GetAllowReplacements() *AllowReplacements {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AllowReplacements); ok {
+			return x.AllowReplacements
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -2422,6 +2491,10 @@ type Command_AllowExits struct {
 	AllowExits *AllowExits `protobuf:"bytes,230,opt,name=allow_exits,json=allowExits,proto3,oneof"`
 }
 
+type Command_AllowReplacements struct {
+	AllowReplacements *AllowReplacements `protobuf:"bytes,240,opt,name=allow_replacements,json=allowReplacements,proto3,oneof"`
+}
+
 func (*Command_BeginSession) isCommand_Body() {}
 
 func (*Command_Tick) isCommand_Body() {}
@@ -2563,6 +2636,8 @@ func (*Command_ApproveDeposit) isCommand_Body() {}
 func (*Command_SetPoolPod) isCommand_Body() {}
 
 func (*Command_AllowExits) isCommand_Body() {}
+
+func (*Command_AllowReplacements) isCommand_Body() {}
 
 // AllowExits counts and records voluntary exits before they are signed. If one exit is refused, all
 // are.
@@ -5636,7 +5711,9 @@ type ImportKeys struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Keys  []*ImportedKey         `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	// The pool, from PoolLevel on. An empty name means the default pool.
-	Pool          string `protobuf:"bytes,2,opt,name=pool,proto3" json:"pool,omitempty"`
+	Pool string `protobuf:"bytes,2,opt,name=pool,proto3" json:"pool,omitempty"`
+	// The leader can look up deposits, even if no member pays. It counts from GateLevel on.
+	ReadsChain    bool `protobuf:"varint,3,opt,name=reads_chain,json=readsChain,proto3" json:"reads_chain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5683,6 +5760,13 @@ func (x *ImportKeys) GetPool() string {
 		return x.Pool
 	}
 	return ""
+}
+
+func (x *ImportKeys) GetReadsChain() bool {
+	if x != nil {
+		return x.ReadsChain
+	}
+	return false
 }
 
 type ImportedKey struct {
@@ -5949,12 +6033,17 @@ func (x *PauseTarget) GetPool() string {
 
 // Pause makes the remote signer refuse blocks and attestations, and withholds keystores.
 type Pause struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Target        *PauseTarget           `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
-	Cause         Pause_Cause            `protobuf:"varint,2,opt,name=cause,proto3,enum=keysteward.fsm.v1.Pause_Cause" json:"cause,omitempty"`
-	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
-	WallMs        int64                  `protobuf:"varint,5,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Target *PauseTarget           `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	Cause  Pause_Cause            `protobuf:"varint,2,opt,name=cause,proto3,enum=keysteward.fsm.v1.Pause_Cause" json:"cause,omitempty"`
+	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	By     string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	WallMs int64                  `protobuf:"varint,5,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
+	// The block of a discarded state for which a restore imposed this pause. It is set from GateLevel
+	// on, unless the key was paused anyway.
+	Block Pause_Block `protobuf:"varint,6,opt,name=block,proto3,enum=keysteward.fsm.v1.Pause_Block" json:"block,omitempty"`
+	// The ID of the export, for BLOCK_EXPORTED.
+	ExportId      string `protobuf:"bytes,7,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6022,6 +6111,20 @@ func (x *Pause) GetWallMs() int64 {
 		return x.WallMs
 	}
 	return 0
+}
+
+func (x *Pause) GetBlock() Pause_Block {
+	if x != nil {
+		return x.Block
+	}
+	return Pause_BLOCK_UNSPECIFIED
+}
+
+func (x *Pause) GetExportId() string {
+	if x != nil {
+		return x.ExportId
+	}
+	return ""
 }
 
 type PauseSigning struct {
@@ -6906,7 +7009,9 @@ type ConfirmRestore struct {
 	WaitMs uint64 `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	// The operator confirms that no deposit was ever made for this cluster, so that no seed search is
 	// needed.
-	NoDeposits    bool `protobuf:"varint,4,opt,name=no_deposits,json=noDeposits,proto3" json:"no_deposits,omitempty"`
+	NoDeposits bool `protobuf:"varint,4,opt,name=no_deposits,json=noDeposits,proto3" json:"no_deposits,omitempty"`
+	// The chain showed no restored key signing for a whole epoch. It counts from GateLevel on.
+	QuietEpoch    bool `protobuf:"varint,5,opt,name=quiet_epoch,json=quietEpoch,proto3" json:"quiet_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6965,6 +7070,13 @@ func (x *ConfirmRestore) GetWaitMs() uint64 {
 func (x *ConfirmRestore) GetNoDeposits() bool {
 	if x != nil {
 		return x.NoDeposits
+	}
+	return false
+}
+
+func (x *ConfirmRestore) GetQuietEpoch() bool {
+	if x != nil {
+		return x.QuietEpoch
 	}
 	return false
 }
@@ -8746,8 +8858,25 @@ type Restore struct {
 	// The discarded cluster's ID and Raft index.
 	ReplacedCluster string `protobuf:"bytes,16,opt,name=replaced_cluster,json=replacedCluster,proto3" json:"replaced_cluster,omitempty"`
 	ReplacedIndex   uint64 `protobuf:"varint,17,opt,name=replaced_index,json=replacedIndex,proto3" json:"replaced_index,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The barrier: the cluster time before which no keystore and no new export leaves the cluster.
+	BarrierMs uint64 `protobuf:"varint,19,opt,name=barrier_ms,json=barrierMs,proto3" json:"barrier_ms,omitempty"`
+	// The highest fence at the confirmation. A quarantine with a fence up to this one began earlier.
+	ConfirmedFence uint64 `protobuf:"varint,20,opt,name=confirmed_fence,json=confirmedFence,proto3" json:"confirmed_fence,omitempty"`
+	// The confirmation followed a whole epoch in which the chain showed no restored key signing.
+	QuietEpoch bool `protobuf:"varint,21,opt,name=quiet_epoch,json=quietEpoch,proto3" json:"quiet_epoch,omitempty"`
+	// An operator has asked for the confirmation, so this is no rehearsal.
+	ReplacementsAllowed bool `protobuf:"varint,22,opt,name=replacements_allowed,json=replacementsAllowed,proto3" json:"replacements_allowed,omitempty"`
+	// The long ranges of seed indexes below first_index in which the backup has no key.
+	Gaps []*IndexRange `protobuf:"bytes,23,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// How many nonces the funding accounts used after the backup, and how many of them are explained
+	// by an adopted key or by a stake change of the discarded state.
+	SkippedNonces   uint64 `protobuf:"varint,24,opt,name=skipped_nonces,json=skippedNonces,proto3" json:"skipped_nonces,omitempty"`
+	ExplainedNonces uint64 `protobuf:"varint,25,opt,name=explained_nonces,json=explainedNonces,proto3" json:"explained_nonces,omitempty"`
+	// The number of imported keys whose secrets only the discarded state had, and the first of them.
+	DiscardedImports      uint64   `protobuf:"varint,26,opt,name=discarded_imports,json=discardedImports,proto3" json:"discarded_imports,omitempty"`
+	FirstDiscardedImports [][]byte `protobuf:"bytes,27,rep,name=first_discarded_imports,json=firstDiscardedImports,proto3" json:"first_discarded_imports,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *Restore) Reset() {
@@ -8906,6 +9035,169 @@ func (x *Restore) GetReplacedIndex() uint64 {
 	return 0
 }
 
+func (x *Restore) GetBarrierMs() uint64 {
+	if x != nil {
+		return x.BarrierMs
+	}
+	return 0
+}
+
+func (x *Restore) GetConfirmedFence() uint64 {
+	if x != nil {
+		return x.ConfirmedFence
+	}
+	return 0
+}
+
+func (x *Restore) GetQuietEpoch() bool {
+	if x != nil {
+		return x.QuietEpoch
+	}
+	return false
+}
+
+func (x *Restore) GetReplacementsAllowed() bool {
+	if x != nil {
+		return x.ReplacementsAllowed
+	}
+	return false
+}
+
+func (x *Restore) GetGaps() []*IndexRange {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *Restore) GetSkippedNonces() uint64 {
+	if x != nil {
+		return x.SkippedNonces
+	}
+	return 0
+}
+
+func (x *Restore) GetExplainedNonces() uint64 {
+	if x != nil {
+		return x.ExplainedNonces
+	}
+	return 0
+}
+
+func (x *Restore) GetDiscardedImports() uint64 {
+	if x != nil {
+		return x.DiscardedImports
+	}
+	return 0
+}
+
+func (x *Restore) GetFirstDiscardedImports() [][]byte {
+	if x != nil {
+		return x.FirstDiscardedImports
+	}
+	return nil
+}
+
+// IndexRange is a range of seed indexes that excludes its end.
+type IndexRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IndexRange) Reset() {
+	*x = IndexRange{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IndexRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IndexRange) ProtoMessage() {}
+
+func (x *IndexRange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IndexRange.ProtoReflect.Descriptor instead.
+func (*IndexRange) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *IndexRange) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *IndexRange) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+// AllowReplacements lets an unconfirmed restore replace stuck transactions, which it needs in order
+// to learn the next nonces. It is proposed when an operator first asks for the confirmation.
+type AllowReplacements struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of the restore.
+	Number        uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AllowReplacements) Reset() {
+	*x = AllowReplacements{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AllowReplacements) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AllowReplacements) ProtoMessage() {}
+
+func (x *AllowReplacements) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AllowReplacements.ProtoReflect.Descriptor instead.
+func (*AllowReplacements) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
+}
+
+func (x *AllowReplacements) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 // Staging counts the uploaded parts of a backup.
 type Staging struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -8918,7 +9210,7 @@ type Staging struct {
 
 func (x *Staging) Reset() {
 	*x = Staging{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8930,7 +9222,7 @@ func (x *Staging) String() string {
 func (*Staging) ProtoMessage() {}
 
 func (x *Staging) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[87]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8943,7 +9235,7 @@ func (x *Staging) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staging.ProtoReflect.Descriptor instead.
 func (*Staging) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Staging) GetRestoreId() string {
@@ -8978,7 +9270,7 @@ type Staged struct {
 
 func (x *Staged) Reset() {
 	*x = Staged{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8990,7 +9282,7 @@ func (x *Staged) String() string {
 func (*Staged) ProtoMessage() {}
 
 func (x *Staged) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[88]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9003,7 +9295,7 @@ func (x *Staged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staged.ProtoReflect.Descriptor instead.
 func (*Staged) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Staged) GetSequence() uint32 {
@@ -9042,7 +9334,7 @@ type SealState struct {
 
 func (x *SealState) Reset() {
 	*x = SealState{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9054,7 +9346,7 @@ func (x *SealState) String() string {
 func (*SealState) ProtoMessage() {}
 
 func (x *SealState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[89]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9067,7 +9359,7 @@ func (x *SealState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealState.ProtoReflect.Descriptor instead.
 func (*SealState) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SealState) GetRevision() uint64 {
@@ -9133,7 +9425,7 @@ type DataKeyUse struct {
 
 func (x *DataKeyUse) Reset() {
 	*x = DataKeyUse{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9145,7 +9437,7 @@ func (x *DataKeyUse) String() string {
 func (*DataKeyUse) ProtoMessage() {}
 
 func (x *DataKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[90]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9158,7 +9450,7 @@ func (x *DataKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyUse.ProtoReflect.Descriptor instead.
 func (*DataKeyUse) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DataKeyUse) GetVersion() uint32 {
@@ -9206,7 +9498,7 @@ type SeedSearch struct {
 
 func (x *SeedSearch) Reset() {
 	*x = SeedSearch{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9218,7 +9510,7 @@ func (x *SeedSearch) String() string {
 func (*SeedSearch) ProtoMessage() {}
 
 func (x *SeedSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[91]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9231,7 +9523,7 @@ func (x *SeedSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedSearch.ProtoReflect.Descriptor instead.
 func (*SeedSearch) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{91}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SeedSearch) GetChainId() uint64 {
@@ -9303,7 +9595,7 @@ type FinalBlock struct {
 
 func (x *FinalBlock) Reset() {
 	*x = FinalBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9315,7 +9607,7 @@ func (x *FinalBlock) String() string {
 func (*FinalBlock) ProtoMessage() {}
 
 func (x *FinalBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[92]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9328,7 +9620,7 @@ func (x *FinalBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalBlock.ProtoReflect.Descriptor instead.
 func (*FinalBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{92}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *FinalBlock) GetChainId() uint64 {
@@ -9372,7 +9664,7 @@ type Stake struct {
 
 func (x *Stake) Reset() {
 	*x = Stake{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9384,7 +9676,7 @@ func (x *Stake) String() string {
 func (*Stake) ProtoMessage() {}
 
 func (x *Stake) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[93]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9397,7 +9689,7 @@ func (x *Stake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stake.ProtoReflect.Descriptor instead.
 func (*Stake) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{93}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Stake) GetTxHash() []byte {
@@ -9445,7 +9737,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9457,7 +9749,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[94]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9470,7 +9762,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{94}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Member) GetNodeId() string {
@@ -9528,7 +9820,7 @@ type KeyEncryptionKey struct {
 
 func (x *KeyEncryptionKey) Reset() {
 	*x = KeyEncryptionKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9540,7 +9832,7 @@ func (x *KeyEncryptionKey) String() string {
 func (*KeyEncryptionKey) ProtoMessage() {}
 
 func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9553,7 +9845,7 @@ func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEncryptionKey.ProtoReflect.Descriptor instead.
 func (*KeyEncryptionKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *KeyEncryptionKey) GetId() string {
@@ -9583,7 +9875,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9595,7 +9887,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9608,7 +9900,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Secret) GetName() string {
@@ -9672,7 +9964,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9684,7 +9976,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9697,7 +9989,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Token) GetId() string {
@@ -9823,7 +10115,7 @@ type Pod struct {
 
 func (x *Pod) Reset() {
 	*x = Pod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9835,7 +10127,7 @@ func (x *Pod) String() string {
 func (*Pod) ProtoMessage() {}
 
 func (x *Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9848,7 +10140,7 @@ func (x *Pod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pod.ProtoReflect.Descriptor instead.
 func (*Pod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Pod) GetNamespace() string {
@@ -9940,7 +10232,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9952,7 +10244,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9965,7 +10257,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Key) GetPubkey() []byte {
@@ -10171,7 +10463,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10183,7 +10475,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10196,7 +10488,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Request) GetPod() *Pod {
@@ -10298,7 +10590,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10310,7 +10602,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10323,7 +10615,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Proof) GetKind() Proof_Kind {
@@ -10422,7 +10714,7 @@ type Allocation struct {
 
 func (x *Allocation) Reset() {
 	*x = Allocation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10434,7 +10726,7 @@ func (x *Allocation) String() string {
 func (*Allocation) ProtoMessage() {}
 
 func (x *Allocation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10447,7 +10739,7 @@ func (x *Allocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocation.ProtoReflect.Descriptor instead.
 func (*Allocation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Allocation) GetPod() *Pod {
@@ -10585,7 +10877,7 @@ type SigningHistory struct {
 
 func (x *SigningHistory) Reset() {
 	*x = SigningHistory{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10597,7 +10889,7 @@ func (x *SigningHistory) String() string {
 func (*SigningHistory) ProtoMessage() {}
 
 func (x *SigningHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10610,7 +10902,7 @@ func (x *SigningHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningHistory.ProtoReflect.Descriptor instead.
 func (*SigningHistory) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SigningHistory) GetPubkey() []byte {
@@ -10653,7 +10945,7 @@ type SignedBlock struct {
 
 func (x *SignedBlock) Reset() {
 	*x = SignedBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10665,7 +10957,7 @@ func (x *SignedBlock) String() string {
 func (*SignedBlock) ProtoMessage() {}
 
 func (x *SignedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10678,7 +10970,7 @@ func (x *SignedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedBlock.ProtoReflect.Descriptor instead.
 func (*SignedBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *SignedBlock) GetSlot() uint64 {
@@ -10708,7 +11000,7 @@ type SignedAttestation struct {
 
 func (x *SignedAttestation) Reset() {
 	*x = SignedAttestation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10720,7 +11012,7 @@ func (x *SignedAttestation) String() string {
 func (*SignedAttestation) ProtoMessage() {}
 
 func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10733,7 +11025,7 @@ func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedAttestation.ProtoReflect.Descriptor instead.
 func (*SignedAttestation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *SignedAttestation) GetSource() uint64 {
@@ -10770,7 +11062,7 @@ type SigningRefusal struct {
 
 func (x *SigningRefusal) Reset() {
 	*x = SigningRefusal{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10782,7 +11074,7 @@ func (x *SigningRefusal) String() string {
 func (*SigningRefusal) ProtoMessage() {}
 
 func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10795,7 +11087,7 @@ func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningRefusal.ProtoReflect.Descriptor instead.
 func (*SigningRefusal) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SigningRefusal) GetSeq() uint64 {
@@ -10831,7 +11123,7 @@ type RemotePod struct {
 
 func (x *RemotePod) Reset() {
 	*x = RemotePod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10843,7 +11135,7 @@ func (x *RemotePod) String() string {
 func (*RemotePod) ProtoMessage() {}
 
 func (x *RemotePod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10856,7 +11148,7 @@ func (x *RemotePod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemotePod.ProtoReflect.Descriptor instead.
 func (*RemotePod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RemotePod) GetSeq() uint64 {
@@ -10912,7 +11204,7 @@ type Deposit struct {
 
 func (x *Deposit) Reset() {
 	*x = Deposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10924,7 +11216,7 @@ func (x *Deposit) String() string {
 func (*Deposit) ProtoMessage() {}
 
 func (x *Deposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10937,7 +11229,7 @@ func (x *Deposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deposit.ProtoReflect.Descriptor instead.
 func (*Deposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Deposit) GetPubkey() []byte {
@@ -11106,7 +11398,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11118,7 +11410,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11131,7 +11423,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Attempt) GetNonce() uint64 {
@@ -11196,7 +11488,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11208,7 +11500,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11221,7 +11513,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Loss) GetNonce() uint64 {
@@ -11284,7 +11576,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11296,7 +11588,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11309,7 +11601,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Account) GetChainId() uint64 {
@@ -11386,7 +11678,7 @@ type NonceRange struct {
 
 func (x *NonceRange) Reset() {
 	*x = NonceRange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11398,7 +11690,7 @@ func (x *NonceRange) String() string {
 func (*NonceRange) ProtoMessage() {}
 
 func (x *NonceRange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11411,7 +11703,7 @@ func (x *NonceRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NonceRange.ProtoReflect.Descriptor instead.
 func (*NonceRange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *NonceRange) GetFirst() uint64 {
@@ -11441,7 +11733,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11453,7 +11745,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11466,7 +11758,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Stop) GetReason() string {
@@ -11504,7 +11796,7 @@ type DepositStatus struct {
 
 func (x *DepositStatus) Reset() {
 	*x = DepositStatus{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11516,7 +11808,7 @@ func (x *DepositStatus) String() string {
 func (*DepositStatus) ProtoMessage() {}
 
 func (x *DepositStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11529,7 +11821,7 @@ func (x *DepositStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DepositStatus.ProtoReflect.Descriptor instead.
 func (*DepositStatus) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *DepositStatus) GetCode() string {
@@ -11597,7 +11889,7 @@ type Funds struct {
 
 func (x *Funds) Reset() {
 	*x = Funds{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11609,7 +11901,7 @@ func (x *Funds) String() string {
 func (*Funds) ProtoMessage() {}
 
 func (x *Funds) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11622,7 +11914,7 @@ func (x *Funds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Funds.ProtoReflect.Descriptor instead.
 func (*Funds) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Funds) GetChainId() uint64 {
@@ -11735,7 +12027,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11747,7 +12039,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11760,7 +12052,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Audit) GetSeq() uint64 {
@@ -11879,7 +12171,7 @@ type StakeChange struct {
 
 func (x *StakeChange) Reset() {
 	*x = StakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11891,7 +12183,7 @@ func (x *StakeChange) String() string {
 func (*StakeChange) ProtoMessage() {}
 
 func (x *StakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11904,7 +12196,7 @@ func (x *StakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeChange.ProtoReflect.Descriptor instead.
 func (*StakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *StakeChange) GetId() string {
@@ -12018,7 +12310,7 @@ type PendingWithdrawals struct {
 
 func (x *PendingWithdrawals) Reset() {
 	*x = PendingWithdrawals{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12030,7 +12322,7 @@ func (x *PendingWithdrawals) String() string {
 func (*PendingWithdrawals) ProtoMessage() {}
 
 func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12043,7 +12335,7 @@ func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingWithdrawals.ProtoReflect.Descriptor instead.
 func (*PendingWithdrawals) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *PendingWithdrawals) GetGwei() uint64 {
@@ -12074,7 +12366,7 @@ type StakeOperation struct {
 
 func (x *StakeOperation) Reset() {
 	*x = StakeOperation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12086,7 +12378,7 @@ func (x *StakeOperation) String() string {
 func (*StakeOperation) ProtoMessage() {}
 
 func (x *StakeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12099,7 +12391,7 @@ func (x *StakeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeOperation.ProtoReflect.Descriptor instead.
 func (*StakeOperation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *StakeOperation) GetKind() StakeOperation_Kind {
@@ -12149,7 +12441,7 @@ type PlanStakeChange struct {
 
 func (x *PlanStakeChange) Reset() {
 	*x = PlanStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12161,7 +12453,7 @@ func (x *PlanStakeChange) String() string {
 func (*PlanStakeChange) ProtoMessage() {}
 
 func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12174,7 +12466,7 @@ func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanStakeChange.ProtoReflect.Descriptor instead.
 func (*PlanStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *PlanStakeChange) GetId() string {
@@ -12237,7 +12529,7 @@ type SignStakeChange struct {
 
 func (x *SignStakeChange) Reset() {
 	*x = SignStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12249,7 +12541,7 @@ func (x *SignStakeChange) String() string {
 func (*SignStakeChange) ProtoMessage() {}
 
 func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12262,7 +12554,7 @@ func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignStakeChange.ProtoReflect.Descriptor instead.
 func (*SignStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SignStakeChange) GetId() string {
@@ -12297,7 +12589,7 @@ type FinishStakeChange struct {
 
 func (x *FinishStakeChange) Reset() {
 	*x = FinishStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12309,7 +12601,7 @@ func (x *FinishStakeChange) String() string {
 func (*FinishStakeChange) ProtoMessage() {}
 
 func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12322,7 +12614,7 @@ func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishStakeChange.ProtoReflect.Descriptor instead.
 func (*FinishStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *FinishStakeChange) GetId() string {
@@ -12387,7 +12679,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12399,7 +12691,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12412,7 +12704,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Metadata) GetName() string {
@@ -12471,7 +12763,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12483,7 +12775,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12496,7 +12788,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Object) GetKind() isObject_Kind {
@@ -12713,7 +13005,7 @@ type Project struct {
 
 func (x *Project) Reset() {
 	*x = Project{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12725,7 +13017,7 @@ func (x *Project) String() string {
 func (*Project) ProtoMessage() {}
 
 func (x *Project) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12738,7 +13030,7 @@ func (x *Project) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Project.ProtoReflect.Descriptor instead.
 func (*Project) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Project) GetMetadata() *Metadata {
@@ -12759,7 +13051,7 @@ type ClusterProvider struct {
 
 func (x *ClusterProvider) Reset() {
 	*x = ClusterProvider{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12771,7 +13063,7 @@ func (x *ClusterProvider) String() string {
 func (*ClusterProvider) ProtoMessage() {}
 
 func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12784,7 +13076,7 @@ func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterProvider.ProtoReflect.Descriptor instead.
 func (*ClusterProvider) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ClusterProvider) GetMetadata() *Metadata {
@@ -12814,7 +13106,7 @@ type Rsync struct {
 
 func (x *Rsync) Reset() {
 	*x = Rsync{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12826,7 +13118,7 @@ func (x *Rsync) String() string {
 func (*Rsync) ProtoMessage() {}
 
 func (x *Rsync) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12839,7 +13131,7 @@ func (x *Rsync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rsync.ProtoReflect.Descriptor instead.
 func (*Rsync) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Rsync) GetAddress() string {
@@ -12892,7 +13184,7 @@ type KubernetesCluster struct {
 
 func (x *KubernetesCluster) Reset() {
 	*x = KubernetesCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12904,7 +13196,7 @@ func (x *KubernetesCluster) String() string {
 func (*KubernetesCluster) ProtoMessage() {}
 
 func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12917,7 +13209,7 @@ func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesCluster.ProtoReflect.Descriptor instead.
 func (*KubernetesCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *KubernetesCluster) GetProvider() string {
@@ -13020,7 +13312,7 @@ type ClusterHealth struct {
 
 func (x *ClusterHealth) Reset() {
 	*x = ClusterHealth{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13032,7 +13324,7 @@ func (x *ClusterHealth) String() string {
 func (*ClusterHealth) ProtoMessage() {}
 
 func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13045,7 +13337,7 @@ func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHealth.ProtoReflect.Descriptor instead.
 func (*ClusterHealth) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ClusterHealth) GetCode() string {
@@ -13097,7 +13389,7 @@ type ObserveCluster struct {
 
 func (x *ObserveCluster) Reset() {
 	*x = ObserveCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13109,7 +13401,7 @@ func (x *ObserveCluster) String() string {
 func (*ObserveCluster) ProtoMessage() {}
 
 func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13122,7 +13414,7 @@ func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCluster.ProtoReflect.Descriptor instead.
 func (*ObserveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ObserveCluster) GetProvider() string {
@@ -13192,7 +13484,7 @@ type LogicalCloud struct {
 
 func (x *LogicalCloud) Reset() {
 	*x = LogicalCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13204,7 +13496,7 @@ func (x *LogicalCloud) String() string {
 func (*LogicalCloud) ProtoMessage() {}
 
 func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13217,7 +13509,7 @@ func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogicalCloud.ProtoReflect.Descriptor instead.
 func (*LogicalCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *LogicalCloud) GetProject() string {
@@ -13368,7 +13660,7 @@ type CloudPlan struct {
 
 func (x *CloudPlan) Reset() {
 	*x = CloudPlan{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13380,7 +13672,7 @@ func (x *CloudPlan) String() string {
 func (*CloudPlan) ProtoMessage() {}
 
 func (x *CloudPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13393,7 +13685,7 @@ func (x *CloudPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudPlan.ProtoReflect.Descriptor instead.
 func (*CloudPlan) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *CloudPlan) GetRevision() uint64 {
@@ -13448,7 +13740,7 @@ type CloudSettings struct {
 
 func (x *CloudSettings) Reset() {
 	*x = CloudSettings{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13460,7 +13752,7 @@ func (x *CloudSettings) String() string {
 func (*CloudSettings) ProtoMessage() {}
 
 func (x *CloudSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13473,7 +13765,7 @@ func (x *CloudSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudSettings.ProtoReflect.Descriptor instead.
 func (*CloudSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{133}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *CloudSettings) GetLabels() map[string]string {
@@ -13537,7 +13829,7 @@ type CloudUser struct {
 
 func (x *CloudUser) Reset() {
 	*x = CloudUser{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13549,7 +13841,7 @@ func (x *CloudUser) String() string {
 func (*CloudUser) ProtoMessage() {}
 
 func (x *CloudUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13562,7 +13854,7 @@ func (x *CloudUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudUser.ProtoReflect.Descriptor instead.
 func (*CloudUser) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{134}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *CloudUser) GetName() string {
@@ -13592,7 +13884,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13604,7 +13896,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13617,7 +13909,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{135}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *UserKey) GetProject() string {
@@ -13661,7 +13953,7 @@ type ClusterRoleGrant struct {
 
 func (x *ClusterRoleGrant) Reset() {
 	*x = ClusterRoleGrant{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13673,7 +13965,7 @@ func (x *ClusterRoleGrant) String() string {
 func (*ClusterRoleGrant) ProtoMessage() {}
 
 func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13686,7 +13978,7 @@ func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
 func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ClusterRoleGrant) GetName() string {
@@ -13726,7 +14018,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13738,7 +14030,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13751,7 +14043,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -13795,7 +14087,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13807,7 +14099,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13820,7 +14112,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -13872,7 +14164,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13884,7 +14176,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13897,7 +14189,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -13963,7 +14255,7 @@ type UserPermission struct {
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13975,7 +14267,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13988,7 +14280,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -14074,7 +14366,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14086,7 +14378,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14099,7 +14391,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -14143,7 +14435,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14155,7 +14447,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14168,7 +14460,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -14211,7 +14503,7 @@ type ClusterLabel struct {
 
 func (x *ClusterLabel) Reset() {
 	*x = ClusterLabel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14223,7 +14515,7 @@ func (x *ClusterLabel) String() string {
 func (*ClusterLabel) ProtoMessage() {}
 
 func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14236,7 +14528,7 @@ func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
 func (*ClusterLabel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ClusterLabel) GetProvider() string {
@@ -14273,7 +14565,7 @@ type ClusterKeyValues struct {
 
 func (x *ClusterKeyValues) Reset() {
 	*x = ClusterKeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14285,7 +14577,7 @@ func (x *ClusterKeyValues) String() string {
 func (*ClusterKeyValues) ProtoMessage() {}
 
 func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14298,7 +14590,7 @@ func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
 func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ClusterKeyValues) GetProvider() string {
@@ -14346,7 +14638,7 @@ type Controller struct {
 
 func (x *Controller) Reset() {
 	*x = Controller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14358,7 +14650,7 @@ func (x *Controller) String() string {
 func (*Controller) ProtoMessage() {}
 
 func (x *Controller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14371,7 +14663,7 @@ func (x *Controller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Controller.ProtoReflect.Descriptor instead.
 func (*Controller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *Controller) GetCollection() string {
@@ -14467,7 +14759,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14479,7 +14771,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14492,7 +14784,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Certificate) GetProject() string {
@@ -14696,7 +14988,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14708,7 +15000,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14721,7 +15013,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -14749,7 +15041,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14761,7 +15053,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14774,7 +15066,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -14799,7 +15091,7 @@ type ActOnCloud struct {
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14811,7 +15103,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14824,7 +15116,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -14870,7 +15162,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14882,7 +15174,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14895,7 +15187,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -14943,7 +15235,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14955,7 +15247,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14968,7 +15260,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -14993,7 +15285,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15005,7 +15297,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15018,7 +15310,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -15073,7 +15365,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15085,7 +15377,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15098,7 +15390,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -15137,7 +15429,7 @@ type CertificateObservation struct {
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15149,7 +15441,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15162,7 +15454,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -15289,7 +15581,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15301,7 +15593,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15314,7 +15606,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -15351,7 +15643,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15363,7 +15655,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15376,7 +15668,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -15418,7 +15710,7 @@ type AllowExits_Exit struct {
 
 func (x *AllowExits_Exit) Reset() {
 	*x = AllowExits_Exit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15430,7 +15722,7 @@ func (x *AllowExits_Exit) String() string {
 func (*AllowExits_Exit) ProtoMessage() {}
 
 func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15474,7 +15766,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15486,7 +15778,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15529,7 +15821,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"\x13fsm/fsmpb/fsm.proto\x12\x11keysteward.fsm.v1\"?\n" +
 	"\x05Batch\x126\n" +
-	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\xa1*\n" +
+	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\xf9*\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x121\n" +
@@ -15623,7 +15915,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\fset_pool_pod\x18\xc5\x01 \x01(\v2\x1d.keysteward.fsm.v1.SetPoolPodH\x00R\n" +
 	"setPoolPod\x12A\n" +
 	"\vallow_exits\x18\xe6\x01 \x01(\v2\x1d.keysteward.fsm.v1.AllowExitsH\x00R\n" +
-	"allowExitsB\x06\n" +
+	"allowExits\x12V\n" +
+	"\x12allow_replacements\x18\xf0\x01 \x01(\v2$.keysteward.fsm.v1.AllowReplacementsH\x00R\x11allowReplacementsB\x06\n" +
 	"\x04body\"\x9e\x01\n" +
 	"\n" +
 	"AllowExits\x128\n" +
@@ -15867,11 +16160,13 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x02to\x18\x04 \x01(\x04R\x02to\"^\n" +
 	"\x0eReplaceDeposit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x124\n" +
-	"\aattempt\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.AttemptR\aattempt\"T\n" +
+	"\aattempt\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.AttemptR\aattempt\"u\n" +
 	"\n" +
 	"ImportKeys\x122\n" +
 	"\x04keys\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.ImportedKeyR\x04keys\x12\x12\n" +
-	"\x04pool\x18\x02 \x01(\tR\x04pool\"=\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\x12\x1f\n" +
+	"\vreads_chain\x18\x03 \x01(\bR\n" +
+	"readsChain\"=\n" +
 	"\vImportedKey\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x16\n" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"\xa8\x01\n" +
@@ -15901,18 +16196,26 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"SCOPE_POOL\x10\x02\x12\r\n" +
 	"\tSCOPE_POD\x10\x03\x12\r\n" +
-	"\tSCOPE_KEY\x10\x04\"\x98\x02\n" +
+	"\tSCOPE_KEY\x10\x04\"\xdd\x03\n" +
 	"\x05Pause\x126\n" +
 	"\x06target\x18\x01 \x01(\v2\x1e.keysteward.fsm.v1.PauseTargetR\x06target\x124\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.CauseR\x05cause\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x0e\n" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x17\n" +
-	"\awall_ms\x18\x05 \x01(\x03R\x06wallMs\"`\n" +
+	"\awall_ms\x18\x05 \x01(\x03R\x06wallMs\x124\n" +
+	"\x05block\x18\x06 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.BlockR\x05block\x12\x1b\n" +
+	"\texport_id\x18\a \x01(\tR\bexportId\"`\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCAUSE_OPERATOR\x10\x01\x12\x18\n" +
 	"\x14CAUSE_RUNS_ELSEWHERE\x10\x02\x12\x12\n" +
-	"\x0eCAUSE_SLASHING\x10\x03\"`\n" +
+	"\x0eCAUSE_SLASHING\x10\x03\"p\n" +
+	"\x05Block\x12\x15\n" +
+	"\x11BLOCK_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eBLOCK_EXPORTED\x10\x01\x12\x11\n" +
+	"\rBLOCK_RETIRED\x10\x02\x12\x11\n" +
+	"\rBLOCK_ADOPTED\x10\x03\x12\x16\n" +
+	"\x12BLOCK_USED_OUTSIDE\x10\x04\"`\n" +
 	"\fPauseSigning\x128\n" +
 	"\atargets\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.PauseTargetR\atargets\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xac\x01\n" +
@@ -15978,13 +16281,15 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x05 \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05force\x18\x06 \x01(\bR\x05force\x12\x1a\n" +
-	"\breplaces\x18\a \x01(\tR\breplaces\"\x92\x01\n" +
+	"\breplaces\x18\a \x01(\tR\breplaces\"\xb3\x01\n" +
 	"\x0eConfirmRestore\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x05proof\x18\x02 \x01(\v2\x18.keysteward.fsm.v1.ProofR\x05proof\x12\x17\n" +
 	"\await_ms\x18\x03 \x01(\x04R\x06waitMs\x12\x1f\n" +
 	"\vno_deposits\x18\x04 \x01(\bR\n" +
-	"noDeposits\"\x86\x01\n" +
+	"noDeposits\x12\x1f\n" +
+	"\vquiet_epoch\x18\x05 \x01(\bR\n" +
+	"quietEpoch\"\x86\x01\n" +
 	"\rSettleAccount\x12\x19\n" +
 	"\bchain_id\x18\x01 \x01(\x04R\achainId\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x1d\n" +
@@ -16151,7 +16456,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04Work\x12\x14\n" +
 	"\x10WORK_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fWORK_WORKING\x10\x01\x12\x0f\n" +
-	"\vWORK_FAILED\x10\x02\"\xcc\x04\n" +
+	"\vWORK_FAILED\x10\x02\"\xd2\a\n" +
 	"\aRestore\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x0e\n" +
@@ -16174,7 +16479,24 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0fnext_generation\x18\x0e \x01(\x04R\x0enextGeneration\x12\x1c\n" +
 	"\tdeposited\x18\x0f \x01(\bR\tdeposited\x12)\n" +
 	"\x10replaced_cluster\x18\x10 \x01(\tR\x0freplacedCluster\x12%\n" +
-	"\x0ereplaced_index\x18\x11 \x01(\x04R\rreplacedIndex\"T\n" +
+	"\x0ereplaced_index\x18\x11 \x01(\x04R\rreplacedIndex\x12\x1d\n" +
+	"\n" +
+	"barrier_ms\x18\x13 \x01(\x04R\tbarrierMs\x12'\n" +
+	"\x0fconfirmed_fence\x18\x14 \x01(\x04R\x0econfirmedFence\x12\x1f\n" +
+	"\vquiet_epoch\x18\x15 \x01(\bR\n" +
+	"quietEpoch\x121\n" +
+	"\x14replacements_allowed\x18\x16 \x01(\bR\x13replacementsAllowed\x121\n" +
+	"\x04gaps\x18\x17 \x03(\v2\x1d.keysteward.fsm.v1.IndexRangeR\x04gaps\x12%\n" +
+	"\x0eskipped_nonces\x18\x18 \x01(\x04R\rskippedNonces\x12)\n" +
+	"\x10explained_nonces\x18\x19 \x01(\x04R\x0fexplainedNonces\x12+\n" +
+	"\x11discarded_imports\x18\x1a \x01(\x04R\x10discardedImports\x126\n" +
+	"\x17first_discarded_imports\x18\x1b \x03(\fR\x15firstDiscardedImports\"0\n" +
+	"\n" +
+	"IndexRange\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\"+\n" +
+	"\x11AllowReplacements\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\"T\n" +
 	"\aStaging\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12\x14\n" +
@@ -16914,8 +17236,8 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 	return file_fsm_fsmpb_fsm_proto_rawDescData
 }
 
-var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 21)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 166)
+var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 168)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                    // 0: keysteward.fsm.v1.KeyState
 	(DepositCheck)(0),                // 1: keysteward.fsm.v1.DepositCheck
@@ -16930,437 +17252,443 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(Observation_Kind)(0),            // 10: keysteward.fsm.v1.Observation.Kind
 	(PauseTarget_Scope)(0),           // 11: keysteward.fsm.v1.PauseTarget.Scope
 	(Pause_Cause)(0),                 // 12: keysteward.fsm.v1.Pause.Cause
-	(PoolPod_State)(0),               // 13: keysteward.fsm.v1.PoolPod.State
-	(PoolPod_Work)(0),                // 14: keysteward.fsm.v1.PoolPod.Work
-	(Proof_Kind)(0),                  // 15: keysteward.fsm.v1.Proof.Kind
-	(Proof_Check)(0),                 // 16: keysteward.fsm.v1.Proof.Check
-	(StakeChange_State)(0),           // 17: keysteward.fsm.v1.StakeChange.State
-	(StakeOperation_Kind)(0),         // 18: keysteward.fsm.v1.StakeOperation.Kind
-	(ActOnCloud_Action)(0),           // 19: keysteward.fsm.v1.ActOnCloud.Action
-	(CertificateObservation_Kind)(0), // 20: keysteward.fsm.v1.CertificateObservation.Kind
-	(*Batch)(nil),                    // 21: keysteward.fsm.v1.Batch
-	(*Command)(nil),                  // 22: keysteward.fsm.v1.Command
-	(*AllowExits)(nil),               // 23: keysteward.fsm.v1.AllowExits
-	(*PutPool)(nil),                  // 24: keysteward.fsm.v1.PutPool
-	(*DeletePool)(nil),               // 25: keysteward.fsm.v1.DeletePool
-	(*MoveKeys)(nil),                 // 26: keysteward.fsm.v1.MoveKeys
-	(*OfferKeys)(nil),                // 27: keysteward.fsm.v1.OfferKeys
-	(*RegisterOffers)(nil),           // 28: keysteward.fsm.v1.RegisterOffers
-	(*ObserveOffers)(nil),            // 29: keysteward.fsm.v1.ObserveOffers
-	(*ApproveDeposit)(nil),           // 30: keysteward.fsm.v1.ApproveDeposit
-	(*SetPoolPod)(nil),               // 31: keysteward.fsm.v1.SetPoolPod
-	(*AllocateToSigner)(nil),         // 32: keysteward.fsm.v1.AllocateToSigner
-	(*DecideSignatures)(nil),         // 33: keysteward.fsm.v1.DecideSignatures
-	(*SigningRequest)(nil),           // 34: keysteward.fsm.v1.SigningRequest
-	(*KeysOfPod)(nil),                // 35: keysteward.fsm.v1.KeysOfPod
-	(*ImportHistory)(nil),            // 36: keysteward.fsm.v1.ImportHistory
-	(*RaiseFeatureLevel)(nil),        // 37: keysteward.fsm.v1.RaiseFeatureLevel
-	(*Checkpoint)(nil),               // 38: keysteward.fsm.v1.Checkpoint
-	(*Mark)(nil),                     // 39: keysteward.fsm.v1.Mark
-	(*Caller)(nil),                   // 40: keysteward.fsm.v1.Caller
-	(*CreateToken)(nil),              // 41: keysteward.fsm.v1.CreateToken
-	(*RevokeToken)(nil),              // 42: keysteward.fsm.v1.RevokeToken
-	(*ExtendTokens)(nil),             // 43: keysteward.fsm.v1.ExtendTokens
-	(*ConfirmToken)(nil),             // 44: keysteward.fsm.v1.ConfirmToken
-	(*RecordAct)(nil),                // 45: keysteward.fsm.v1.RecordAct
-	(*BeginSession)(nil),             // 46: keysteward.fsm.v1.BeginSession
-	(*Tick)(nil),                     // 47: keysteward.fsm.v1.Tick
-	(*SetMember)(nil),                // 48: keysteward.fsm.v1.SetMember
-	(*RemoveMember)(nil),             // 49: keysteward.fsm.v1.RemoveMember
-	(*InstallKeyring)(nil),           // 50: keysteward.fsm.v1.InstallKeyring
-	(*UpdateKeyring)(nil),            // 51: keysteward.fsm.v1.UpdateKeyring
-	(*Reseal)(nil),                   // 52: keysteward.fsm.v1.Reseal
-	(*Resealed)(nil),                 // 53: keysteward.fsm.v1.Resealed
-	(*InstallSeed)(nil),              // 54: keysteward.fsm.v1.InstallSeed
-	(*Allocate)(nil),                 // 55: keysteward.fsm.v1.Allocate
-	(*Release)(nil),                  // 56: keysteward.fsm.v1.Release
-	(*ObservePods)(nil),              // 57: keysteward.fsm.v1.ObservePods
-	(*PodObservation)(nil),           // 58: keysteward.fsm.v1.PodObservation
-	(*RenewLease)(nil),               // 59: keysteward.fsm.v1.RenewLease
-	(*GenerateKeys)(nil),             // 60: keysteward.fsm.v1.GenerateKeys
-	(*OpenAccount)(nil),              // 61: keysteward.fsm.v1.OpenAccount
-	(*SignDeposits)(nil),             // 62: keysteward.fsm.v1.SignDeposits
-	(*SignedDeposit)(nil),            // 63: keysteward.fsm.v1.SignedDeposit
-	(*ObserveDeposits)(nil),          // 64: keysteward.fsm.v1.ObserveDeposits
-	(*Observation)(nil),              // 65: keysteward.fsm.v1.Observation
-	(*SetDepositStatus)(nil),         // 66: keysteward.fsm.v1.SetDepositStatus
-	(*SetSpareKeys)(nil),             // 67: keysteward.fsm.v1.SetSpareKeys
-	(*StopAccount)(nil),              // 68: keysteward.fsm.v1.StopAccount
-	(*ResumeDeposits)(nil),           // 69: keysteward.fsm.v1.ResumeDeposits
-	(*AdvanceNonce)(nil),             // 70: keysteward.fsm.v1.AdvanceNonce
-	(*ReplaceDeposit)(nil),           // 71: keysteward.fsm.v1.ReplaceDeposit
-	(*ImportKeys)(nil),               // 72: keysteward.fsm.v1.ImportKeys
-	(*ImportedKey)(nil),              // 73: keysteward.fsm.v1.ImportedKey
-	(*ConfirmStopped)(nil),           // 74: keysteward.fsm.v1.ConfirmStopped
-	(*ObserveActivity)(nil),          // 75: keysteward.fsm.v1.ObserveActivity
-	(*PauseTarget)(nil),              // 76: keysteward.fsm.v1.PauseTarget
-	(*Pause)(nil),                    // 77: keysteward.fsm.v1.Pause
-	(*PauseSigning)(nil),             // 78: keysteward.fsm.v1.PauseSigning
-	(*ResumeSigning)(nil),            // 79: keysteward.fsm.v1.ResumeSigning
-	(*ObserveImports)(nil),           // 80: keysteward.fsm.v1.ObserveImports
-	(*WaiveDeposit)(nil),             // 81: keysteward.fsm.v1.WaiveDeposit
-	(*ExportKeys)(nil),               // 82: keysteward.fsm.v1.ExportKeys
-	(*RetireKeys)(nil),               // 83: keysteward.fsm.v1.RetireKeys
-	(*ObserveValidators)(nil),        // 84: keysteward.fsm.v1.ObserveValidators
-	(*Validator)(nil),                // 85: keysteward.fsm.v1.Validator
-	(*AdoptKeys)(nil),                // 86: keysteward.fsm.v1.AdoptKeys
-	(*FoundKey)(nil),                 // 87: keysteward.fsm.v1.FoundKey
-	(*AdoptMoreKeys)(nil),            // 88: keysteward.fsm.v1.AdoptMoreKeys
-	(*StageRestore)(nil),             // 89: keysteward.fsm.v1.StageRestore
-	(*AbandonRestore)(nil),           // 90: keysteward.fsm.v1.AbandonRestore
-	(*FinishRestore)(nil),            // 91: keysteward.fsm.v1.FinishRestore
-	(*ConfirmRestore)(nil),           // 92: keysteward.fsm.v1.ConfirmRestore
-	(*SettleAccount)(nil),            // 93: keysteward.fsm.v1.SettleAccount
-	(*SeeFinal)(nil),                 // 94: keysteward.fsm.v1.SeeFinal
-	(*Record)(nil),                   // 95: keysteward.fsm.v1.Record
-	(*Header)(nil),                   // 96: keysteward.fsm.v1.Header
-	(*Trailer)(nil),                  // 97: keysteward.fsm.v1.Trailer
-	(*Meta)(nil),                     // 98: keysteward.fsm.v1.Meta
-	(*Offers)(nil),                   // 99: keysteward.fsm.v1.Offers
-	(*Pool)(nil),                     // 100: keysteward.fsm.v1.Pool
-	(*LastMove)(nil),                 // 101: keysteward.fsm.v1.LastMove
-	(*CountedExit)(nil),              // 102: keysteward.fsm.v1.CountedExit
-	(*PoolSettings)(nil),             // 103: keysteward.fsm.v1.PoolSettings
-	(*DepositTerms)(nil),             // 104: keysteward.fsm.v1.DepositTerms
-	(*Offer)(nil),                    // 105: keysteward.fsm.v1.Offer
-	(*PoolPod)(nil),                  // 106: keysteward.fsm.v1.PoolPod
-	(*Restore)(nil),                  // 107: keysteward.fsm.v1.Restore
-	(*Staging)(nil),                  // 108: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                   // 109: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                // 110: keysteward.fsm.v1.SealState
-	(*DataKeyUse)(nil),               // 111: keysteward.fsm.v1.DataKeyUse
-	(*SeedSearch)(nil),               // 112: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),               // 113: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                    // 114: keysteward.fsm.v1.Stake
-	(*Member)(nil),                   // 115: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),         // 116: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                   // 117: keysteward.fsm.v1.Secret
-	(*Token)(nil),                    // 118: keysteward.fsm.v1.Token
-	(*Pod)(nil),                      // 119: keysteward.fsm.v1.Pod
-	(*Key)(nil),                      // 120: keysteward.fsm.v1.Key
-	(*Request)(nil),                  // 121: keysteward.fsm.v1.Request
-	(*Proof)(nil),                    // 122: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),               // 123: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),           // 124: keysteward.fsm.v1.SigningHistory
-	(*SignedBlock)(nil),              // 125: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),        // 126: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),           // 127: keysteward.fsm.v1.SigningRefusal
-	(*RemotePod)(nil),                // 128: keysteward.fsm.v1.RemotePod
-	(*Deposit)(nil),                  // 129: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                  // 130: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                     // 131: keysteward.fsm.v1.Loss
-	(*Account)(nil),                  // 132: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),               // 133: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                     // 134: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),            // 135: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                    // 136: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                    // 137: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),              // 138: keysteward.fsm.v1.StakeChange
-	(*PendingWithdrawals)(nil),       // 139: keysteward.fsm.v1.PendingWithdrawals
-	(*StakeOperation)(nil),           // 140: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),          // 141: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),          // 142: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),        // 143: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                 // 144: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                   // 145: keysteward.fsm.v1.Object
-	(*Project)(nil),                  // 146: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),          // 147: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                    // 148: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),        // 149: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),            // 150: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),           // 151: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),             // 152: keysteward.fsm.v1.LogicalCloud
-	(*CloudPlan)(nil),                // 153: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),            // 154: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                // 155: keysteward.fsm.v1.CloudUser
-	(*UserKey)(nil),                  // 156: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),         // 157: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                 // 158: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),              // 159: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),         // 160: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),           // 161: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),             // 162: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                // 163: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),             // 164: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),         // 165: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),               // 166: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),              // 167: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                // 168: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),             // 169: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),               // 170: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),          // 171: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),      // 172: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),       // 173: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),      // 174: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),   // 175: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),          // 176: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),       // 177: keysteward.fsm.v1.DiscloseKubeconfig
-	(*AllowExits_Exit)(nil),          // 178: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),  // 179: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                              // 180: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                              // 181: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                              // 182: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                              // 183: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                              // 184: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                              // 185: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                              // 186: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(Pause_Block)(0),                 // 13: keysteward.fsm.v1.Pause.Block
+	(PoolPod_State)(0),               // 14: keysteward.fsm.v1.PoolPod.State
+	(PoolPod_Work)(0),                // 15: keysteward.fsm.v1.PoolPod.Work
+	(Proof_Kind)(0),                  // 16: keysteward.fsm.v1.Proof.Kind
+	(Proof_Check)(0),                 // 17: keysteward.fsm.v1.Proof.Check
+	(StakeChange_State)(0),           // 18: keysteward.fsm.v1.StakeChange.State
+	(StakeOperation_Kind)(0),         // 19: keysteward.fsm.v1.StakeOperation.Kind
+	(ActOnCloud_Action)(0),           // 20: keysteward.fsm.v1.ActOnCloud.Action
+	(CertificateObservation_Kind)(0), // 21: keysteward.fsm.v1.CertificateObservation.Kind
+	(*Batch)(nil),                    // 22: keysteward.fsm.v1.Batch
+	(*Command)(nil),                  // 23: keysteward.fsm.v1.Command
+	(*AllowExits)(nil),               // 24: keysteward.fsm.v1.AllowExits
+	(*PutPool)(nil),                  // 25: keysteward.fsm.v1.PutPool
+	(*DeletePool)(nil),               // 26: keysteward.fsm.v1.DeletePool
+	(*MoveKeys)(nil),                 // 27: keysteward.fsm.v1.MoveKeys
+	(*OfferKeys)(nil),                // 28: keysteward.fsm.v1.OfferKeys
+	(*RegisterOffers)(nil),           // 29: keysteward.fsm.v1.RegisterOffers
+	(*ObserveOffers)(nil),            // 30: keysteward.fsm.v1.ObserveOffers
+	(*ApproveDeposit)(nil),           // 31: keysteward.fsm.v1.ApproveDeposit
+	(*SetPoolPod)(nil),               // 32: keysteward.fsm.v1.SetPoolPod
+	(*AllocateToSigner)(nil),         // 33: keysteward.fsm.v1.AllocateToSigner
+	(*DecideSignatures)(nil),         // 34: keysteward.fsm.v1.DecideSignatures
+	(*SigningRequest)(nil),           // 35: keysteward.fsm.v1.SigningRequest
+	(*KeysOfPod)(nil),                // 36: keysteward.fsm.v1.KeysOfPod
+	(*ImportHistory)(nil),            // 37: keysteward.fsm.v1.ImportHistory
+	(*RaiseFeatureLevel)(nil),        // 38: keysteward.fsm.v1.RaiseFeatureLevel
+	(*Checkpoint)(nil),               // 39: keysteward.fsm.v1.Checkpoint
+	(*Mark)(nil),                     // 40: keysteward.fsm.v1.Mark
+	(*Caller)(nil),                   // 41: keysteward.fsm.v1.Caller
+	(*CreateToken)(nil),              // 42: keysteward.fsm.v1.CreateToken
+	(*RevokeToken)(nil),              // 43: keysteward.fsm.v1.RevokeToken
+	(*ExtendTokens)(nil),             // 44: keysteward.fsm.v1.ExtendTokens
+	(*ConfirmToken)(nil),             // 45: keysteward.fsm.v1.ConfirmToken
+	(*RecordAct)(nil),                // 46: keysteward.fsm.v1.RecordAct
+	(*BeginSession)(nil),             // 47: keysteward.fsm.v1.BeginSession
+	(*Tick)(nil),                     // 48: keysteward.fsm.v1.Tick
+	(*SetMember)(nil),                // 49: keysteward.fsm.v1.SetMember
+	(*RemoveMember)(nil),             // 50: keysteward.fsm.v1.RemoveMember
+	(*InstallKeyring)(nil),           // 51: keysteward.fsm.v1.InstallKeyring
+	(*UpdateKeyring)(nil),            // 52: keysteward.fsm.v1.UpdateKeyring
+	(*Reseal)(nil),                   // 53: keysteward.fsm.v1.Reseal
+	(*Resealed)(nil),                 // 54: keysteward.fsm.v1.Resealed
+	(*InstallSeed)(nil),              // 55: keysteward.fsm.v1.InstallSeed
+	(*Allocate)(nil),                 // 56: keysteward.fsm.v1.Allocate
+	(*Release)(nil),                  // 57: keysteward.fsm.v1.Release
+	(*ObservePods)(nil),              // 58: keysteward.fsm.v1.ObservePods
+	(*PodObservation)(nil),           // 59: keysteward.fsm.v1.PodObservation
+	(*RenewLease)(nil),               // 60: keysteward.fsm.v1.RenewLease
+	(*GenerateKeys)(nil),             // 61: keysteward.fsm.v1.GenerateKeys
+	(*OpenAccount)(nil),              // 62: keysteward.fsm.v1.OpenAccount
+	(*SignDeposits)(nil),             // 63: keysteward.fsm.v1.SignDeposits
+	(*SignedDeposit)(nil),            // 64: keysteward.fsm.v1.SignedDeposit
+	(*ObserveDeposits)(nil),          // 65: keysteward.fsm.v1.ObserveDeposits
+	(*Observation)(nil),              // 66: keysteward.fsm.v1.Observation
+	(*SetDepositStatus)(nil),         // 67: keysteward.fsm.v1.SetDepositStatus
+	(*SetSpareKeys)(nil),             // 68: keysteward.fsm.v1.SetSpareKeys
+	(*StopAccount)(nil),              // 69: keysteward.fsm.v1.StopAccount
+	(*ResumeDeposits)(nil),           // 70: keysteward.fsm.v1.ResumeDeposits
+	(*AdvanceNonce)(nil),             // 71: keysteward.fsm.v1.AdvanceNonce
+	(*ReplaceDeposit)(nil),           // 72: keysteward.fsm.v1.ReplaceDeposit
+	(*ImportKeys)(nil),               // 73: keysteward.fsm.v1.ImportKeys
+	(*ImportedKey)(nil),              // 74: keysteward.fsm.v1.ImportedKey
+	(*ConfirmStopped)(nil),           // 75: keysteward.fsm.v1.ConfirmStopped
+	(*ObserveActivity)(nil),          // 76: keysteward.fsm.v1.ObserveActivity
+	(*PauseTarget)(nil),              // 77: keysteward.fsm.v1.PauseTarget
+	(*Pause)(nil),                    // 78: keysteward.fsm.v1.Pause
+	(*PauseSigning)(nil),             // 79: keysteward.fsm.v1.PauseSigning
+	(*ResumeSigning)(nil),            // 80: keysteward.fsm.v1.ResumeSigning
+	(*ObserveImports)(nil),           // 81: keysteward.fsm.v1.ObserveImports
+	(*WaiveDeposit)(nil),             // 82: keysteward.fsm.v1.WaiveDeposit
+	(*ExportKeys)(nil),               // 83: keysteward.fsm.v1.ExportKeys
+	(*RetireKeys)(nil),               // 84: keysteward.fsm.v1.RetireKeys
+	(*ObserveValidators)(nil),        // 85: keysteward.fsm.v1.ObserveValidators
+	(*Validator)(nil),                // 86: keysteward.fsm.v1.Validator
+	(*AdoptKeys)(nil),                // 87: keysteward.fsm.v1.AdoptKeys
+	(*FoundKey)(nil),                 // 88: keysteward.fsm.v1.FoundKey
+	(*AdoptMoreKeys)(nil),            // 89: keysteward.fsm.v1.AdoptMoreKeys
+	(*StageRestore)(nil),             // 90: keysteward.fsm.v1.StageRestore
+	(*AbandonRestore)(nil),           // 91: keysteward.fsm.v1.AbandonRestore
+	(*FinishRestore)(nil),            // 92: keysteward.fsm.v1.FinishRestore
+	(*ConfirmRestore)(nil),           // 93: keysteward.fsm.v1.ConfirmRestore
+	(*SettleAccount)(nil),            // 94: keysteward.fsm.v1.SettleAccount
+	(*SeeFinal)(nil),                 // 95: keysteward.fsm.v1.SeeFinal
+	(*Record)(nil),                   // 96: keysteward.fsm.v1.Record
+	(*Header)(nil),                   // 97: keysteward.fsm.v1.Header
+	(*Trailer)(nil),                  // 98: keysteward.fsm.v1.Trailer
+	(*Meta)(nil),                     // 99: keysteward.fsm.v1.Meta
+	(*Offers)(nil),                   // 100: keysteward.fsm.v1.Offers
+	(*Pool)(nil),                     // 101: keysteward.fsm.v1.Pool
+	(*LastMove)(nil),                 // 102: keysteward.fsm.v1.LastMove
+	(*CountedExit)(nil),              // 103: keysteward.fsm.v1.CountedExit
+	(*PoolSettings)(nil),             // 104: keysteward.fsm.v1.PoolSettings
+	(*DepositTerms)(nil),             // 105: keysteward.fsm.v1.DepositTerms
+	(*Offer)(nil),                    // 106: keysteward.fsm.v1.Offer
+	(*PoolPod)(nil),                  // 107: keysteward.fsm.v1.PoolPod
+	(*Restore)(nil),                  // 108: keysteward.fsm.v1.Restore
+	(*IndexRange)(nil),               // 109: keysteward.fsm.v1.IndexRange
+	(*AllowReplacements)(nil),        // 110: keysteward.fsm.v1.AllowReplacements
+	(*Staging)(nil),                  // 111: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                   // 112: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                // 113: keysteward.fsm.v1.SealState
+	(*DataKeyUse)(nil),               // 114: keysteward.fsm.v1.DataKeyUse
+	(*SeedSearch)(nil),               // 115: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),               // 116: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                    // 117: keysteward.fsm.v1.Stake
+	(*Member)(nil),                   // 118: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),         // 119: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                   // 120: keysteward.fsm.v1.Secret
+	(*Token)(nil),                    // 121: keysteward.fsm.v1.Token
+	(*Pod)(nil),                      // 122: keysteward.fsm.v1.Pod
+	(*Key)(nil),                      // 123: keysteward.fsm.v1.Key
+	(*Request)(nil),                  // 124: keysteward.fsm.v1.Request
+	(*Proof)(nil),                    // 125: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),               // 126: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),           // 127: keysteward.fsm.v1.SigningHistory
+	(*SignedBlock)(nil),              // 128: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),        // 129: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),           // 130: keysteward.fsm.v1.SigningRefusal
+	(*RemotePod)(nil),                // 131: keysteward.fsm.v1.RemotePod
+	(*Deposit)(nil),                  // 132: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                  // 133: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                     // 134: keysteward.fsm.v1.Loss
+	(*Account)(nil),                  // 135: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),               // 136: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                     // 137: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),            // 138: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                    // 139: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                    // 140: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),              // 141: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),       // 142: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),           // 143: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),          // 144: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),          // 145: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),        // 146: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                 // 147: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                   // 148: keysteward.fsm.v1.Object
+	(*Project)(nil),                  // 149: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),          // 150: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                    // 151: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),        // 152: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),            // 153: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),           // 154: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),             // 155: keysteward.fsm.v1.LogicalCloud
+	(*CloudPlan)(nil),                // 156: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),            // 157: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                // 158: keysteward.fsm.v1.CloudUser
+	(*UserKey)(nil),                  // 159: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),         // 160: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                 // 161: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),              // 162: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),         // 163: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),           // 164: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),             // 165: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                // 166: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),             // 167: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),         // 168: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),               // 169: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),              // 170: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                // 171: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),             // 172: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),               // 173: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),          // 174: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),      // 175: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),       // 176: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),      // 177: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),   // 178: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),          // 179: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),       // 180: keysteward.fsm.v1.DiscloseKubeconfig
+	(*AllowExits_Exit)(nil),          // 181: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),  // 182: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                              // 183: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                              // 184: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                              // 185: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                              // 186: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                              // 187: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                              // 188: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                              // 189: keysteward.fsm.v1.ClusterQuota.HardEntry
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
-	22,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
-	40,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
-	46,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
-	47,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
-	48,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
-	49,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
-	50,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
-	54,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
-	55,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
-	56,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
-	60,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
-	61,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
-	62,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
-	64,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
-	66,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
-	68,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
-	69,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
-	70,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
-	71,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
-	67,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
-	83,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
-	86,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
-	94,  // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
-	72,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
-	74,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
-	84,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
-	51,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
-	52,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
-	41,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
-	42,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
-	43,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
-	168, // 31: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	169, // 32: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	170, // 33: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	171, // 34: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	172, // 35: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	174, // 36: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	177, // 37: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	176, // 38: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
-	57,  // 39: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
-	59,  // 40: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
-	37,  // 41: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
-	38,  // 42: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
-	89,  // 43: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
-	91,  // 44: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
-	90,  // 45: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
-	92,  // 46: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
-	93,  // 47: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
-	44,  // 48: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
-	45,  // 49: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
-	32,  // 50: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
-	33,  // 51: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
-	36,  // 52: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
-	78,  // 53: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
-	79,  // 54: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
-	75,  // 55: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
-	82,  // 56: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
-	80,  // 57: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
-	81,  // 58: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
-	141, // 59: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	142, // 60: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	143, // 61: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
-	88,  // 62: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	151, // 63: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
-	24,  // 64: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
-	25,  // 65: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
-	26,  // 66: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
-	27,  // 67: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
-	28,  // 68: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
-	29,  // 69: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
-	30,  // 70: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
-	31,  // 71: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
-	23,  // 72: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
-	178, // 73: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
-	103, // 74: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	87,  // 75: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
-	87,  // 76: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
-	106, // 77: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	119, // 78: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	34,  // 79: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	125, // 80: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	126, // 81: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	35,  // 82: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	119, // 83: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	124, // 84: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	39,  // 85: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	118, // 86: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	115, // 87: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	8,   // 88: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	53,  // 89: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	119, // 90: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	122, // 91: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	58,  // 92: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	9,   // 93: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	119, // 94: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	122, // 95: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	119, // 96: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	132, // 97: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	63,  // 98: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	130, // 99: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	65,  // 100: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	10,  // 101: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	136, // 102: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	134, // 103: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	130, // 104: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	73,  // 105: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	122, // 106: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	179, // 107: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	179, // 108: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	11,  // 109: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
-	76,  // 110: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
-	12,  // 111: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
-	76,  // 112: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	76,  // 113: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	85,  // 114: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	112, // 115: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	87,  // 116: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	114, // 117: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	87,  // 118: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	122, // 119: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	113, // 120: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	96,  // 121: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	98,  // 122: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	115, // 123: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	117, // 124: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	120, // 125: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	121, // 126: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	123, // 127: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	129, // 128: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	132, // 129: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	135, // 130: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	137, // 131: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	97,  // 132: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	118, // 133: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	145, // 134: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	167, // 135: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	109, // 136: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	124, // 137: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	127, // 138: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	128, // 139: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	77,  // 140: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	138, // 141: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	100, // 142: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	104, // 143: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	105, // 144: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	106, // 145: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	101, // 146: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
-	102, // 147: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
-	112, // 148: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	113, // 149: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	110, // 150: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	39,  // 151: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	107, // 152: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	108, // 153: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	99,  // 154: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	103, // 155: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	119, // 156: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	13,  // 157: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	14,  // 158: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	111, // 159: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	116, // 160: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	0,   // 161: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	119, // 162: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	122, // 163: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	114, // 164: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	1,   // 165: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	119, // 166: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	15,  // 167: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	16,  // 168: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	119, // 169: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	2,   // 170: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	122, // 171: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	125, // 172: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	126, // 173: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	119, // 174: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	3,   // 175: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	130, // 176: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	131, // 177: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	134, // 178: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	133, // 179: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	136, // 180: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	40,  // 181: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	140, // 182: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	17,  // 183: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	130, // 184: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	4,   // 185: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	139, // 186: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	18,  // 187: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	140, // 188: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	139, // 189: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	130, // 190: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	17,  // 191: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	17,  // 192: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	4,   // 193: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	146, // 194: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	147, // 195: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	149, // 196: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	152, // 197: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	160, // 198: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	161, // 199: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	162, // 200: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	163, // 201: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	156, // 202: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	164, // 203: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	165, // 204: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	166, // 205: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	144, // 206: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	144, // 207: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	148, // 208: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	144, // 209: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	150, // 210: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 211: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	150, // 212: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 213: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	144, // 214: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	180, // 215: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	157, // 216: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	181, // 217: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	182, // 218: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	6,   // 219: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	153, // 220: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	158, // 221: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	159, // 222: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	161, // 223: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	162, // 224: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	154, // 225: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	183, // 226: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	155, // 227: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	157, // 228: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	184, // 229: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	185, // 230: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	158, // 231: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	144, // 232: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	144, // 233: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	144, // 234: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	186, // 235: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	144, // 236: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	144, // 237: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	144, // 238: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	144, // 239: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 240: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	145, // 241: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	145, // 242: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	19,  // 243: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	171, // 244: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	158, // 245: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	173, // 246: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	173, // 247: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	175, // 248: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	20,  // 249: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	250, // [250:250] is the sub-list for method output_type
-	250, // [250:250] is the sub-list for method input_type
-	250, // [250:250] is the sub-list for extension type_name
-	250, // [250:250] is the sub-list for extension extendee
-	0,   // [0:250] is the sub-list for field type_name
+	23,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
+	41,  // 1: keysteward.fsm.v1.Command.caller:type_name -> keysteward.fsm.v1.Caller
+	47,  // 2: keysteward.fsm.v1.Command.begin_session:type_name -> keysteward.fsm.v1.BeginSession
+	48,  // 3: keysteward.fsm.v1.Command.tick:type_name -> keysteward.fsm.v1.Tick
+	49,  // 4: keysteward.fsm.v1.Command.set_member:type_name -> keysteward.fsm.v1.SetMember
+	50,  // 5: keysteward.fsm.v1.Command.remove_member:type_name -> keysteward.fsm.v1.RemoveMember
+	51,  // 6: keysteward.fsm.v1.Command.install_keyring:type_name -> keysteward.fsm.v1.InstallKeyring
+	55,  // 7: keysteward.fsm.v1.Command.install_seed:type_name -> keysteward.fsm.v1.InstallSeed
+	56,  // 8: keysteward.fsm.v1.Command.allocate:type_name -> keysteward.fsm.v1.Allocate
+	57,  // 9: keysteward.fsm.v1.Command.release:type_name -> keysteward.fsm.v1.Release
+	61,  // 10: keysteward.fsm.v1.Command.generate_keys:type_name -> keysteward.fsm.v1.GenerateKeys
+	62,  // 11: keysteward.fsm.v1.Command.open_account:type_name -> keysteward.fsm.v1.OpenAccount
+	63,  // 12: keysteward.fsm.v1.Command.sign_deposits:type_name -> keysteward.fsm.v1.SignDeposits
+	65,  // 13: keysteward.fsm.v1.Command.observe_deposits:type_name -> keysteward.fsm.v1.ObserveDeposits
+	67,  // 14: keysteward.fsm.v1.Command.set_deposit_status:type_name -> keysteward.fsm.v1.SetDepositStatus
+	69,  // 15: keysteward.fsm.v1.Command.stop_account:type_name -> keysteward.fsm.v1.StopAccount
+	70,  // 16: keysteward.fsm.v1.Command.resume_deposits:type_name -> keysteward.fsm.v1.ResumeDeposits
+	71,  // 17: keysteward.fsm.v1.Command.advance_nonce:type_name -> keysteward.fsm.v1.AdvanceNonce
+	72,  // 18: keysteward.fsm.v1.Command.replace_deposit:type_name -> keysteward.fsm.v1.ReplaceDeposit
+	68,  // 19: keysteward.fsm.v1.Command.set_spare_keys:type_name -> keysteward.fsm.v1.SetSpareKeys
+	84,  // 20: keysteward.fsm.v1.Command.retire_keys:type_name -> keysteward.fsm.v1.RetireKeys
+	87,  // 21: keysteward.fsm.v1.Command.adopt_keys:type_name -> keysteward.fsm.v1.AdoptKeys
+	95,  // 22: keysteward.fsm.v1.Command.see_final:type_name -> keysteward.fsm.v1.SeeFinal
+	73,  // 23: keysteward.fsm.v1.Command.import_keys:type_name -> keysteward.fsm.v1.ImportKeys
+	75,  // 24: keysteward.fsm.v1.Command.confirm_stopped:type_name -> keysteward.fsm.v1.ConfirmStopped
+	85,  // 25: keysteward.fsm.v1.Command.observe_validators:type_name -> keysteward.fsm.v1.ObserveValidators
+	52,  // 26: keysteward.fsm.v1.Command.update_keyring:type_name -> keysteward.fsm.v1.UpdateKeyring
+	53,  // 27: keysteward.fsm.v1.Command.reseal:type_name -> keysteward.fsm.v1.Reseal
+	42,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
+	43,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
+	44,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
+	171, // 31: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	172, // 32: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	173, // 33: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	174, // 34: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	175, // 35: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	177, // 36: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	180, // 37: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	179, // 38: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	58,  // 39: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
+	60,  // 40: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
+	38,  // 41: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
+	39,  // 42: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
+	90,  // 43: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
+	92,  // 44: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
+	91,  // 45: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
+	93,  // 46: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
+	94,  // 47: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
+	45,  // 48: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
+	46,  // 49: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
+	33,  // 50: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
+	34,  // 51: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
+	37,  // 52: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
+	79,  // 53: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
+	80,  // 54: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
+	76,  // 55: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
+	83,  // 56: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
+	81,  // 57: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
+	82,  // 58: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
+	144, // 59: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	145, // 60: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	146, // 61: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	89,  // 62: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
+	154, // 63: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	25,  // 64: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
+	26,  // 65: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
+	27,  // 66: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
+	28,  // 67: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
+	29,  // 68: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
+	30,  // 69: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
+	31,  // 70: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
+	32,  // 71: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
+	24,  // 72: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
+	110, // 73: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
+	181, // 74: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	104, // 75: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	88,  // 76: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
+	88,  // 77: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
+	107, // 78: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
+	122, // 79: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	35,  // 80: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	128, // 81: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	129, // 82: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	36,  // 83: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	122, // 84: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	127, // 85: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	40,  // 86: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	121, // 87: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	118, // 88: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	8,   // 89: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	54,  // 90: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	122, // 91: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	125, // 92: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	59,  // 93: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	9,   // 94: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	122, // 95: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	125, // 96: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	122, // 97: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	135, // 98: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	64,  // 99: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	133, // 100: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	66,  // 101: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	10,  // 102: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	139, // 103: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	137, // 104: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	133, // 105: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	74,  // 106: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	125, // 107: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	182, // 108: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	182, // 109: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	11,  // 110: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
+	77,  // 111: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
+	12,  // 112: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
+	13,  // 113: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
+	77,  // 114: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	77,  // 115: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	86,  // 116: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	115, // 117: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	88,  // 118: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	117, // 119: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	88,  // 120: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	125, // 121: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	116, // 122: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	97,  // 123: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	99,  // 124: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	118, // 125: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	120, // 126: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	123, // 127: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	124, // 128: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	126, // 129: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	132, // 130: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	135, // 131: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	138, // 132: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	140, // 133: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	98,  // 134: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	121, // 135: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	148, // 136: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	170, // 137: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	112, // 138: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	127, // 139: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	130, // 140: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	131, // 141: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	78,  // 142: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	141, // 143: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	101, // 144: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	105, // 145: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	106, // 146: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	107, // 147: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	102, // 148: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	103, // 149: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	115, // 150: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	116, // 151: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	113, // 152: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	40,  // 153: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	108, // 154: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	111, // 155: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	100, // 156: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	104, // 157: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	122, // 158: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	14,  // 159: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	15,  // 160: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
+	109, // 161: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	114, // 162: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	119, // 163: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	0,   // 164: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	122, // 165: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	125, // 166: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	117, // 167: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	1,   // 168: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	122, // 169: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	16,  // 170: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	17,  // 171: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	122, // 172: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	2,   // 173: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	125, // 174: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	128, // 175: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	129, // 176: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	122, // 177: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	3,   // 178: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	133, // 179: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	134, // 180: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	137, // 181: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	136, // 182: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	139, // 183: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	41,  // 184: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	143, // 185: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	18,  // 186: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	133, // 187: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	4,   // 188: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	142, // 189: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	19,  // 190: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	143, // 191: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	142, // 192: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	133, // 193: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	18,  // 194: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	18,  // 195: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	4,   // 196: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	149, // 197: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	150, // 198: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	152, // 199: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	155, // 200: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	163, // 201: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	164, // 202: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	165, // 203: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	166, // 204: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	159, // 205: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	167, // 206: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	168, // 207: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	169, // 208: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	147, // 209: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 210: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	151, // 211: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	147, // 212: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	153, // 213: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 214: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	153, // 215: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 216: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	147, // 217: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	183, // 218: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	160, // 219: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	184, // 220: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	185, // 221: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	6,   // 222: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	156, // 223: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	161, // 224: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	162, // 225: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	164, // 226: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	165, // 227: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	157, // 228: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	186, // 229: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	158, // 230: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	160, // 231: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	187, // 232: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	188, // 233: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	161, // 234: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	147, // 235: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 236: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 237: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	189, // 238: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	147, // 239: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 240: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 241: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 242: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 243: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	148, // 244: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	148, // 245: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	20,  // 246: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	174, // 247: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	161, // 248: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	176, // 249: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	176, // 250: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	178, // 251: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	21,  // 252: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	253, // [253:253] is the sub-list for method output_type
+	253, // [253:253] is the sub-list for method input_type
+	253, // [253:253] is the sub-list for extension type_name
+	253, // [253:253] is the sub-list for extension extendee
+	0,   // [0:253] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -17440,6 +17768,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Command_ApproveDeposit)(nil),
 		(*Command_SetPoolPod)(nil),
 		(*Command_AllowExits)(nil),
+		(*Command_AllowReplacements)(nil),
 	}
 	file_fsm_fsmpb_fsm_proto_msgTypes[74].OneofWrappers = []any{
 		(*Record_Header)(nil),
@@ -17470,7 +17799,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_LastMove)(nil),
 		(*Record_CountedExit)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[124].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[126].OneofWrappers = []any{
 		(*Object_Project)(nil),
 		(*Object_Provider)(nil),
 		(*Object_Cluster)(nil),
@@ -17489,8 +17818,8 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
-			NumEnums:      21,
-			NumMessages:   166,
+			NumEnums:      22,
+			NumMessages:   168,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

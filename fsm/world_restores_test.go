@@ -1,0 +1,138 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+type worldBackup struct {
+	view *View
+	// serial orders the backup among other events.
+	serial uint64
+}
+
+func (w *world) backup() {
+	w.serial++
+	w.backups = append(w.backups, worldBackup{w.view(), w.serial})
+}
+
+func (w *world) latestBackup(skip int) worldBackup { return w.backups[max(0, len(w.backups)-1-skip)] }
+
+func (w *world) startCluster() {
+	w.r = newReplicaAt(w.t, w.level)
+	w.r.wall = w.trueWallMS()
+	w.startTwin()
+}
+
+// startTwin starts a second replica from a snapshot.
+func (w *world) startTwin() {
+	if w.thorough {
+		w.r.twin = New()
+		require.NoError(w.t, w.r.twin.Restore(bytes.NewReader(snapshot(w.t, w.view()))))
+	}
+}
+
+// loseDisks forgets what only the running cluster knew. That includes the numbers that earlier restores skipped, so the next
+// cluster may use the seed indexes of a lost one again. It finds their deposits, unless those reappear after the search.
+func (w *world) loseDisks() {
+	w.memory = newMemory()
+	if w.view().Meta().GetRestore() != nil {
+		clear(w.generated)
+		clear(w.fences)
+		w.mine()
+		w.mempool = nil
+	}
+	w.startCluster()
+}
+
+func (w *world) totalLoss() {
+	w.loseDisks()
+	w.restore(w.latestBackup(w.random.IntN(2)))
+}
+
+// recoverNode is "cluster recover" on a node that has the whole log.
+func (w *world) recoverNode() { w.restore(worldBackup{w.view(), w.serial}) }
+
+// recoverStaleNode is "cluster recover" on a node that stopped when the last backup was made.
+func (w *world) recoverStaleNode() {
+	w.loseDisks()
+	b := w.latestBackup(0)
+	require.NoError(w.t, w.r.Restore(bytes.NewReader(snapshot(w.t, b.view))))
+	w.r.index = b.view.Meta().GetAppliedIndex()
+	w.startTwin()
+	w.restore(b)
+}
+
+func (w *world) restore(b worldBackup) {
+	discarded := w.view()
+	data := snapshot(w.t, b.view)
+	id := w.newID()
+	w.try(&fsmpb.StageRestore{RestoreId: id, Data: data})
+	w.r.ok(&fsmpb.FinishRestore{RestoreId: id, Sha256: sumOf(data), Index: b.view.Meta().GetAppliedIndex(), ClusterId: "c", Force: true})
+	w.try(&fsmpb.BeginSession{NodeId: "n1"})
+	w.startTwin()
+	w.rehearsing = true
+	w.restoredNonce = w.account().GetNextNonce()
+	named := w.view().Meta().GetRestore().GetFirstDiscardedImports()
+	for was := range discarded.Keys(nil) {
+		key := was.GetPubkey()
+		k := w.view().Key(key)
+		isNamed := slices.ContainsFunc(named, func(other []byte) bool { return bytes.Equal(key, other) })
+		w.forbid(was.GetImported() && k == nil && !isNamed, secretUnnamed, "%.4x", key)
+		returned := b.view.Key(key).GetReturned() && b.view.Key(key).GetRetiredReason() == "" && w.exportedAt[string(key)] < b.serial
+		inOneHistory := b.view.Meta().GetRestore() == nil
+		w.forbid(returned && inOneHistory && k.GetRetiredReason() == RetiredExported, retiredByOldExport, "%.4x", key)
+	}
+}
+
+// confirm is "restore confirm --validators-stopped --wait".
+func (w *world) confirm() {
+	if !w.view().RestoreOpen() {
+		return
+	}
+	number := w.view().Meta().GetRestore().GetNumber()
+	w.stopUnlisted()
+	w.rehearsing = false
+	w.try(&fsmpb.AllowReplacements{Number: number})
+	w.replace()
+	for w.mine(); w.nextNonce() < w.account().GetNextNonce(); w.mine() {
+		w.stranger() // The manual's last resort is to use the nonce in a wallet.
+	}
+	w.lead()
+	quiet := w.oneIn(3)
+	if quiet {
+		// The check ends two slots after the first whole epoch.
+		w.pass(2*testSlotsPerEpoch - w.slot%testSlotsPerEpoch + 2)
+	}
+	w.r.ok(&fsmpb.ConfirmRestore{Number: number, Proof: proof(), WaitMs: worldWaitMS, QuietEpoch: quiet})
+	for k := range w.view().QuarantinedWithoutPod() {
+		w.idle[string(k.GetPubkey())] = true
+	}
+	for _, tx := range w.chain[w.restoredNonce-firstNonce:] {
+		missing := tx.key != nil && w.view().Key(tx.key.GetPubkey()) == nil
+		w.forbid(missing && w.account().GetStop() == nil, stakeForgotten, "index %d", tx.key.GetIndex())
+	}
+}
+
+// stopUnlisted stops the pods that have keystores which the cluster does not list for them. The operator looks for validators
+// outside only if the cluster that knew of them is lost, and leaves those alone whose keys the restored one shows as blocked.
+func (w *world) stopUnlisted() {
+	w.stop(func(c *secretCopy) bool {
+		return c.party != outsider && w.view().Key([]byte(c.key)).GetHolder().GetUid() != c.party
+	})
+	for _, key := range w.runningOutside() {
+		switch k := w.view().Key([]byte(key)); {
+		case w.outside[key] != 0:
+		case k.GetRetiredReason() == RetiredExported || k.GetRetiredReason() == RetiredOperator:
+			w.outside[key] = gone
+		case k.GetImported() && IsQuarantinedSinceImport(k) && k.GetProof() == nil:
+			w.outside[key] = arriving
+		default:
+			w.stopOutside([]byte(key))
+		}
+	}
+}

@@ -1,0 +1,347 @@
+package fsm
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// The files world_*_test.go model everything that a restore cannot take back: copies of secrets, signatures, transactions,
+// and what the operator has told the cluster. The operator follows the manual and nothing else. In particular, a confirmation
+// stops only the party that it is about, and a running cluster is trusted to remember what it was told.
+
+var (
+	worldHistories = flag.Uint64("histories", 600, "number of histories for TestRestoresInAnyHistory")
+	firstHistory   = flag.Uint64("first-history", 0, "seed of the first of them")
+)
+
+func TestRestoresInAnyHistory(t *testing.T) {
+	t.Parallel()
+	reached := map[string]int{}
+	for i := range *worldHistories {
+		seed := *firstHistory + i
+		steps := incident(seed)
+		w := play(t, FeatureLevel, seed, steps)
+		if w.fault != nil {
+			t.Fatal(shortest(t, FeatureLevel, seed, steps, w.fault.harm))
+		}
+		for event := range w.reached {
+			reached[event]++
+		}
+	}
+	t.Log("histories with each event after a restore:", reached)
+	for _, event := range []string{"keystore", "remote signature", "shared signature", "export", "import", "deposit", "replacement"} {
+		require.NotZero(t, reached[event], "a cluster that refuses everything would pass: no history has a %s after a restore", event)
+	}
+}
+
+// The entries of level 6 are decided as ever, so its restores show that the model can find each kind of harm.
+func TestModelFindsTheFaultsOfLevel6(t *testing.T) {
+	t.Parallel()
+	missing := map[harm]bool{
+		twoUsers: true, tooSoon: true, slashed: true, needlessDeposit: true, rehearsalPays: true, stopForgotten: true,
+		stakeForgotten: true, secretUnnamed: true, usedWithoutDeposit: true, cannotReturn: true, retiredByOldExport: true,
+	}
+	for seed := uint64(0); seed < 2000 && len(missing) > 0; seed++ {
+		steps := incident(seed)
+		if f := play(t, SafeguardLevel, seed, steps).fault; f != nil && missing[f.harm] {
+			delete(missing, f.harm)
+			t.Log(shortest(t, SafeguardLevel, seed, steps, f.harm))
+		}
+	}
+	require.Empty(t, missing)
+}
+
+type harm string
+
+const (
+	twoUsers           harm = "a key has two users"
+	tooSoon            harm = "a secret leaves before the wait is over"
+	slashed            harm = "two signatures conflict"
+	usedWithoutDeposit harm = "an imported key without a deposit is used"
+	orderForgotten     harm = "a pause or a ban on keystores is forgotten"
+	paidTwice          harm = "a key is paid twice"
+	needlessDeposit    harm = "a deposit is paid while a paid key is idle"
+	rehearsalPays      harm = "a rehearsal signs a transaction"
+	stopForgotten      harm = "a stopped account pays"
+	stakeForgotten     harm = "a paid key is lost silently"
+	secretUnnamed      harm = "a secret is discarded silently"
+	cannotReturn       harm = "an exported key cannot be imported"
+	retiredByOldExport harm = "an old export retires a key that has returned"
+	numberReused       harm = "a fence or a seed index is used twice"
+	stuck              harm = "the manual does not lead back to work"
+	inconsistent       harm = "the state contradicts itself"
+)
+
+type fault struct {
+	harm   harm
+	detail string
+}
+
+// step is an action with its own random numbers, so that it does the same when other steps are left out.
+type step struct {
+	name string
+	luck uint64
+}
+
+var actions = map[string]func(*world){
+	"slot":      func(w *world) { w.pass(1) },
+	"half-wait": func(w *world) { w.pass(waitSlots / 2) },
+	"wait":      func(w *world) { w.pass(waitSlots) },
+	"election":  (*world).election,
+
+	"ask-a":  func(w *world) { w.askKeystores("a") },
+	"ask-b":  func(w *world) { w.askKeystores("b") },
+	"remote": (*world).askRemote, "new-uid": (*world).replacePod, "duties": (*world).duties,
+	"release": (*world).release, "release-running": (*world).releaseRunning,
+
+	"export": (*world).export, "import": (*world).bringBack, "import-new": (*world).importNew, "retire": (*world).retire,
+	"confirm-stopped": (*world).confirmStopped, "chain-check": (*world).checkChain, "elsewhere": (*world).runElsewhere,
+	"pause": (*world).pause, "resume": (*world).resume, "move": (*world).move, "place": (*world).place,
+	"grow-pool": (*world).growPool, "ban": (*world).banKeystores, "spares": (*world).spares,
+
+	"lead": (*world).lead, "mine": (*world).mine, "replace": (*world).replace, "top-up": (*world).topUp,
+	"stranger": (*world).stranger, "hide": (*world).hide, "resume-deposits": (*world).resumeDeposits,
+
+	"backup":        (*world).backup,
+	"restore-last":  func(w *world) { w.restore(w.latestBackup(0)) },
+	"restore-older": func(w *world) { w.restore(w.latestBackup(1)) },
+	"restore-any":   func(w *world) { w.restore(pick(w, w.backups)) },
+	"total-loss":    (*world).totalLoss, "recover": (*world).recoverNode, "recover-stale": (*world).recoverStaleNode,
+	"confirm": (*world).confirm, "repair": (*world).repair,
+}
+
+// These are the phrases that histories are made of. Steps that are drawn evenly almost never add up to an incident.
+var (
+	keyPhrases = []string{
+		"ask-a duties", "release wait ask-a duties", "release wait ask-b duties", "new-uid release ask-a", "release-running",
+		"release remote duties", "remote wait duties", "release", "export duties", "release wait export", "export import",
+		"export backup import confirm-stopped chain-check wait", "import", "retire duties", "confirm-stopped", "import-new lead",
+		"confirm-stopped lead chain-check wait", "elsewhere", "elsewhere resume", "resume", "pause", "move duties", "ban", "election",
+	}
+	moneyPhrases = []string{
+		"ask-a lead", "ask-b lead mine lead ask-b", "remote lead mine lead", "grow-pool lead mine lead", "spares lead", "top-up",
+		"replace mine lead", "replace mine lead release wait export", "top-up mine lead", "stranger lead", "hide", "resume-deposits",
+		"recover confirm recover confirm spares ask-b lead mine",
+	}
+	signerPhrases = []string{"duties", "duties", "slot duties", "release remote duties", "move duties", "election duties"}
+	openings      = []string{
+		"", "remote lead mine lead", "ask-a lead mine lead release wait", "grow-pool lead mine lead", "import-new lead",
+		"import-new lead confirm-stopped chain-check wait",
+	}
+	disasters = []string{
+		"restore-last", "restore-last", "restore-last", "restore-older", "backup restore-older", "restore-any lead restore-last",
+		"backup restore-older restore-last", "total-loss", "total-loss", "recover", "recover-stale",
+	}
+	repairs = []string{
+		"release half-wait", "lead confirm-stopped half-wait", "resume half-wait", "import", "wait", "duties", "replace", "lead place", "backup",
+	}
+	aftermath = []string{
+		"ask-a ask-b lead", "half-wait ask-b ask-a duties", "duties slot duties half-wait duties", "remote duties half-wait duties",
+		"place confirm-stopped lead chain-check wait ask-b", "wait remote ask-a duties", "export duties", "resume export", "spares lead mine",
+		"new-uid release ask-a duties",
+	}
+)
+
+// theme has the phrases for each part of an incident.
+type theme struct{ openings, life, disasters, aftermath []string }
+
+var themes = []theme{
+	{openings, keyPhrases, disasters, aftermath},
+	{openings[1:], keyPhrases, disasters, aftermath},
+	{openings, slices.Concat(keyPhrases, moneyPhrases), disasters, aftermath},
+	{openings, moneyPhrases, disasters, aftermath},
+	{[]string{"remote lead", "remote lead backup replace mine lead export"}, moneyPhrases, disasters, aftermath},
+	{
+		[]string{"remote grow-pool lead mine lead"},
+		signerPhrases,
+		[]string{"total-loss", "recover-stale"},
+		[]string{"slot slot duties slot slot duties", "half-wait duties", "wait export duties", "release wait ask-b duties"},
+	},
+}
+
+// incident returns a history: life, a backup, more life, a restore, repairs, the confirmation, and pods that want their keys.
+func incident(seed uint64) (steps []step) {
+	random := rand.New(rand.NewPCG(seed, 1))
+	add := func(n int, phrases ...string) {
+		for range n {
+			for name := range strings.FieldsSeq(phrases[random.IntN(len(phrases))]) {
+				steps = append(steps, step{name, random.Uint64()})
+			}
+		}
+	}
+	theme := themes[random.IntN(len(themes))]
+	add(1, theme.openings...)
+	for range 1 + random.IntN(2) {
+		add(random.IntN(3), theme.life...)
+		add(1, "backup")
+		add(1+random.IntN(3), theme.life...)
+		add(1, theme.disasters...)
+		add(random.IntN(3), repairs...)
+		add(1, "confirm")
+		add(1+random.IntN(3), theme.aftermath...)
+	}
+	add(1, "repair")
+	return steps
+}
+
+// shortest leaves out steps as long as the history still ends in the same harm, and describes the result.
+func shortest(t *testing.T, level uint32, seed uint64, steps []step, h harm) string {
+	t.Helper()
+	for before := 0; before != len(steps); {
+		before = len(steps)
+		for i := len(steps) - 1; i >= 0; i-- {
+			shorter := slices.Delete(slices.Clone(steps), i, i+1)
+			if f := play(t, level, seed, shorter).fault; f != nil && f.harm == h {
+				steps = shorter
+			}
+		}
+	}
+	var names []string
+	for _, s := range steps {
+		names = append(names, s.name)
+	}
+	return fmt.Sprintf("history %d: %s: %s, after: %s", seed, h, play(t, level, seed, steps).fault.detail, strings.Join(names, " "))
+}
+
+const (
+	worldSlotMS = 1000
+	// waitSlots is --rest-after-proof: two epochs, and the margin for clocks.
+	waitSlots   = 2*testSlotsPerEpoch + unknownMarginSlots
+	worldWaitMS = waitSlots * worldSlotMS
+	sharedPool  = "shared"
+)
+
+type world struct {
+	users
+	payments
+	memory
+
+	t       faultReporter
+	r       *replica
+	level   uint32
+	random  *rand.Rand
+	slot    uint64
+	serial  uint64
+	fences  map[uint64]bool
+	backups []worldBackup
+	// thorough histories check the invariants after every command, and compare two replicas.
+	thorough bool
+	reached  map[string]bool
+	fault    *fault
+}
+
+// faultReporter turns a failed requirement into a fault of the history.
+type faultReporter struct{ *testing.T }
+
+func (faultReporter) Helper() {}
+
+func (faultReporter) Errorf(format string, args ...any) {
+	panic(&fault{inconsistent, fmt.Sprintf(format, args...)})
+}
+
+func play(t *testing.T, level uint32, seed uint64, steps []step) (w *world) {
+	t.Helper()
+	w = &world{
+		users: newUsers(), payments: newPayments(), memory: newMemory(), t: faultReporter{t}, level: level, slot: 40,
+		fences: map[uint64]bool{}, thorough: seed%32 == 0, reached: map[string]bool{},
+	}
+	defer func() {
+		switch found := recover().(type) {
+		case nil:
+		case *fault:
+			w.fault = found
+		default:
+			panic(found)
+		}
+	}()
+	w.startCluster()
+	if seed%3 != 0 {
+		w.r.putPool(sharedPool, sharedAt(0))
+	}
+	w.backup()
+	for _, s := range steps {
+		w.random = rand.New(rand.NewPCG(s.luck, 2))
+		actions[s.name](w)
+	}
+	require.NoError(w.t, w.view().Check())
+	return w
+}
+
+func (w *world) forbid(happened bool, h harm, format string, args ...any) {
+	if happened {
+		panic(&fault{h, fmt.Sprintf(format, args...)})
+	}
+}
+
+func (w *world) reach(event string) {
+	if w.view().Meta().GetRestore() != nil {
+		w.reached[event] = true
+	}
+}
+
+func (w *world) view() *View { return w.r.View() }
+
+// try applies a command that may be refused.
+func (w *world) try(body proto.Message) Result {
+	before := w.view().Meta().GetFence()
+	result := w.r.do(body)
+	for a := range w.view().Allocations() {
+		if fence := a.GetFence(); fence > before {
+			w.forbid(w.fences[fence], numberReused, "fence %d", fence)
+			w.fences[fence] = true
+		}
+	}
+	maps.DeleteFunc(w.idle, func(key string, _ bool) bool { return !IsQuarantinedWithoutPod(w.view().Key([]byte(key))) })
+	if w.thorough {
+		require.NoError(w.t, w.view().Check(), "after %v", body)
+	}
+	return result
+}
+
+func (w *world) accepts(body proto.Message) bool { return w.try(body).Refusal == nil }
+
+func (w *world) oneIn(n int) bool { return w.random.IntN(n) == 0 }
+
+// pick returns any element, or the zero value if there is none.
+func pick[T any](w *world, list []T) (chosen T) {
+	if len(list) > 0 {
+		chosen = list[w.random.IntN(len(list))]
+	}
+	return chosen
+}
+
+func (w *world) keys(fits func(*fsmpb.Key) bool) []*fsmpb.Key {
+	return slices.DeleteFunc(slices.Collect(w.view().Keys(nil)), func(k *fsmpb.Key) bool { return !fits(k) })
+}
+
+func (w *world) newID() string {
+	w.serial++
+	return fmt.Sprint("id-", w.serial)
+}
+
+func (w *world) pass(slots uint64) {
+	w.slot += slots
+	w.r.wall += int64(slots) * worldSlotMS
+	w.try(&fsmpb.Tick{ElapsedMs: slots * worldSlotMS})
+}
+
+func (w *world) trueWallMS() int64 { return 1<<40 + int64(w.slot)*worldSlotMS }
+
+// election lets time pass without a leader. The next leader's wall clock can be wrong by days.
+func (w *world) election() {
+	w.slot += w.random.Uint64N(waitSlots)
+	w.r.wall = w.trueWallMS() + pick(w, []int64{0, -1 << 28, 1 << 28})
+}
+
+// clock returns the slot by one validator's or node's clock. Any two are within the margin of each other.
+func (w *world) clock() uint64 { return w.slot + w.random.Uint64N(unknownMarginSlots+1) - 1 }
