@@ -1050,7 +1050,7 @@ paths:
         Exchanges the request's access token or client certificate for a cookie (HttpOnly,
         SameSite=Strict) that every node accepts. It ends after `--session-duration`, or with its
         credential. Followers forward its requests to the leader and do not redirect them. A
-        session cannot create sessions, create or extend tokens, allocate, import or export keys,
+        session cannot create sessions, create, extend or confirm tokens, allocate, import or export keys,
         exit validators, change stakes, download or restore backups, set the seed, or add members
         or key-encryption keys. Requests without a bearer token that change something are rejected
         (403) if `Sec-Fetch-Site` or `Origin` shows another origin. Roles: admin, operator, viewer.
@@ -1478,6 +1478,10 @@ paths:
           in: query
           description: Discard what this cluster did after the backup.
           schema: {type: boolean}
+        - name: dryRun
+          in: query
+          description: Check the backup and report what a restore would discard, but change nothing.
+          schema: {type: boolean}
       requestBody:
         required: true
         content:
@@ -1536,6 +1540,10 @@ paths:
           description: As for `PUT /v1/snapshot`.
           schema: {type: string}
         - name: forceOlder
+          in: query
+          description: As for `PUT /v1/snapshot`.
+          schema: {type: boolean}
+        - name: dryRun
           in: query
           description: As for `PUT /v1/snapshot`.
           schema: {type: boolean}
@@ -3918,6 +3926,7 @@ components:
         reimportable: {type: boolean, description: "The key is retired, and returns if its keystore is imported."}
         restsUntil: {type: string, description: "What ends the quarantine of an imported or adopted key."}
         activeEpoch: {type: integer, format: int64, description: "The key signed in this epoch, after it was confirmed to be stopped. It stays in quarantine."}
+        uses: {$ref: "#/components/schemas/KeyUses"}
         pause: {$ref: "#/components/schemas/Pause"}
         duties: {$ref: "#/components/schemas/KeyDuties"}
         depositQueue: {$ref: "#/components/schemas/QueuePlace"}
@@ -4017,9 +4026,43 @@ components:
           type: array
           description: Checks that must end before the confirmation.
           items: {$ref: "#/components/schemas/RestoreMissing"}
-        suspendedTokens: {type: integer, description: Tokens that are still suspended.}
+        suspendedTokens: {type: integer, description: Tokens that are still suspended and have not expired.}
         restingKeys: {type: integer, description: Keys without an allocation that are quarantined until the confirmation.}
         adoptedKeys: {type: integer, description: "Adopted keys that are quarantined until `keys confirm-stopped`."}
+        confirmedAdoptedKeys: {type: integer, description: Those of them that are confirmed and only wait.}
+        unplacedKeys: {type: integer, description: "Adopted keys that have no pool until `keys move`."}
+        unconfirmedImports: {type: integer, description: "Imported keys that have awaited `keys confirm-stopped` since the restore."}
+        listedPods: {type: integer, description: Pods of the backup whose keys are still in quarantine because of the restore.}
+        depositsStopped: {type: boolean, description: "Whether a funding account awaits `deposits resume`."}
+        waitEndsAt: {type: string, format: date-time, description: "Estimated end of the wait for keystores and exports, while it lasts."}
+        pausedKeys:
+          type: array
+          description: Up to 1,000 keys that have been paused since the restore, because they may be in use outside the cluster.
+          items: {$ref: "#/components/schemas/Pause"}
+        discardedImports:
+          type: array
+          description: Up to 1,000 imported keys whose secrets the restore discarded, and that were not imported again.
+          items: {type: string}
+    KeyUses:
+      type: object
+      additionalProperties: false
+      description: |
+        What the key may be used for now, by its holder or else by a pod that would get it. Only
+        the answer for a single key has it. The export is one with `force`.
+      required: [signer, keystore, export]
+      properties:
+        signer: {$ref: "#/components/schemas/KeyUse"}
+        keystore: {$ref: "#/components/schemas/KeyUse"}
+        export: {$ref: "#/components/schemas/KeyUse"}
+        waitEndsAt: {type: string, format: date-time, description: "Estimated end of the key's waits, while one lasts."}
+    KeyUse:
+      type: object
+      additionalProperties: false
+      required: [allowed]
+      properties:
+        allowed: {type: boolean}
+        code: {type: string, description: Why not.}
+        detail: {type: string}
     RestoreMissing:
       type: object
       additionalProperties: false
@@ -4575,6 +4618,7 @@ components:
         next: {type: string, format: date-time, description: Time of the next backup.}
         last: {$ref: "#/components/schemas/ScheduledBackup"}
         failures: {type: integer, format: int64, description: Consecutive failed attempts.}
+        ahead: {type: string, description: "Name of a backup of this history that was ahead of the leader's state: the data was rolled back."}
         reason: {$ref: "#/components/schemas/Reason"}
         files:
           type: array
@@ -4592,6 +4636,7 @@ components:
         keys: {type: array, items: {type: string}, description: IDs of key-encryption keys. A restore needs one of them.}
         bytes: {type: integer, format: int64}
         clusterId: {type: string, description: The cluster that made the backup.}
+        index: {type: integer, format: int64, description: Raft index of the backup.}
         validatorKeys: {type: integer, format: int64, description: Number of validator keys in it.}
         clouds: {type: integer, format: int64, description: Number of logical clouds in it.}
         error: {type: string, description: Why the file cannot be read.}
@@ -4600,12 +4645,18 @@ components:
       additionalProperties: false
       required: [number, clusterId, index, madeAt, replacedCluster, replacedIndex]
       properties:
-        number: {type: integer, format: int64, description: "Number of the restore, from 1."}
+        number: {type: integer, format: int64, description: "Number of the restore, from 1; 0 for a dry run."}
         clusterId: {type: string, description: "Cluster ID of the backup, now that of this cluster."}
         index: {type: integer, format: int64, description: Raft index of the backup.}
         madeAt: {type: string, format: date-time, description: Time of the backup.}
         replacedCluster: {type: string, description: ID of the cluster whose state was replaced.}
         replacedIndex: {type: integer, format: int64, description: Raft index of the replaced state.}
+        discardedImports:
+          type: array
+          x-go-type-skip-optional-pointer: false # RestoredBackup stays comparable in Go
+          description: The imported keys that the backup lacks. Their secrets are discarded.
+          items: {type: string}
+        discardedSeed: {type: string, description: "Fingerprint of the discarded seed, if the backup has another one or none."}
     ScheduledBackup:
       type: object
       additionalProperties: false

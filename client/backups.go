@@ -69,6 +69,8 @@ type RestoreOptions struct {
 	ReplaceCluster string
 	// ForceOlder allows restoring a backup of this cluster although the cluster has changed since. Those changes are lost.
 	ForceOlder bool
+	// DryRun only checks the backup, and reports what a restore would discard. Servers that lack it refuse the call.
+	DryRun bool
 }
 
 // RestoreWish is the former name of [RestoreOptions].
@@ -93,7 +95,10 @@ func (c *Client) RestoreStoredBackup(ctx context.Context, w RestoreOptions, name
 func (c *Client) restore(ctx context.Context, w RestoreOptions, q call) (wire.RestoredBackup, error) {
 	q.query = url.Values{}
 	q.wait = restoreWait
-	q.once = true
+	q.once = !w.DryRun
+	if w.DryRun {
+		q.query.Set("dryRun", strconv.FormatBool(true))
+	}
 	if w.ReplaceCluster != "" {
 		q.query.Set("replaceCluster", w.ReplaceCluster)
 	}

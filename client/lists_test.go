@@ -54,6 +54,7 @@ func TestPages(t *testing.T) {
 
 	key, err := c.Key(t.Context(), cluster.Key(6).PublicKey())
 	require.NoError(t, err)
+	key.Uses = wire.KeyUses{} // Lists omit them.
 	require.Contains(t, keys, key)
 	_, err = c.Key(t.Context(), cluster.Key(7).PublicKey())
 	require.True(t, IsType(err, TypeNotFound))

@@ -67,6 +67,7 @@ var onRecord = map[protoreflect.Name]string{
 	"abandon_restore":     "",
 	"finish_restore":      "",
 	"confirm_restore":     "",
+	"allow_replacements":  "",
 	"settle_account":      "",
 	"confirm_token":       "",
 	"record_act":          "", // that is all it does

@@ -9,8 +9,8 @@ import (
 )
 
 // These values say whether a command may run while a restore is unconfirmed. A command must wait if it could repeat an
-// assignment, a signature or a change in Kubernetes that was made after the backup. A replacement transaction need not wait:
-// it has the nonce of the transaction that it replaces, so the chain includes only one of them.
+// assignment, a signature or a change in Kubernetes that was made after the backup. A replacement transaction waits only
+// until an operator asks for the confirmation (see [View.MayReplace]).
 const (
 	duringRestore = true
 	afterRestore  = false

@@ -212,7 +212,7 @@ func (w *entryTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	if d == nil || !isPending(d) {
 		return Result{Refusal: refuseDepositNotPending(c.GetPubkey())}
 	}
-	if refusal := checkReplacement(c.GetPubkey(), d.GetAttempts(), a); refusal != nil {
+	if refusal := cmp.Or(refuseRehearsal(w.meta), checkReplacement(c.GetPubkey(), d.GetAttempts(), a)); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	d = copyDeposit(d)

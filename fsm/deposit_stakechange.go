@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -88,7 +89,7 @@ func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	case fsmpb.StakeChange_STATE_PLANNED:
 		refusal = w.takeNonce(s, a)
 	case fsmpb.StakeChange_STATE_PENDING:
-		refusal = checkReplacement(s.GetOperation().GetPubkey(), s.GetAttempts(), a)
+		refusal = cmp.Or(refuseRehearsal(w.meta), checkReplacement(s.GetOperation().GetPubkey(), s.GetAttempts(), a))
 	default:
 		refusal = refuseStakeChangeOutdated(truncate(c.GetId()), s.GetState())
 	}

@@ -74,6 +74,9 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	}
 	k.Paused = w.hasOwnPause(k)
 	w.dueChanged = w.dueChanged || quarantineEnds(k) || k.GetPaused() || old.GetPaused()
+	if w.atLevel(GateLevel) && (awaitsOperator(k) || awaitsOperator(old)) {
+		w.dueChanged = true
+	}
 	w.countCiphertext(old.GetSealed(), k.GetSealed())
 	// Grow KeyCounts on demand, instead of sizing it for all key states that this version knows. The slice is part of the hash
 	// that members compare, so its length must be the same in every version of the program.

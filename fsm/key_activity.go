@@ -122,6 +122,9 @@ func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning)
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_FREE:
 		w.takeFromRequest(k)
 		w.quarantineAfterOtherSigner(k, until, c.GetCheckChain())
+	case w.atLevel(GateLevel) && k.GetRestored() && IsQuarantinedWithoutPod(k):
+		k.Restored = false
+		w.quarantineAfterOtherSigner(k, until, c.GetCheckChain())
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:
 		k.FreeAtMs = until
 	case k.GetHolder() != nil:

@@ -172,14 +172,17 @@ func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 // may be the cluster's own. The one exception follows a restore: see [entryTxn.wasPaidAfterBackup].
 func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	k := w.key(f.GetPubkey())
+	d := w.deposit(f.GetPubkey())
 	signed := false
 	switch {
 	case k == nil:
 		k = &fsmpb.Key{Pubkey: f.GetPubkey(), Ordinal: w.nextOrdinal(), Index: f.GetIndex()}
+	case k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && w.atLevel(GateLevel) && w.wasPaidAfterBackup(d, f):
+		w.adoptRetired(k, d, f)
+		return false
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_GENERATED && k.GetState() != fsmpb.KeyState_KEY_STATE_DEPOSITING:
 		return false
 	default:
-		d := w.deposit(f.GetPubkey())
 		signed = d != nil && !isUnpaid(d)
 		if signed && !w.wasPaidAfterBackup(d, f) {
 			return false
@@ -202,7 +205,21 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	w.putKey(k)
 	w.record("key.adopt", hexName(k.GetPubkey()), fmt.Sprintf("index %d of the seed was paid for in transaction %s, block %d",
 		k.GetIndex(), hexName(f.GetStake().GetTxHash()), f.GetStake().GetBlockNumber()))
+	w.explainNonce(f, d)
+	w.blockAdopted(k)
 	return true
+}
+
+// adoptRetired replaces the unfinished deposit of a retired key by the one on the chain. The key stays retired, but can now be
+// imported again.
+func (w *entryTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKey) {
+	w.explainNonce(f, d)
+	w.giveUpNonces(d)
+	w.deleteDeposit(d)
+	k = copyKey(k)
+	k.Adopted = f.GetStake()
+	w.putKey(k)
+	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(f.GetStake().GetTxHash()))
 }
 
 // wasPaidAfterBackup reports whether the deposit found on the chain (f) may be a payment of the cluster's own that a restore

@@ -72,7 +72,7 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 		return Result{Value: answer}
 	}
 	if w.atLevel(SafeguardLevel) {
-		answer.Withheld = withholdsKeystores(w.view(), answer.Allocation, w.meta.GetClusterTimeMs())
+		answer.Withheld = w.gate().refuseKeystores(answer.Allocation)
 	}
 	if answer.Withheld == nil {
 		w.record("key.disclose", podName(p), plural(len(answer.Allocation.GetKeys()), "key")+w.holderText(answer.Allocation))
@@ -209,7 +209,7 @@ func (w *entryTxn) newRequest(p *fsmpb.Pod, keys uint32) *fsmpb.Request {
 }
 
 // resumeHolding returns quarantined keys to the pod that had them. No other pod has had the keys in between, so no proof of
-// termination is needed. Only a restore can hide another holder, and [entryTxn.withholdRestoredKeystores] covers that.
+// termination is needed. Only a restore can hide another holder, and its barrier covers that.
 func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return a

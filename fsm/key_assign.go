@@ -44,7 +44,7 @@ import (
 //	any                    retired          key_retire.go lists the reasons.              retire
 //	retired                resting          The key is imported again, or paid for late.  returnKey, acceptDeposit
 //
-// A restore has further transitions, which [entryTxn.rewind] lists. Until it is confirmed, every key that would become free
+// A restore has further transitions, which [entryTxn.rewindKey] makes. Until it is confirmed, every key that would become free
 // enters quarantine instead.
 //
 // # Requests
@@ -59,8 +59,9 @@ import (
 //  4. free keys that are paused, but only for a request that uses the remote signer.
 //
 // A key is called due if it is expected to become available without a payment. That covers quarantined keys that have a
-// proof of termination or a lease, and free keys that are paused. Requests wait for due keys, and deposits are planned only
-// for the rest (see [dueKeys]). If the previous holder takes its due keys back, deposits are planned after all.
+// proof of termination or a lease, free keys that are paused, and keys that have awaited an operator since a restore. Requests
+// wait for due keys, and deposits are planned only for the rest (see [dueKeys]). If the previous holder takes its due keys
+// back, deposits are planned after all.
 //
 // A deposit that was never signed is dropped as soon as a paid or due key can take its place. A signed deposit is never
 // dropped for that reason, because its transaction may already have been sent.

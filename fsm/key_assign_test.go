@@ -95,9 +95,10 @@ func TestRemotePodDoesNotShortenTheQuarantine(t *testing.T) {
 			r.free("p", nil, 0)
 			r.ask("other", "3", 1)
 			r.passSlots(4)
-			require.Nil(t, r.View().Allocation("ns", "other"))
+			keystore := Use{Purpose: ForKeystore, Pod: testPod("other", "3")}
+			require.NotNil(t, r.View().RefuseUse(pubkey(0), keystore))
 			r.passSlots(1)
-			require.Equal(t, "3", r.holder(pubkey(0)))
+			require.Nil(t, r.View().RefuseUse(pubkey(0), keystore))
 		})
 	}
 }
@@ -138,6 +139,7 @@ func TestHistoryOfAnExportedKeyCoversThePresent(t *testing.T) {
 	require.Empty(t, r.decide(640, vote(19, 640)))
 	r.ok(&fsmpb.ExportKeys{Pubkeys: keys, ExportId: "e", Force: true})
 	for id, want := range map[string]uint64{"": 1000, "other": 1000, "e": 20} {
-		require.Equal(t, want, r.View().HistoryForOthers(r.View().Key(keys[0]), id, 32*1000, 32).GetAttestation().GetTarget())
+		now := ChainTime{Slot: 32 * 1000, SlotsPerEpoch: 32}
+		require.Equal(t, want, r.View().HistoryForOthers(r.View().Key(keys[0]), id, now).GetAttestation().GetTarget())
 	}
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 
@@ -17,6 +18,7 @@ import (
 // same name, has reserved it.
 //
 // From [SafeguardLevel] on, free keys that are paused count too, because a pause can end but a deposit cannot be taken back.
+// For the same reason, so do the keys of [View.AwaitedSinceRestore].
 func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	if meta.GetFeatureLevel() < PoolLevel {
 		return 0
@@ -30,7 +32,45 @@ func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 		_, n := dueKeysOf(txn, a)
 		due += n
 	}
+	for range awaitedSinceRestore(txn, meta, pool) {
+		due++
+	}
 	return due + pausedFreeKeys(txn, pool)
+}
+
+// indexAwaitsOperator has the keys of [awaitsOperator], by pool and fence.
+const indexAwaitsOperator = "awaits_operator"
+
+// awaitsOperator reports whether a key without a pod stays in quarantine until an operator confirms it or names its pool, or
+// until its deposit has been looked up.
+func awaitsOperator(k *fsmpb.Key) bool {
+	return IsQuarantinedWithoutPod(k) && !quarantineEnds(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
+}
+
+// AwaitedSinceRestore iterates over the adopted and imported keys that have awaited an operator since the last restore was
+// confirmed. The lost history may have given them to the very pods that now ask the pool for keys.
+func (v *View) AwaitedSinceRestore(pool uint32) iter.Seq[*fsmpb.Key] {
+	return awaitedSinceRestore(v.txn, v.Meta(), pool)
+}
+
+func awaitedSinceRestore(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) iter.Seq[*fsmpb.Key] {
+	pools := []uint32{pool}
+	if pool == 0 {
+		// A key without a pool may belong to the default pool. Named pools pay nothing at all while there is such a key.
+		pools = append(pools, unplaced)
+	}
+	return func(yield func(*fsmpb.Key) bool) {
+		for _, id := range pools {
+			for k := range rows[*fsmpb.Key](txn, tableKeys, indexAwaitsOperator, poolKey(id)...) {
+				if k.GetFence() > meta.GetRestore().GetConfirmedFence() {
+					break
+				}
+				if !yield(k) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {

@@ -9,7 +9,7 @@ func (w *entryTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 		return Result{Refusal: refuseExportIDInvalid(maxName)}
 	}
 	for _, pubkey := range c.GetPubkeys() {
-		if refusal := w.checkExport(c, pubkey); refusal != nil {
+		if refusal := w.gate().refuse(pubkey, Use{Purpose: ForExport, Export: c}); refusal != nil {
 			return Result{Refusal: refusal}
 		}
 	}
@@ -37,71 +37,10 @@ func (w *entryTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
 	w.markHistoryUnknown(k.GetPubkey())
 }
 
-// checkExport refuses to export a key that has no deposit, whose pool bans keystores, or that is in use or in quarantine.
-func (w *entryTxn) checkExport(c *fsmpb.ExportKeys, pubkey []byte) *Refusal {
-	k := w.key(pubkey)
-	if refusal := refuseKeystoresOf(poolByID(w.txn, PoolID(k))); refusal != nil {
-		return refusal
-	}
-	switch k.GetState() {
-	case fsmpb.KeyState_KEY_STATE_UNSPECIFIED:
-		return refuseKeyUnknown(hexName(pubkey))
-	case fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_DEPOSITING:
-		return refuseKeyNotDeposited(hexName(pubkey))
-	case fsmpb.KeyState_KEY_STATE_OFFERED:
-		return refuseKeyOffered(hexName(pubkey))
-	case fsmpb.KeyState_KEY_STATE_SHARED:
-		if !c.GetForce() {
-			return w.refuseInUse(k)
-		}
-	case fsmpb.KeyState_KEY_STATE_RETIRED:
-		return checkRepeatedExport(c, k)
-	case fsmpb.KeyState_KEY_STATE_HELD:
-		if !w.allocation(k.GetHolder()).GetRemote() {
-			return w.refuseInUse(k)
-		}
-		if !c.GetForce() {
-			return refuseKeyWithSigner(hexName(pubkey), podName(k.GetHolder()))
-		}
-	case fsmpb.KeyState_KEY_STATE_RESTING:
-		// A quarantined key can be exported once it has a proof of termination and the waiting period is over, even if its
-		// deposit has not been found. From SafeguardLevel on, any check on the beacon chain must also have passed, because
-		// the key may still be signing elsewhere.
-		mayRunElsewhere := w.atLevel(SafeguardLevel) && WaitsForChain(k)
-		if k.GetProof() == nil || mayRunElsewhere || k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			return w.refuseInUse(k)
-		}
-	case fsmpb.KeyState_KEY_STATE_FREE:
-	}
-	return nil
-}
+func isExported(k *fsmpb.Key) bool { return k.GetRetiredReason() == RetiredExported }
 
-// checkRepeatedExport decides whether an already retired key may be exported. A key that was retired for any reason other
-// than an export is refused: it skipped the quarantine, so its last holder may still sign. For a key that was exported
-// before, the caller must repeat that export's ID, or confirm that the earlier copy is destroyed.
-func checkRepeatedExport(c *fsmpb.ExportKeys, k *fsmpb.Key) *Refusal {
-	switch {
-	case k.GetRetiredReason() != RetiredExported:
-		return refuseKeyRetired(hexName(k.GetPubkey()), k.GetRetiredReason())
-	case k.GetRetiredDetail() != c.GetExportId() && !c.GetAgain():
-		return refuseKeyExported(hexName(k.GetPubkey()), k.GetRetiredDetail())
-	}
-	return nil
-}
-
-// keepExports makes sure that a restore does not bring exported keys back into use. It retires every key that the discarded
-// state (old) lists as exported.
-func (w *entryTxn) keepExports(old *entryTxn) {
-	g := newRetirement()
-	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
-		if was.GetRetiredReason() != RetiredExported {
-			continue
-		}
-		if k := w.key(was.GetPubkey()); k != nil {
-			w.retireExported(g, k, was.GetRetiredDetail())
-		}
-	}
-	w.dropRetired(g)
+func repeatsExport(k *fsmpb.Key, c *fsmpb.ExportKeys) bool {
+	return isExported(k) && k.GetRetiredDetail() == c.GetExportId()
 }
 
 // CanReturn reports whether a retired key can be put back into use by importing it. That is allowed if the key was exported,
@@ -114,8 +53,14 @@ func CanReturn(k *fsmpb.Key) bool {
 
 // returnKey brings a retired key back when it is imported, and reports whether it did. The key is quarantined like a newly
 // imported one.
-func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
+func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck) bool {
 	d := w.deposit(old.GetPubkey())
+	if w.atLevel(GateLevel) && isExported(old) && isPlanned(d) {
+		// Only a paid key is exported. Its deposit looks lost because a restore forgot the transaction that replaced it.
+		w.giveUpNonces(d)
+		w.deleteDeposit(d)
+		d = nil
+	}
 	if !w.atLevel(ExportLevel) || !CanReturn(old) || d != nil && isOpen(d) {
 		// Keep the key retired. In particular, bringing back a key whose deposit is not final could get that deposit signed
 		// again.
@@ -134,12 +79,13 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32) bool {
 	setPool(k, pool)
 	w.addToPoolCount(pool, 1)
 	if d == nil && k.GetAdopted() == nil {
-		k.DepositCheck = w.firstDepositCheck()
+		k.DepositCheck = check
 		k.Imported = true
 		k.Index = 0
 		k.Sealed = sealed
 	}
 	w.putKey(k)
+	w.endCarriedPause(k.GetPubkey())
 	w.markHistoryUnknown(k.GetPubkey())
 	w.record("key.import", hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
 	return true

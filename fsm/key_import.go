@@ -36,17 +36,22 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 			return Result{Refusal: r}
 		}
 	}
+	check := w.firstDepositCheck()
+	if c.GetReadsChain() && w.atLevel(GateLevel) {
+		check = fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
+	}
 	fresh := make(Imported, len(c.GetKeys()))
 	for i, k := range c.GetKeys() {
 		if old := w.key(k.GetPubkey()); old != nil {
-			fresh[i] = w.returnKey(old, k.GetSealed(), pool.GetId())
+			fresh[i] = w.returnKey(old, k.GetSealed(), pool.GetId(), check)
 			continue
 		}
 		fresh[i] = true
 		w.putKey(&fsmpb.Key{
 			Pubkey: k.GetPubkey(), State: fsmpb.KeyState_KEY_STATE_RESTING, Ordinal: w.nextOrdinal(),
-			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(), DepositCheck: w.firstDepositCheck(), Origin: pool.GetId() << termsBits,
+			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(), DepositCheck: check, Origin: pool.GetId() << termsBits,
 		})
+		w.endCarriedPause(k.GetPubkey())
 		w.addToPoolCount(pool.GetId(), 1)
 		w.record("key.import", hexName(k.GetPubkey()), "")
 	}
@@ -175,8 +180,8 @@ func WaitsForDeposit(k *fsmpb.Key) bool {
 	return lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED
 }
 
-// firstDepositCheck returns the initial state of the search for an imported key's deposit. The search is pending only if
-// some member has deposit settings, because members without them do not read the chain.
+// firstDepositCheck returns the initial state of the search for an imported key's deposit. The search is pending if some
+// member has deposit settings, because such a member reads the chain.
 func (w *entryTxn) firstDepositCheck() fsmpb.DepositCheck {
 	for m := range lowerBound[*fsmpb.Member](w.txn, tableMembers, nil) {
 		if m.GetDepositSettings() != "" && w.atLevel(ExportLevel) {

@@ -37,6 +37,9 @@ func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 			w.stopAfterFrontRun(pubkey, c.GetDetail())
 		}
 		w.retire(g, w.key(pubkey), c.GetReason(), c.GetDetail())
+		if w.key(pubkey).GetRetiredReason() == RetiredOperator {
+			w.endCarriedPause(pubkey)
+		}
 	}
 	w.dropRetired(g)
 	w.assignKeys()

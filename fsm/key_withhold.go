@@ -6,9 +6,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// This file decides when the cluster refuses to give out keystores. All checks run before a keystore is sent, because the
-// cluster cannot take it back afterward.
-
 const (
 	// NoKeystores means that the key's pool does not allow secrets to leave the cluster.
 	NoKeystores Code = "no-keystores"
@@ -20,26 +17,7 @@ const (
 
 // WithholdsKeystores returns why the holder of an allocation gets no keystores now, or nil if it gets them.
 func (v *View) WithholdsKeystores(a *fsmpb.Allocation) *Refusal {
-	return withholdsKeystores(v, a, v.Meta().GetClusterTimeMs())
-}
-
-func withholdsKeystores(v *View, a *fsmpb.Allocation, nowMS uint64) *Refusal {
-	if refusal := refuseKeystoresOf(v.PoolByID(a.GetPool())); refusal != nil {
-		return refusal
-	}
-	for _, pubkey := range a.GetKeys() {
-		k := v.Key(pubkey)
-		if PoolID(k) != a.GetPool() {
-			return refuseKeyMoved(hexName(pubkey), v.PoolOf(k))
-		}
-		if pause := v.PauseOf(a.GetPod(), k); pause != nil {
-			return RefusePausedKeystores(pause)
-		}
-	}
-	if a.GetWithheldUntilMs() > nowMS {
-		return refuseKeystoresWait(podName(a.GetPod()))
-	}
-	return nil
+	return v.gate().refuseKeystores(a)
 }
 
 // RefusePausedKeystores returns the refusal for keystores that are withheld because of the pause.

@@ -169,6 +169,10 @@ func TestRestorePausesAKeyThatWasUsedElsewhereAfterTheBackup(t *testing.T) {
 		"not yet quiet":  {since: func(r *replica, key []byte) { r.ranElsewhere(key, true) }},
 		"confirmed as stopped": {holder: "1", since: func(r *replica, key []byte) {
 			exportAndImport(r, key)
+			r.confirm(key, 0)
+		}},
+		"still waiting": {since: func(r *replica, key []byte) {
+			exportAndImport(r, key)
 			r.confirm(key, 100)
 		}},
 	} {
@@ -214,7 +218,7 @@ func TestRestorePausesAnExportedKeyThatTheBackupLacks(t *testing.T) {
 	}
 }
 
-func TestExportedKeyIsPausedWhenARestoreAdoptsIt(t *testing.T) {
+func TestExportedKeyIsRetiredWhenARestoreAdoptsIt(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	backup := snapshot(t, r.View())
@@ -226,7 +230,10 @@ func TestExportedKeyIsPausedWhenARestoreAdoptsIt(t *testing.T) {
 	r.confirm(key, 0)
 	r.ask("p", "1", 1)
 	require.Empty(t, r.holder(key))
-	require.True(t, r.View().Key(key).GetPaused())
+	require.Equal(t, RetiredExported, r.View().Key(key).GetRetiredReason())
+	r.importNew(key)
+	r.confirm(key, 0)
+	require.Equal(t, "1", r.holder(key))
 }
 
 func TestPodOfTheBackupWaitsForItsKeystores(t *testing.T) {
@@ -245,7 +252,6 @@ func TestPodOfTheBackupWaitsForItsKeystores(t *testing.T) {
 	require.NotNil(t, r.disclose("p", 1), "q may have signed until the confirmation")
 	r.ok(&fsmpb.Tick{ElapsedMs: 1})
 	require.Nil(t, r.disclose("p", 1))
-	require.Equal(t, r.View().Meta().GetRestore().GetConfirmedWallMs(), r.View().Key(key).GetProvenWallMs())
 }
 
 func TestKeysReleasedDuringARestoreWaitFromItsConfirmation(t *testing.T) {
@@ -260,10 +266,10 @@ func TestKeysReleasedDuringARestoreWaitFromItsConfirmation(t *testing.T) {
 	r.confirmRestored(100)
 	r.ask("q", "q", 1)
 	r.ok(&fsmpb.Tick{ElapsedMs: 99})
-	require.Equal(t, "p", r.holder(key))
+	require.ErrorIs(t, r.disclose("q", 1), Refused(RanElsewhere))
 	r.ok(&fsmpb.Tick{ElapsedMs: 1})
+	require.Nil(t, r.disclose("q", 1))
 	require.Equal(t, "q", r.holder(key))
-	require.Equal(t, r.View().Meta().GetRestore().GetConfirmedWallMs(), r.View().Key(key).GetProvenWallMs())
 }
 
 func TestPoolWithoutKeystoresKeepsItsSecrets(t *testing.T) {

@@ -165,7 +165,8 @@ func TestPodsJoinAgainAfterARestore(t *testing.T) {
 	require.Equal(t, NotHolder, r.propose("p", key, 40, 1))
 	r.ok(poolPod("s", "p", ready))
 	require.NotEmpty(t, r.propose("p", key, 40, 2))
-	require.Empty(t, r.propose("p", key, 64, 2))
+	require.Equal(t, LowWatermark, r.propose("p", key, 64, 2), "the lost cluster may have signed for the next epoch")
+	require.Empty(t, r.propose("p", key, 96, 2))
 	require.Empty(t, r.payPools())
 }
 

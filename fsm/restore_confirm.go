@@ -42,6 +42,13 @@ func (m Missing) recordText() string {
 
 func isRestoreOpen(m *fsmpb.Meta) bool { return m.GetRestore().GetOpen() }
 
+func refuseDuringRestore(m *fsmpb.Meta) *Refusal {
+	if isRestoreOpen(m) {
+		return refuseRestoreUnconfirmed(m.GetRestore().GetNumber())
+	}
+	return nil
+}
+
 // changeRestore returns the record of the restore for the caller to change. It first replaces the record with a copy, because
 // earlier views of the state share the original.
 func (w *entryTxn) changeRestore() *fsmpb.Restore {
@@ -78,9 +85,9 @@ func missing(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) []Missing {
 // confirmRestore records an operator's confirmation of a restore, which lets the cluster assign keys and sign again.
 // Repeating the command is safe.
 //
-// Pods that use the remote signer get their keys back at once, and so do shared pools. Keys that a pod had as keystores stay
-// in quarantine until that pod asks for them again or is proven to have stopped. The other keys that the restore quarantined
-// become free after c.WaitMs of cluster time.
+// Pods that use the remote signer get their keys back at once, and the keys without a pod become free or shared. Keys that a
+// pod had as keystores stay in quarantine until that pod asks for them again or is proven to have stopped. No secret leaves
+// the cluster before the barrier, c.WaitMs of cluster time from now.
 func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r := w.meta.GetRestore()
 	switch {
@@ -100,61 +107,33 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 		}
 		return Result{Refusal: refuseRestoreIncomplete(strings.Join(details, "; "), strings.Join(codes, ", "))}
 	}
-	r = proto.CloneOf(r)
+	r = w.changeRestore()
 	r.ConfirmedBy = truncate(w.cmd.GetCaller().GetName())
 	r.Open = false
 	r.ConfirmedWallMs = w.cmd.GetWallMs()
 	r.ConfirmedSecond = w.clusterSecond()
-	w.meta.Restore = r
 	w.record("restore.confirm", w.meta.GetClusterId(),
 		fmt.Sprintf("restore %d: %s by %s", r.GetNumber(), c.GetProof().GetDetail(), c.GetProof().GetBy()))
-	if w.atLevel(SafeguardLevel) {
-		w.restartWaits(min(c.GetWaitMs(), maxWaitMS))
-		w.withholdRestoredKeystores(min(c.GetWaitMs(), maxWaitMS))
+	waitMS := min(c.GetWaitMs(), maxWaitMS)
+	if !w.atLevel(GateLevel) {
+		w.confirmWithoutBarrier(c, waitMS)
+		return Result{}
 	}
-	w.resumeRemote(min(c.GetWaitMs(), maxWaitMS))
-	w.endRestored(c)
+	r.BarrierMs = w.meta.GetClusterTimeMs() + waitMS
+	r.QuietEpoch = c.GetQuietEpoch()
+	r.ConfirmedFence = w.meta.GetFence()
+	w.stopForUnexplainedNonces()
+	w.resumeRemote()
+	w.endRestored(c, w.putKey)
 	return Result{}
 }
 
-// restartWaits restarts the quarantine of the pods that were released while the restore was unconfirmed. Their proof covers only
-// the pod in the backup. Another pod may have received the keys later, and may have signed until the confirmation.
-func (w *entryTxn) restartWaits(waitMS uint64) {
-	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
-		if a.GetProof() == nil {
-			continue
-		}
-		a = copyAllocation(a)
-		a.Proof = proto.CloneOf(a.GetProof())
-		a.Proof.WallMs = max(a.GetProof().GetWallMs(), w.cmd.GetWallMs())
-		a.Proof.Second = w.clusterSecond()
-		a.FreeAtMs = max(a.GetFreeAtMs(), w.meta.GetClusterTimeMs()+waitMS)
-		mustInsert(w.txn, tableAllocations, a)
-	}
-}
-
-// withholdRestoredKeystores makes the pods of the backup wait before they get their keystores again. Another pod may have signed
-// with those keys until the confirmation, and only that pod's own slashing protection knows what it signed.
-func (w *entryTxn) withholdRestoredKeystores(waitMS uint64) {
-	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
-		if a.GetRemote() {
-			continue
-		}
-		w.prolongWait(copyAllocation(a), w.meta.GetClusterTimeMs()+waitMS)
-		for _, pubkey := range a.GetKeys() {
-			k := copyKey(w.key(pubkey))
-			k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
-			w.putKey(k)
-		}
-	}
-}
-
-// endRestored schedules the end of the quarantine that a restore imposed: the keys become free after c.WaitMs of cluster time.
+// endRestored ends the quarantine that a restore imposed. It passes each such key to store, with the confirmation as its proof.
 // Keys with a pending deposit keep their Restored flag until the outcome of that deposit is known.
 //
 // If the deposit transaction from the backup can no longer be included, its key is retired. A new deposit could pay twice,
 // because the cluster may already have signed one, with a later nonce, after the backup was made.
-func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
+func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore, store func(*fsmpb.Key)) {
 	proof := &fsmpb.Proof{
 		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
 		WallMs: w.cmd.GetWallMs(),
@@ -163,33 +142,12 @@ func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore) {
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING {
 			k = copyKey(k)
 			k.Proof = proof
-			k.FreeAtMs = w.meta.GetClusterTimeMs() + min(c.GetWaitMs(), maxWaitMS)
-			if w.atLevel(SafeguardLevel) && w.signedInSharedPool(k) {
-				w.resumeShared(k)
-			}
-			w.putKey(k)
+			store(k)
 		} else if isPlanned(w.deposit(k.GetPubkey())) {
 			w.retire(newRetirement(), k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
 		}
 	}
 	w.endQuarantinesWithoutPod()
-}
-
-func (w *entryTxn) signedInSharedPool(k *fsmpb.Key) bool {
-	return poolByID(w.txn, PoolID(k)).GetSettings().GetCopies() > 0 && w.view().SigningHistory(k.GetPubkey()) != nil && !WaitsForDeposit(k)
-}
-
-// resumeShared gives a key back to the pods of its shared pool as soon as a restore is confirmed. These pods sign only through
-// the remote signer, so they need not wait for the quarantine to end. The restore marked the key's signing history as unknown,
-// so the signer refuses anything that could conflict with a signature made after the backup. The waiting period (FreeAtMs)
-// still applies if the key leaves the pool. The caller stores the key.
-func (w *entryTxn) resumeShared(k *fsmpb.Key) {
-	k.State = fsmpb.KeyState_KEY_STATE_SHARED
-	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
-	k.Proof = nil
-	k.ProofFence = k.GetFence()
-	k.Restored = false
-	w.record("key.free", hexName(k.GetPubkey()), "")
 }
 
 // confirmToken reactivates a token that a restore suspended. The result is the resulting [*fsmpb.Token].

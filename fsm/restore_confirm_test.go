@@ -79,8 +79,7 @@ func TestRestoreHoldsEverythingBack(t *testing.T) {
 	r.refused(NotFound, &fsmpb.ConfirmRestore{Number: 2, Proof: proof()})
 	r.confirmRestored(100)
 	r.ok(&fsmpb.ConfirmRestore{Number: 1, Proof: proof()}) // repeated
-	require.Equal(t, 2, r.keysIn(fsmpb.KeyState_KEY_STATE_RESTING), "the wait after the operator's word")
-	r.ok(&fsmpb.Tick{ElapsedMs: 100})
+	require.EqualValues(t, 100, r.View().Meta().GetRestore().GetBarrierMs(), "the wait after the first confirmation")
 	require.Equal(t, 1, r.keysIn(fsmpb.KeyState_KEY_STATE_FREE))
 	woken := r.ask("a", "1", 1)
 	require.Equal(t, a.GetKeys(), woken.Allocation.GetKeys(), "the same pod has its keys again")
@@ -100,6 +99,9 @@ func TestReplaceDepositWhileARestoreIsOpen(t *testing.T) {
 	}, nil)
 	first := r.View().Deposit(key).GetAttempts()[0]
 	other := replacement(first)
+	r.refused(RestoreUnconfirmed, &fsmpb.ReplaceDeposit{Pubkey: key, Attempt: other})
+	r.refused(NotFound, &fsmpb.AllowReplacements{Number: 2})
+	r.ok(&fsmpb.AllowReplacements{Number: 1})
 	other.Nonce++
 	r.refused(StaleNonce, &fsmpb.ReplaceDeposit{Pubkey: key, Attempt: other})
 	r.refused(Invalid, &fsmpb.ReplaceDeposit{Pubkey: key, Attempt: first})
@@ -208,6 +210,8 @@ func TestStakesOfTheLostHistory(t *testing.T) {
 
 	r.ask("b", "1", 2)
 	r.generate(1)
+	require.Empty(t, r.toSign(), "the pod waits for the adopted keys")
+	r.retire(RetiredExited, planned, replaced, lostOnce)
 	require.Len(t, r.toSign(), 1)
 	r.pay()
 	require.Equal(t, uint64(IndexLeap+4), index(r, r.View().Allocation("ns", "b").GetKeys()[1]))

@@ -42,8 +42,11 @@ import (
 //   - A deposit that was signed before the backup may be sent again or replaced, but never gets a new nonce. Whatever
 //     happened after the backup, its nonce is either still reserved for it or already used. If the deposit can no longer be
 //     included, its key is retired.
-//   - Signing histories do not decrease, no pause ends, and a key that the discarded state exported is not assigned again
-//     without an operator's confirmation.
+//   - Signing histories do not decrease. A key or an account that either state had blocked stays blocked (restore_blocks.go).
+//   - No transaction is signed until an operator asks for the confirmation, and no key is paid for in place of one that only
+//     waits for an operator (restore_money.go).
+//   - Unknown pods may have signed until the confirmation. That fact is stored once, in the record of the restore. The gate
+//     derives the wait for secrets from it (key_gate.go), and the signer its watermark (restore_watermark.go).
 //
 // One case is not covered. A transaction of the lost history can reappear later and take a nonce. That cannot pay for a key
 // twice. The cluster then stops making deposits from that funding account.
@@ -69,10 +72,11 @@ func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
+	backup := s.view()
 	next := beginEntry(s.db, w.index, w.term)
 	next.cmd = w.cmd
 	next.replacement = s
-	if refusal := next.rewind(c, w); refusal != nil {
+	if refusal := next.rewind(c, backup, w); refusal != nil {
 		next.abort()
 		return Result{Refusal: refusal}
 	}
@@ -135,7 +139,7 @@ func decode(in io.Reader) (*store, error) {
 // checkIdentity refuses a backup whose cluster ID or Raft index differs from the given ones, or that needs a higher feature
 // level than the cluster has.
 func (s *store) checkIdentity(clusterID string, index uint64, level uint32) *Refusal {
-	m := (&View{txn: s.db.Txn(false), from: s}).Meta()
+	m := s.view().Meta()
 	switch {
 	case m.GetClusterId() != clusterID || m.GetAppliedIndex() != index:
 		return refuseBackupDiffers()
@@ -145,24 +149,24 @@ func (s *store) checkIdentity(clusterID string, index uint64, level uint32) *Ref
 	return nil
 }
 
-// CheckBackup reads a backup and checks its invariants ([View.Check]), because a state that violates them could crash every
-// node again and again. The argument level is the cluster's feature level. The error wraps a [*Refusal], [ErrDamaged] or
+// CheckBackup returns the state in a backup. It checks the invariants ([View.Check]), because a state that violates them could
+// crash every node again and again. The argument level is the cluster's feature level. The error wraps a [*Refusal], [ErrDamaged] or
 // [ErrUnknownCommand].
 //
 // The leader calls CheckBackup before it proposes a restore. The check is not part of applying the command, because its
 // result depends on the version of the program, which can differ between members.
-func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) error {
+func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) (*View, error) {
 	s, err := decode(in)
 	if err != nil {
-		return fmt.Errorf("the state in the backup: %w", err)
+		return nil, fmt.Errorf("the state in the backup: %w", err)
 	}
 	if refusal := s.checkIdentity(clusterID, index, level); refusal != nil {
-		return refusal
+		return nil, refusal
 	}
-	if err := (&View{txn: s.db.Txn(false), from: s}).Check(); err != nil {
-		return fmt.Errorf("the state in the backup contradicts itself: %w: %w", ErrDamaged, err)
+	if err := s.view().Check(); err != nil {
+		return nil, fmt.Errorf("the state in the backup contradicts itself: %w: %w", ErrDamaged, err)
 	}
-	return nil
+	return s.view(), nil
 }
 
 // These constants say how far a restore advances the counters for fencing tokens, generations of logical clouds and key

@@ -45,13 +45,17 @@ func TestWhatIsDecidedBeforeARestore(t *testing.T) {
 	odd := rewritten(t, r.View(), func(m *fsmpb.Meta) { m.AuditAnchor = []byte{1} })
 	newer := rewritten(t, r.View(), func(m *fsmpb.Meta) { m.FeatureLevel = FeatureLevel + 1 })
 
-	require.NoError(t, CheckBackup(bytes.NewReader(good), "c", at, FeatureLevel))
-	require.ErrorIs(t, CheckBackup(bytes.NewReader(good), "d", at, FeatureLevel), Refused(DamagedBackup))
-	require.ErrorIs(t, CheckBackup(bytes.NewReader(good), "c", at+1, FeatureLevel), Refused(DamagedBackup))
-	require.ErrorIs(t, CheckBackup(bytes.NewReader(good), "c", at, FeatureLevel-1), Refused(FeatureRefused))
-	require.ErrorIs(t, CheckBackup(bytes.NewReader(good[:len(good)-1]), "c", at, FeatureLevel), ErrDamaged)
-	require.ErrorIs(t, CheckBackup(bytes.NewReader(newer), "c", at, FeatureLevel), ErrUnknownCommand)
-	err := CheckBackup(bytes.NewReader(odd), "c", at, FeatureLevel)
+	check := func(data []byte, clusterID string, index uint64, level uint32) error {
+		_, err := CheckBackup(bytes.NewReader(data), clusterID, index, level)
+		return err
+	}
+	require.NoError(t, check(good, "c", at, FeatureLevel))
+	require.ErrorIs(t, check(good, "d", at, FeatureLevel), Refused(DamagedBackup))
+	require.ErrorIs(t, check(good, "c", at+1, FeatureLevel), Refused(DamagedBackup))
+	require.ErrorIs(t, check(good, "c", at, FeatureLevel-1), Refused(FeatureRefused))
+	require.ErrorIs(t, check(good[:len(good)-1], "c", at, FeatureLevel), ErrDamaged)
+	require.ErrorIs(t, check(newer, "c", at, FeatureLevel), ErrUnknownCommand)
+	err := check(odd, "c", at, FeatureLevel)
 	require.ErrorIs(t, err, ErrDamaged)
 	require.ErrorContains(t, err, "contradicts itself")
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -25,6 +26,107 @@ func (w *entryTxn) allowReplacements(c *fsmpb.AllowReplacements) Result {
 	return Result{}
 }
 
+// MayReplace reports whether stuck transactions may be replaced. An unconfirmed restore may be a rehearsal beside the real
+// cluster, which would take a replacement for another party's transaction and pay for a further key.
+func (v *View) MayReplace() bool { return refuseRehearsal(v.Meta()) == nil }
+
+func refuseRehearsal(m *fsmpb.Meta) *Refusal {
+	if m.GetFeatureLevel() < GateLevel || m.GetRestore().GetReplacementsAllowed() {
+		return nil
+	}
+	return refuseDuringRestore(m)
+}
+
+// keepStops stops the funding accounts that the discarded state had stopped, also those that the backup lacks.
+func (w *entryTxn) keepStops(old *entryTxn) {
+	for was := range old.view().Accounts() {
+		if was.GetStop() == nil || w.checkGenesis(was.GetChainId(), was.GetGenesisHash()) != nil {
+			continue
+		}
+		a := cmp.Or(w.account(was.GetChainId(), was.GetAddress()), &fsmpb.Account{
+			ChainId: was.GetChainId(), GenesisHash: was.GetGenesisHash(), Address: was.GetAddress(),
+			FirstNonce: was.GetFirstNonce(), NextNonce: was.GetFirstNonce(), Unsettled: true,
+		})
+		w.recordStop(a, was.GetStop().GetReason(), was.GetStop().GetNonce())
+	}
+}
+
+// prepareSearch records what the search for paid keys needs to know: which seed indexes it can leave out, and how many nonces
+// were spent on stake changes and so belong to no key.
+func (w *entryTxn) prepareSearch(backup *View, old *entryTxn) {
+	r := w.changeRestore()
+	if earlier := backup.Meta().GetRestore(); earlier.GetOpen() {
+		// That restore dropped unpaid keys, so the backup's keys no longer show which indexes are unused.
+		r.Gaps = append(slices.Clone(earlier.GetGaps()), &fsmpb.IndexRange{From: earlier.GetFirstIndex(), To: earlier.GetNextIndex()})
+		r.SkippedNonces = earlier.GetSkippedNonces()
+		r.ExplainedNonces = min(earlier.GetExplainedNonces(), earlier.GetSkippedNonces())
+	} else {
+		r.Gaps = indexGaps(backup)
+	}
+	for s := range old.view().StakeChanges("") {
+		a := w.account(s.GetChainId(), s.GetAccount())
+		ours := s.GetState() != fsmpb.StakeChange_STATE_UNKNOWN && len(s.GetAttempts()) > 0
+		if a != nil && ours && s.GetAttempts()[0].GetNonce() >= a.GetNextNonce() {
+			r.ExplainedNonces++
+		}
+	}
+}
+
+// indexGaps returns the long ranges of seed indexes that a state has passed without having a key there.
+func indexGaps(v *View) (gaps []*fsmpb.IndexRange) {
+	const longGap = IndexLeap / 10
+	used := []uint64{v.Meta().GetNextIndex()}
+	for k := range v.Keys(nil) {
+		if !k.GetImported() && !IsOfferedIndex(k) {
+			used = append(used, k.GetIndex())
+		}
+	}
+	slices.Sort(used)
+	from := uint64(0)
+	for _, index := range used {
+		if index >= from+longGap {
+			gaps = append(gaps, &fsmpb.IndexRange{From: from, To: index})
+		}
+		from = index + 1
+	}
+	return gaps
+}
+
+// countsNonces reports whether the nonces of the lost history are being compared with the keys that are found.
+func (w *entryTxn) countsNonces() bool { return w.atLevel(GateLevel) && isRestoreOpen(w.meta) }
+
+// explainNonce notes that an adopted key accounts for a skipped nonce. It does not if another party paid for the key, or if the
+// backup already has the nonce in the key's deposit d.
+func (w *entryTxn) explainNonce(f *fsmpb.FoundKey, d *fsmpb.Deposit) {
+	if w.countsNonces() && f.GetIndex() < FirstOfferedIndex && !isPending(d) {
+		w.changeRestore().ExplainedNonces++
+	}
+}
+
+// UnexplainedNonces returns how many transactions the funding accounts sent after the backup for which no key has been found.
+// Each may have paid for a key that the cluster lacks, or be a top-up or another party's transaction.
+func UnexplainedNonces(r *fsmpb.Restore) uint64 {
+	return r.GetSkippedNonces() - min(r.GetSkippedNonces(), r.GetExplainedNonces())
+}
+
+// UnexplainedStop begins the reason for stopping an account after such transactions.
+const UnexplainedStop = "the restore found no key"
+
+// stopForUnexplainedNonces stops new deposits until an operator has looked at those transactions. Signing does not wait for that.
+func (w *entryTxn) stopForUnexplainedNonces() {
+	n := UnexplainedNonces(w.meta.GetRestore())
+	if n == 0 {
+		return
+	}
+	for _, a := range gather(w.view().Accounts()) {
+		if !a.GetUnsettled() {
+			w.recordStop(a, fmt.Sprintf(UnexplainedStop+" for %d of the transactions that were sent after the backup: "+
+				"check in a block explorer that none is the first deposit of a key that keysteward keys list lacks, "+
+				"then run keysteward deposits resume", n), a.GetNextNonce())
+		}
+	}
+}
+
 // settleAccount records the next nonce of a funding account after a restore. It skips the nonces of transactions that were
 // sent after the backup was made. If the restore is still unconfirmed, it also restarts the search for existing deposits of
 // the seed's keys. The earlier search may have missed those transactions, if they were included after it began.
@@ -46,6 +148,9 @@ func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 		w.meta.SeedSearch = nil
 	}
 	from := a.GetNextNonce()
+	if w.countsNonces() {
+		w.changeRestore().SkippedNonces += c.GetNextNonce() - from
+	}
 	a = proto.CloneOf(a)
 	a.Unsettled = false
 	if c.GetNextNonce() > from {

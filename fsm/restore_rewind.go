@@ -11,29 +11,8 @@ const CodeRestored = "restored"
 
 // rewind makes the restored state (w) safe to use in place of the discarded state (old). What happened after the backup is
 // unknown, so everything that may have been reassigned since then is blocked until the restore is confirmed.
-//
-// It changes the data from the backup as follows:
-//
-//   - The counters skip the numbers that may have been used since ([entryTxn.skipUsedNumbers]).
-//   - Pending requests for keys are dropped.
-//   - Generated keys and keys whose deposit was never signed are dropped, because they may have been paid for after the
-//     backup.
-//   - Every allocation is quarantined and loses its proof of termination.
-//   - Free and shared keys are quarantined and get the Restored flag. Keys with a deposit in flight get the flag too.
-//   - Access tokens are suspended, and the next nonce of each funding account becomes unknown.
-//   - The search for existing deposits of the seed's keys starts again.
-//   - Logical clouds that are applied or being applied get a new generation of credentials.
-//
-// It carries over the following from the discarded state:
-//
-//   - The cluster's members, the signing pauses, and the IDs of stake changes.
-//   - The signing histories. They are merged with the backup's, and marked as unknown because they may still be incomplete.
-//   - The pools, and the keys that were offered for another party to pay for ([entryTxn.keepPools]).
-//   - The exports of keys. An exported key is retired in the restored state.
-//   - The keys that may still run outside the cluster. They are paused ([entryTxn.keepUseElsewhere]).
-//   - Only if both states are of the same cluster: bans on keystores, moves of keys between pools, and the exits that count
-//     toward the daily limit.
-func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
+// [restoreRules] lists what happens to each table.
+func (w *entryTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *Refusal {
 	sameCluster := w.meta.GetClusterId() == old.meta.GetClusterId()
 	noRestoreSince := w.meta.GetRestore().GetId() == old.meta.GetRestore().GetId()
 	w.beginRestore(c, old)
@@ -70,11 +49,16 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, old *entryTxn) *Refusal {
 		w.keepMoves(old, noRestoreSince)
 		w.keepCountedExits(old)
 	}
-	if w.atLevel(SafeguardLevel) {
-		w.keepUseElsewhere(old)
+	if w.atLevel(GateLevel) {
+		w.carryBlocks(backup, old)
+		w.keepPauses(old)
+		w.keepRemotePods(old)
+		w.noteDiscardedImports(backup, old)
+		w.keepStops(old)
+		w.prepareSearch(backup, old)
+	} else {
+		w.keepSomeBlocks(old)
 	}
-	w.keepPauses(old)
-	w.keepExports(old)
 	w.rewindStakeChanges(old)
 	w.rewindClouds()
 	return nil
@@ -131,32 +115,7 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 	w.putKey(k)
 }
 
-// keepUseElsewhere pauses the keys that a validator outside the cluster began to use after the backup, and may still use. Such
-// a key was exported and imported again, or was seen signing elsewhere. The discarded state (old) had it in quarantine, but
-// the backup knows nothing of that.
-//
-// A key that the backup lacks can still appear later, through the search of the chain or another restore. Its pause takes
-// effect then. That also covers exported keys, which [entryTxn.keepExports] can retire only if the backup has them.
-func (w *entryTxn) keepUseElsewhere(old *entryTxn) {
-	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
-		k := w.key(was.GetPubkey())
-		usedElsewhere := IsQuarantinedSinceImport(was) && (was.GetReturned() || was.GetProof().GetRanElsewhere())
-		stopped := was.GetProof() != nil && !WaitsForChain(was)
-		blockedInBackup := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED || IsQuarantinedSinceImport(k)
-		switch {
-		case k == nil && was.GetRetiredReason() == RetiredExported:
-			w.pauseUntilStoppedElsewhere(was, pausedForExport)
-		case usedElsewhere && !stopped && !blockedInBackup:
-			w.pauseUntilStoppedElsewhere(was, pausedForCheck)
-		}
-	}
-}
-
-// These are the reasons for which a restore pauses a key.
-const (
-	pausedForCheck  = "ran elsewhere, and a restore interrupted the check that it has stopped"
-	pausedForExport = "was exported before a backup without it was restored"
-)
+const pausedForCheck = "ran elsewhere, and a restore interrupted the check that it has stopped"
 
 // pauseUntilStoppedElsewhere pauses a key until an operator confirms that no validator outside the cluster uses it.
 func (w *entryTxn) pauseUntilStoppedElsewhere(k *fsmpb.Key, reason string) {

@@ -151,6 +151,9 @@ func keyTable() *memdb.TableSchema {
 		partial(indexPaused, isPausedAndFree, poolOrdinalKey),
 		partial(indexDepositing, isUnreservedDepositing, poolOrdinalKey),
 		partial(indexDue, quarantineEnds, poolOrdinalKey),
+		partial(indexAwaitsOperator, awaitsOperator, func(k *fsmpb.Key) []byte {
+			return append(inPoolOrder(PoolID(k), k.GetFence()), ordinalKey(k)...)
+		}),
 		partial(indexSharedOrUnplaced, isSharedOrUnplaced, poolOrdinalKey),
 		partial(indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), k.GetIndex()) }),
 		partial(indexGenerated, isGenerated, ordinalKey),

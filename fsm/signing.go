@@ -5,7 +5,6 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
 // This file decides whether the remote signer may sign a block or an attestation.
@@ -15,9 +14,8 @@ import (
 // Each key is decided on its own. The first of these checks that fails gives the refusal:
 //
 //  1. The request is well-formed ([checkSigningRequest], [checkPod]).
-//  2. The pod holds the key through the remote signer, or has joined the key's shared pool ([refuseSigner]).
-//  3. No pause covers the key, the pod, the pool or the whole cluster ([refusePaused]).
-//  4. The key's history allows the message ([entryTxn.decideSignature]).
+//  2. The gate lets the pod use the key for a duty (key_gate.go).
+//  3. The key's history allows the message ([entryTxn.decideSignature]).
 //
 // A history stores only the highest slot of a block, the highest source and target epochs of an attestation, and the signing
 // roots of that block and that attestation. It allows:
@@ -43,7 +41,8 @@ import (
 //
 // The last transition first raises the history to a watermark: the end of the epoch in which the other party was proven to
 // have stopped. The source epoch is raised too, because waiting alone does not prevent a surround vote. The message is then
-// decided against the raised history.
+// decided against the raised history. After a restore, the watermark also covers what the lost cluster signed in advance
+// ([restoreWatermark]).
 //
 // # Invariants
 //
@@ -56,7 +55,7 @@ import (
 // The state machine has no clock, so the current slot comes with the command. The leader must not propose a message beyond
 // the next epoch ([RefuseSlot]), because the key could sign nothing else until then.
 //
-// TestNoSlashablePairInAnyHistory compares all signatures of the remote signer and of other signers across moves, restores
+// TestRestoresInAnyHistory compares all signatures of the remote signer and of other signers across moves, restores
 // and differing clocks.
 
 const (
@@ -100,17 +99,10 @@ func (w *entryTxn) decideForPod(
 	if invalid == nil {
 		invalid = checkPod(s.GetPod())
 	}
-	var a *fsmpb.Allocation
-	if invalid == nil {
-		a = w.allocation(s.GetPod())
-	}
 	for _, pubkey := range s.GetPubkeys() {
 		refusal := invalid
 		if refusal == nil {
-			refusal = refuseSigner(w.txn, a, s.GetPod(), w.key(pubkey), pubkey)
-		}
-		if refusal == nil {
-			refusal = refusePaused(w.txn, s.GetPod(), pubkey)
+			refusal = w.gate().refuse(pubkey, Use{Purpose: ForDuty, Pod: s.GetPod()})
 		}
 		if refusal == nil {
 			refusal = w.decideSignature(c, r, pubkey)
@@ -136,21 +128,6 @@ func checkSigningRequest(r *fsmpb.SigningRequest, slotsPerEpoch uint64) *Refusal
 		return refuseSigningRequestInvalid(len(root), slot)
 	case a != nil && a.GetTarget() != slot/slotsPerEpoch:
 		return refuseAttestationSlotDiffers(slot, a.GetTarget())
-	}
-	return nil
-}
-
-// refuseSigner returns a refusal unless the pod may use the key through the remote signer now. The argument a is the
-// allocation of the pod's name.
-func refuseSigner(txn *memdb.Txn, a *fsmpb.Allocation, p *fsmpb.Pod, k *fsmpb.Key, pubkey []byte) *Refusal {
-	switch {
-	case k == nil:
-		return refuseKeyUnknown(hexName(pubkey))
-	case signsInPool(txn, p, k):
-	case k.GetState() != fsmpb.KeyState_KEY_STATE_HELD || k.GetHolder().GetUid() != p.GetUid() || podName(k.GetHolder()) != podName(p):
-		return refuseSignerNotHolder(hexName(pubkey), podName(p), truncate(p.GetUid()))
-	case !a.GetRemote():
-		return refuseSignerHasKeystore(hexName(pubkey), podName(p))
 	}
 	return nil
 }
@@ -204,6 +181,10 @@ func (w *entryTxn) decideAfterOthers(
 	last := max(slot, present) + unknownMarginSlots
 	if c.GetSlotMs() > 0 {
 		last -= min(last, w.sinceOthersStopped(w.key(h.GetPubkey()))/c.GetSlotMs())
+	}
+	if w.atLevel(GateLevel) {
+		now := ChainTime{Slot: max(slot, present), SlotsPerEpoch: length, SlotMS: c.GetSlotMs(), WallMS: w.cmd.GetWallMs()}
+		last = max(last, restoreWatermark(w.meta, now))
 	}
 	// Never set the watermark below an epoch that is already in the history. An imported history can show that the key still
 	// signed after the other party was supposedly stopped.
@@ -301,10 +282,9 @@ func (v *View) SigningHistory(pubkey []byte) *fsmpb.SigningHistory {
 	return first[*fsmpb.SigningHistory](v.txn, tableSigningHistory, pubkey)
 }
 
-// RefuseSigner returns a refusal unless the pod may use the key through the remote signer. The view can be outdated on any
-// node, so this answer alone never authorizes a new block or attestation. Only a DecideSignatures does.
+// RefuseSigner asks the gate whether the pod may use the key through the remote signer, for a message that cannot be slashed.
 func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
-	return refuseSigner(v.txn, v.Allocation(p.GetNamespace(), p.GetName()), p, v.Key(pubkey), pubkey)
+	return v.RefuseUse(pubkey, Use{Purpose: ForMessage, Pod: p})
 }
 
 // ForeseeSignature tries to decide without a log entry whether the key may sign a block or an attestation. If final is false,
@@ -315,7 +295,7 @@ func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
 // writes the audit record.
 func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest) (refusal *Refusal, final bool) {
 	h := v.SigningHistory(pubkey)
-	if holds := v.RefuseSigner(p, pubkey) == nil; h == nil || !holds || pauseOf(v.txn, p, pubkey) != nil {
+	if h == nil || v.RefuseUse(pubkey, Use{Purpose: ForDuty, Pod: p}) != nil {
 		return nil, false
 	}
 	next, refusal := decideMessage(h, r)

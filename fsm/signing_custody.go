@@ -119,20 +119,14 @@ func remoteProof() *fsmpb.Proof {
 
 // resumeRemote gives the pods that use the remote signer their keys back when an operator confirms a restore. The backup may
 // lack recent signatures, but the restore has flagged every signing history as incomplete (Unknown). So the signer refuses
-// anything that could conflict with those signatures. Other pods can get these keys only after waitMS has passed.
-func (w *entryTxn) resumeRemote(waitMS uint64) {
+// anything that could conflict with those signatures. It returns the keys.
+func (w *entryTxn) resumeRemote() (pubkeys [][]byte) {
 	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
-		if !a.GetRemote() || a.GetProof() != nil {
-			continue
-		}
-		for _, pubkey := range w.resumeHolding(a).GetKeys() {
-			if k := copyKey(w.key(pubkey)); w.atLevel(PoolLevel) {
-				k.FreeAtMs = w.meta.GetClusterTimeMs() + waitMS
-				k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
-				w.putKey(k)
-			}
+		if a.GetRemote() && a.GetProof() == nil {
+			pubkeys = append(pubkeys, w.resumeHolding(a).GetKeys()...)
 		}
 	}
+	return pubkeys
 }
 
 // rewindHistories preserves slashing protection across a restore. It merges the signing histories of old, the state that is

@@ -62,7 +62,7 @@ func isRoot(b []byte) bool { return len(b) == 0 || len(b) == rootLength }
 //
 // A retired key may be signing elsewhere, so its history counts as incomplete. Exporting a key also retires it, but that
 // export must still get the exact history. A retirement is therefore ignored if the export with the ID exportID caused it.
-func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, present, slotsPerEpoch uint64) *fsmpb.SigningHistory {
+func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, now ChainTime) *fsmpb.SigningHistory {
 	h := v.SigningHistory(k.GetPubkey())
 	if h == nil {
 		h = &fsmpb.SigningHistory{Pubkey: k.GetPubkey(), Unknown: !neverSigned(v.Meta(), k)}
@@ -70,5 +70,6 @@ func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, present, slotsPer
 	if !h.GetUnknown() && (k.GetRetiredReason() == "" || k.GetRetiredReason() == RetiredExported && k.GetRetiredDetail() == exportID) {
 		return h
 	}
-	return endUnknownHistory(h, (present+unknownMarginSlots)/slotsPerEpoch, slotsPerEpoch)
+	last := max(now.Slot+unknownMarginSlots, v.RestoreWatermark(now))
+	return endUnknownHistory(h, last/now.SlotsPerEpoch, now.SlotsPerEpoch)
 }

@@ -168,6 +168,11 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 // operator's confirmation before signing resumes.
 func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
 	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
+		if old.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED {
+			// The pause must now outlast the block that it stands for.
+			mustInsert(w.txn, tablePauses, withoutBlock(old))
+			w.record("signing.pause", TargetName(t), reason)
+		}
 		return
 	}
 	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
@@ -258,17 +263,6 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 		w.endQuarantinesWithoutPod()
 	}
 	return Result{}
-}
-
-// keepPauses ensures that restoring a backup does not resume signing that was paused. It copies the pauses from the state
-// before the restore (old) into the restored state.
-func (w *entryTxn) keepPauses(old *entryTxn) {
-	for p := range lowerBound[*fsmpb.Pause](old.txn, tablePauses, nil) {
-		if w.view().Pause(p.GetTarget()).GetCause() != fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
-			mustInsert(w.txn, tablePauses, p)
-		}
-	}
-	w.markPausedKeys()
 }
 
 func (c *checker) checkPauses() {

@@ -6,8 +6,8 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 // with the same code before, proposing a DecideSignatures command would change nothing. RepeatedRefusal then returns the
 // refusal that the command would give, so that the caller can answer directly. Otherwise it returns nil.
 //
-// The caller must have checked that the pod may use the key. For a slashable message the result is nil, because
-// [View.ForeseeSignature] handles those. An outdated view can give an outdated refusal.
+// For a slashable message the result is nil, because [View.ForeseeSignature] handles those. An outdated view can give an
+// outdated refusal.
 func (v *View) RepeatedRefusal(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) *Refusal {
 	refusal := v.refuseWithoutConflict(p, pubkey, r, present, slotsPerEpoch)
 	if refusal == nil {
@@ -20,14 +20,14 @@ func (v *View) RepeatedRefusal(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequ
 	return refusal
 }
 
-// refuseWithoutConflict refuses a signing request for reasons other than slashing protection: a malformed request, a pause,
+// refuseWithoutConflict refuses a signing request for reasons other than slashing protection: a malformed request, the gate,
 // or clocks that disagree. It checks them in the same order as [entryTxn.decideForPod].
 func (v *View) refuseWithoutConflict(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) *Refusal {
 	if refusal := checkSigningRequest(r, slotsPerEpoch); refusal != nil {
 		return refusal
 	}
 	w := &entryTxn{txn: v.txn}
-	if refusal := v.RefusePaused(p, pubkey); refusal != nil {
+	if refusal := v.RefuseUse(pubkey, Use{Purpose: ForDuty, Pod: p}); refusal != nil {
 		return refusal
 	}
 	h := w.signingHistory(pubkey)

@@ -19,10 +19,9 @@ type View struct {
 }
 
 // View returns a snapshot of the current state.
-func (m *StateMachine) View() *View {
-	s := m.store.Load()
-	return &View{txn: s.db.Txn(false), from: s}
-}
+func (m *StateMachine) View() *View { return m.store.Load().view() }
+
+func (s *store) view() *View { return &View{txn: s.db.Txn(false), from: s} }
 
 // Meta returns the cluster-wide values of the state, such as its counters, cluster time and feature level.
 func (v *View) Meta() *fsmpb.Meta { return first[*fsmpb.Meta](v.txn, tableMeta, []byte{0}) }

@@ -73,6 +73,9 @@ func (w *world) restore(b worldBackup) {
 	id := w.newID()
 	w.try(&fsmpb.StageRestore{RestoreId: id, Data: data})
 	w.r.ok(&fsmpb.FinishRestore{RestoreId: id, Sha256: sumOf(data), Index: b.view.Meta().GetAppliedIndex(), ClusterId: "c", Force: true})
+	if w.thorough {
+		requireRestoreRules(w.t, b.view, discarded, w.view())
+	}
 	w.try(&fsmpb.BeginSession{NodeId: "n1"})
 	w.startTwin()
 	w.rehearsing = true
@@ -110,7 +113,7 @@ func (w *world) confirm() {
 	}
 	w.r.ok(&fsmpb.ConfirmRestore{Number: number, Proof: proof(), WaitMs: worldWaitMS, QuietEpoch: quiet})
 	for k := range w.view().QuarantinedWithoutPod() {
-		w.idle[string(k.GetPubkey())] = true
+		w.idle[string(k.GetPubkey())] = !w.unfunded[string(k.GetPubkey())]
 	}
 	for _, tx := range w.chain[w.restoredNonce-firstNonce:] {
 		missing := tx.key != nil && w.view().Key(tx.key.GetPubkey()) == nil

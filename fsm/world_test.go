@@ -133,6 +133,11 @@ var (
 		"replace mine lead", "replace mine lead release wait export", "top-up mine lead", "stranger lead", "hide", "resume-deposits",
 		"recover confirm recover confirm spares ask-b lead mine",
 	}
+	handovers = []string{
+		"release wait ask-a", "release wait ask-b", "release wait remote", "release wait export", "release wait export import",
+		"release wait retire", "elsewhere resume export", "import confirm-stopped",
+	}
+	hurried       = []string{"ask-a ask-b", "export", "half-wait ask-b ask-a", "release half-wait ask-b", "half-wait duties"}
 	signerPhrases = []string{"duties", "duties", "slot duties", "release remote duties", "move duties", "election duties"}
 	openings      = []string{
 		"", "remote lead mine lead", "ask-a lead mine lead release wait", "grow-pool lead mine lead", "import-new lead",
@@ -157,7 +162,8 @@ type theme struct{ openings, life, disasters, aftermath []string }
 
 var themes = []theme{
 	{openings, keyPhrases, disasters, aftermath},
-	{openings[1:], keyPhrases, disasters, aftermath},
+	{[]string{"import-new lead confirm-stopped chain-check wait remote"}, handovers, disasters, hurried},
+	{[]string{"remote lead mine lead", "ask-a lead mine lead ask-a", "backup remote lead mine lead"}, handovers, disasters, hurried},
 	{openings, slices.Concat(keyPhrases, moneyPhrases), disasters, aftermath},
 	{openings, moneyPhrases, disasters, aftermath},
 	{[]string{"remote lead", "remote lead backup replace mine lead export"}, moneyPhrases, disasters, aftermath},

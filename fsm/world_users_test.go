@@ -98,7 +98,8 @@ func (w *world) handOver(to *secretCopy) {
 }
 
 func (w *world) historyForOthers(key []byte, exportID string) *fsmpb.SigningHistory {
-	return w.view().HistoryForOthers(w.view().Key(key), exportID, w.clock(), testSlotsPerEpoch)
+	now := ChainTime{Slot: w.clock(), SlotsPerEpoch: testSlotsPerEpoch, SlotMS: worldSlotMS, WallMS: w.r.wall}
+	return w.view().HistoryForOthers(w.view().Key(key), exportID, now)
 }
 
 // askKeystores asks for the pod a, which imports slashing protection, or for the pod b, which does not.

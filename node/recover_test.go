@@ -69,6 +69,9 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		kept.cfg.DataDir = done.Copy
 		require.Equal(t, found.LastIndex, kept.inspect().LastIndex, "the copy is what there was")
 		again := left.inspect()
+		require.Equal(t, max(found.View.Meta().GetFeatureLevel(), fsm.RestoreLevel), again.View.Meta().GetFeatureLevel())
+		require.WithinDuration(t, time.Now(), found.LastAt, time.Hour)
+		require.Equal(t, found.LastAt.UnixMilli(), again.View.Meta().GetRestore().GetMadeWallMs(), "the state is as old as its last entry")
 		require.Equal(t, []Member{{ID: found.NodeID, Address: left.address, Voter: true}}, again.Members)
 
 		left.up()

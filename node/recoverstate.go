@@ -16,8 +16,8 @@ import (
 // lack the latest log entries, so it gets the same precautions. Until an operator confirms the restore, keys are in quarantine
 // and tokens are suspended. Funding accounts and deposits are checked again.
 //
-// quarantineAll begins a leadership session with the given term, and restores the state as if it were a backup made just now.
-// It returns the log index of the resulting state.
+// quarantineAll begins a leadership session with the given term, and restores the state as if it were a backup made with its last
+// entry. It returns the log index of the resulting state.
 func (s *stopped) quarantineAll(term uint64, r Recovery) (index uint64, err error) {
 	var state bytes.Buffer
 	view := s.machine.View()
@@ -29,7 +29,8 @@ func (s *stopped) quarantineAll(term uint64, r Recovery) (index uint64, err erro
 	id := fmt.Sprintf("recovery-%d-%s", term, s.found.NodeID)
 	a := &applier{machine: s.machine, index: s.found.LastIndex, term: term, session: term, recovery: r}
 	a.apply(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: s.found.NodeID}}})
-	a.apply(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	// Raise the level only as far as a restore needs. The rest is for the server, which knows --max-feature-level.
+	a.apply(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.RestoreLevel}}})
 	sequence := uint32(0)
 	for part := range slices.Chunk(state.Bytes(), fsm.MaxStagePart) {
 		a.apply(&fsmpb.Command{
@@ -38,7 +39,8 @@ func (s *stopped) quarantineAll(term uint64, r Recovery) (index uint64, err erro
 		sequence++
 	}
 	a.apply(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: &fsmpb.FinishRestore{
-		RestoreId: id, Sha256: sum[:], MadeWallMs: r.Now.UnixMilli(), Index: was.GetAppliedIndex(), ClusterId: was.GetClusterId(), Force: true,
+		RestoreId: id, Sha256: sum[:], Index: was.GetAppliedIndex(), ClusterId: was.GetClusterId(), Force: true,
+		MadeWallMs: max(0, s.found.LastAt.UnixMilli()),
 	}}})
 	if a.err != nil {
 		return 0, fmt.Errorf("quarantine all keys: %w", a.err)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -29,6 +30,8 @@ type Inspection struct {
 	// LastTerm and LastIndex identify the newest log entry. To find the node with the most recent data, compare LastTerm first
 	// and then LastIndex.
 	LastTerm, LastIndex uint64
+	// LastAt is when the leader appended that entry, or zero if that is unknown.
+	LastAt time.Time
 	// CurrentTerm is the highest term that the node knows.
 	CurrentTerm uint64
 	// FirstIndex is the index of the oldest log entry, or 0 if the log is empty.
@@ -149,6 +152,10 @@ func (s *stopped) read() error {
 	}
 	if err := s.replay(last); err != nil {
 		return err
+	}
+	var newest raft.Log
+	if s.log.GetLog(f.LastIndex, &newest) == nil {
+		f.LastAt = newest.AppendedAt
 	}
 	f.View = s.machine.View()
 	f.ClusterID, _ = s.folder.read()

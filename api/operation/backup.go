@@ -121,6 +121,7 @@ func BackupsOf(nodeID string, st schedule.Status) wire.Backups {
 	w.EverySeconds = int64(st.Every / time.Second)
 	w.Keep = int64(st.Keep)
 	w.Next = st.Next
+	w.Ahead = st.Ahead
 	w.Failures = int64(st.Failures)
 	w.Reason = wire.Reason{Code: st.Code, Detail: st.Detail}
 	if st.Last.Name != "" {
@@ -140,6 +141,7 @@ func backupFiles(ctx context.Context, store schedule.Store, clusterID string) (_
 	for i, f := range files {
 		list[i] = wire.BackupFile{
 			Name: f.Name, MadeAt: f.MadeAt, Bytes: f.Bytes, Keys: f.Manifest.KeyIDs(),
+			Index:     httpserver.Int(f.Manifest.Index),
 			ClusterID: f.Manifest.ClusterID, ValidatorKeys: f.Manifest.Counts.Keys, Clouds: f.Manifest.Counts.Clouds,
 		}
 		if f.Err != nil {

@@ -30,8 +30,8 @@ type Config struct {
 	// Backups reports the status of scheduled backups; it can be nil.
 	Backups func() schedule.Status
 	// CheckRestored is called before a restore is confirmed. It returns an error if validators from before the restore may
-	// still be running. It is nil if no beacon node is configured.
-	CheckRestored func(view *fsm.View, now time.Time) error
+	// still be running. It reports quiet if it saw a whole epoch without their signatures. It is nil without a beacon node.
+	CheckRestored func(view *fsm.View, now time.Time) (quiet bool, err error)
 	// Notes returns informational lines for /readyz. They do not affect readiness.
 	Notes func() []node.Check
 	// Version is the program's version, for metrics and backups.
@@ -72,7 +72,7 @@ type Seal interface {
 type Service struct {
 	cfg    Config
 	server httpserver.Config
-	// restAfterProof is how long keys stay in quarantine after a restore is confirmed. It is measured in cluster time.
+	// restAfterProof is how long keystores and exports wait after a restore is confirmed. It is measured in cluster time.
 	restAfterProof time.Duration
 	// snapshots limits concurrent backups.
 	snapshots chan struct{}
@@ -135,9 +135,9 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/seal/keys", admins, onLeader, httpserver.WithBody(s.addSealKey)),
 		op(del, "/v1/seal/keys/{id}", admins, onLeader, s.removeSealKey, "force"),
 		op(get, "/v1/snapshot", admins, reads, s.getSnapshot),
-		op(put, "/v1/snapshot", admins, onLeader, s.putSnapshot, "replaceCluster", "forceOlder"),
+		op(put, "/v1/snapshot", admins, onLeader, s.putSnapshot, "replaceCluster", "forceOlder", "dryRun"),
 		op(get, "/v1/backups", readers, onLeader, s.getBackups, "files", "allClusters"),
-		op(post, "/v1/backups/{name}/restore", admins, onLeader, s.restoreStored, "replaceCluster", "forceOlder"),
+		op(post, "/v1/backups/{name}/restore", admins, onLeader, s.restoreStored, "replaceCluster", "forceOlder", "dryRun"),
 		op(get, "/v1/cluster", clusterReaders, localState, s.getCluster),
 		op(post, "/v1/cluster/members", admins, onLeader, httpserver.WithBody(s.addMember)),
 		op(del, "/v1/cluster/members/{id}", admins, onLeader, s.removeMember, "force"),

@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/restore"
@@ -50,6 +51,10 @@ func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answ
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	dryRun, err := c.Flag("dryRun")
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
 	options := restore.Options{Replace: c.Query.Get("replaceCluster"), Force: force}
 	if s.cfg.Restorer == nil {
 		return httpserver.Answer{}, problem.New(problem.Internal, "this node cannot restore backups")
@@ -74,15 +79,32 @@ func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answ
 	if err := file.Examine(c.Node().View()); err != nil {
 		return httpserver.Answer{}, restoreProblem(err)
 	}
+	answer := restoredBackupOf(file, before)
+	if dryRun {
+		return httpserver.OK(answer), nil
+	}
 	done, err := file.Restore(c.Context(), c.Node(), restore.Requester{Caller: c.Caller.Proto(), RequestID: c.RequestID()}, options)
 	if err != nil {
 		return httpserver.Answer{}, restoreProblem(err)
 	}
+	answer.Number = httpserver.Int(done.Number)
+	return httpserver.OK(answer), nil
+}
+
+func restoredBackupOf(file *restore.File, replaced *fsmpb.Meta) wire.RestoredBackup {
 	m := file.Manifest
-	return httpserver.OK(wire.RestoredBackup{
-		Number: httpserver.Int(done.Number), ClusterID: m.ClusterID, Index: httpserver.Int(m.Index), MadeAt: m.MadeAt,
-		ReplacedCluster: before.GetClusterId(), ReplacedIndex: httpserver.Int(before.GetAppliedIndex()),
-	}), nil
+	w := wire.RestoredBackup{
+		ClusterID: m.ClusterID, Index: httpserver.Int(m.Index), MadeAt: m.MadeAt, DiscardedSeed: file.DiscardedSeed,
+		ReplacedCluster: replaced.GetClusterId(), ReplacedIndex: httpserver.Int(replaced.GetAppliedIndex()),
+	}
+	var discarded []string
+	for _, pubkey := range file.DiscardedImports {
+		discarded = append(discarded, httpserver.Hex(pubkey))
+	}
+	if len(discarded) > 0 {
+		w.DiscardedImports = &discarded
+	}
+	return w
 }
 
 // restoreProblem converts the known restore errors to problems. It returns other errors unchanged.

@@ -29,6 +29,7 @@ const (
 // kinds maps each item code to its severity and area. A test compares the codes with docs/monitoring.md.
 var kinds = map[string]kind{
 	"no-leader":               {critical, wire.AreaCluster},
+	"state-rolled-back":       {critical, wire.AreaCluster},
 	"restore-unconfirmed":     {critical, wire.AreaCluster},
 	"member-unreachable":      {warning, wire.AreaCluster},
 	"member-lagging":          {warning, wire.AreaCluster},

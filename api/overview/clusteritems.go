@@ -120,15 +120,24 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 	}
 }
 
-func (s *snapshot) backupItems() []item {
+func (s *snapshot) backupItems() (items []item) {
 	b := s.cluster.Backups
-	if b.Failures == 0 {
-		return nil
+	if b.Failures > 0 {
+		items = append(items, item{
+			code: "backup-failing", title: "Backups fail", text: withReason("The last backup to "+b.To+" failed", b.Reason.Detail),
+			action: "Repair the destination. The leader retries automatically.", command: "keysteward backup status",
+		})
 	}
-	return []item{{
-		code: "backup-failing", title: "Backups fail", text: withReason("The last backup to "+b.To+" failed", b.Reason.Detail),
-		action: "Repair the destination. The leader retries automatically.", command: "keysteward backup status",
-	}}
+	if b.Ahead != "" {
+		items = append(items, item{
+			code: "state-rolled-back", title: "The cluster runs with outdated data",
+			text: "Its own backup " + b.Ahead + " was ahead of its state, so the data folders were rolled back, as by volume snapshots. " +
+				"It can sign twice and give one keystore to two pods.",
+			action:  "Restore that backup now. Only keysteward cluster recover is a safe way to start from a copy of a data folder.",
+			command: "keysteward restore --stored " + b.Ahead + " --force-older",
+		})
+	}
+	return items
 }
 
 func restoreItems(view *fsm.View) []item {
@@ -139,7 +148,7 @@ func restoreItems(view *fsm.View) []item {
 		code: "restore-unconfirmed", title: "Restore is not confirmed", since: httpserver.Time(view.Meta().GetRestore().GetWallMs()),
 		concerns: everybody,
 		text:     "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
-		action: "Stop the old cluster and every validator that the assignments do not list, then confirm. " +
+		action: "Stop the old cluster and every validator with a keystore that the assignments do not list for it, then confirm. " +
 			"A key that signs in two places is slashed.",
 		command: "keysteward restore status",
 	}}

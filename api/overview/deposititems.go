@@ -53,6 +53,9 @@ func (c *census) depositItems(view *fsm.View) (items []item) {
 			if it := &items[len(items)-1]; strings.HasPrefix(stop.GetReason(), fsm.FrontRun) {
 				it.text = withReason("A deposit went to another owner", stop.GetReason())
 				it.action = frontRunAction
+			} else if strings.HasPrefix(stop.GetReason(), fsm.UnexplainedStop) {
+				it.text = withReason("The cluster may lack keys that it paid for", stop.GetReason())
+				it.action = "Top-ups are harmless. For missing keys, restore a newer backup or restart the nodes with --seed-start-indexes."
 			}
 		}
 	}

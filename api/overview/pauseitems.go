@@ -87,6 +87,10 @@ func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
 		it.action = stopOther + "Then resume. If it still runs, the key is slashed."
 		it.command += " --confirm-stopped"
 	}
+	if p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED {
+		it.title = "A restored key may run elsewhere"
+		it.action = "If it is to stay elsewhere, retire it with keysteward keys retire. Otherwise: " + it.action
+	}
 	return it
 }
 

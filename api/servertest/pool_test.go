@@ -51,6 +51,8 @@ func TestKeysArePaged(t *testing.T) {
 	require.Zero(t, p.Keys[0].Holder)
 	require.Empty(t, read[wire.KeyPage](t, h.get("/v1/keys?state=retired")).Keys)
 
+	unpaid := wire.KeyUse{Code: "wrong-state", Detail: "this key has no final deposit yet"}
+	p.Keys[0].Uses = wire.KeyUses{Signer: unpaid, Keystore: unpaid, Export: unpaid}
 	require.Equal(t, p.Keys[0], read[wire.Key](t, h.get("/v1/keys/"+p.Keys[0].Pubkey)))
 	require.Equal(t, p.Keys[0], read[wire.Key](t, h.get("/v1/keys/"+p.Keys[0].Pubkey[2:])), "0x may be left out")
 	requireProblem(t, h.get("/v1/keys/"+fmt.Sprintf("%096x", 1)), 404, problem.NotFound, "")

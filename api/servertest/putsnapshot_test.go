@@ -16,6 +16,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/operation"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -71,6 +72,33 @@ func TestRestore(t *testing.T) {
 	left, err := os.ReadDir(folder)
 	require.NoError(t, err)
 	require.Empty(t, left)
+}
+
+func TestRestoreNamesTheKeysThatItDiscardsOrPauses(t *testing.T) {
+	t.Parallel()
+	h, v, _ := restorable(t)
+	h.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}}})
+	retired := h.held("web", "u1", 1).Keys[0]
+	_, file := h.snapshot(v, "/v1/snapshot")
+	h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+retired+"/retire", `{"reason":"the owner runs it","force":true}`)
+	imported := &fsmpb.ImportedKey{Pubkey: make([]byte, fsm.PubkeyLength), Sealed: []byte("\x00\x00\x00\x01secret")}
+	h.propose(&fsmpb.Command{Body: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{imported}}}})
+	discarded := []string{httpserver.Hex(imported.GetPubkey())}
+
+	require.Equal(t, &discarded, read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true&dryRun=true")).DiscardedImports)
+	require.False(t, h.node.View().RestoreOpen())
+	require.Equal(t, &discarded, read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true")).DiscardedImports)
+	status := read[wire.Restore](t, h.get("/v1/restore"))
+	require.Equal(t, discarded, status.DiscardedImports)
+	require.Len(t, status.PausedKeys, 1)
+	require.Equal(t, retired, status.PausedKeys[0].Name)
+	require.Equal(t, 1, status.ListedPods)
+
+	h.propose(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a"}}})
+	require.False(t, h.node.View().MayReplace())
+	refused := h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", `{"number":1,"validatorsStopped":true}`)
+	requireProblem(t, refused, http.StatusConflict, problem.RestoreIncomplete, "")
+	require.True(t, h.node.View().MayReplace(), "asking for the confirmation counts while it waits")
 }
 
 func TestRestoreIntoAnotherCluster(t *testing.T) {
@@ -235,7 +263,7 @@ func TestRestoreOfWhatAnotherClusterStored(t *testing.T) {
 	require.Empty(t, *read[wire.Backups](t, h.get("/v1/backups?files=true")).Files)
 	require.Equal(t, []wire.BackupFile{{
 		Name: other.Name(), MadeAt: m.MadeAt.Truncate(time.Second), Bytes: int64(len(file)), Keys: m.KeyIDs(),
-		ClusterID: m.ClusterID, ValidatorKeys: 2,
+		ClusterID: m.ClusterID, ValidatorKeys: 2, Index: int64(m.Index),
 	}}, *read[wire.Backups](t, h.get("/v1/backups?allClusters=true")).Files)
 
 	requireProblem(t, restoreStored(m.Name()), http.StatusNotFound, problem.NotFound, "")

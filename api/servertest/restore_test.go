@@ -120,7 +120,7 @@ func TestKeysAfterARestore(t *testing.T) {
 	require.Contains(t, a.RestsUntil, "after the restore is confirmed")
 	require.Contains(t, a.RestsUntil, "restart the pod")
 	page := h.get("/assignments", header("Accept", browser)).Body.String()
-	require.Contains(t, page, "stop only validators that run outside the pods below")
+	require.Contains(t, page, "stop only validators with keystores that are not listed for them below")
 	for _, text := range append(a.Rest.EndedBy, page) {
 		require.NotContains(t, text, "confirm-stopped", "the pod probably still signs")
 	}
@@ -129,7 +129,7 @@ func TestKeysAfterARestore(t *testing.T) {
 func TestRestoreStatusNamesWhatTheBeaconNodeLacks(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) {
-		c.Operation.CheckRestored = func(*fsm.View, time.Time) error { return errors.New("no liveness") }
+		c.Operation.CheckRestored = func(*fsm.View, time.Time) (bool, error) { return false, errors.New("no liveness") }
 	})
 	require.Empty(t, read[wire.Restore](t, h.get("/v1/restore")).Missing)
 	h.node.restored()

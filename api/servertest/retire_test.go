@@ -124,5 +124,7 @@ func TestValidatorStatusIsShownWithTheKey(t *testing.T) {
 	require.NotNil(t, k.ValidatorIndex, "the first validator of a chain has index 0")
 	require.Zero(t, *k.ValidatorIndex)
 	require.Equal(t, int64(32_000_000_000), k.EffectiveBalanceGwei)
-	require.Equal(t, k, read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0])))
+	single := read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0]))
+	k.Uses = single.Uses // Lists omit them.
+	require.Equal(t, k, single)
 }

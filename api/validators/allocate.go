@@ -186,8 +186,8 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// Withhold the keystores if signing is paused. The state machine's own check is not enough: a pause may have begun after
-	// the command was applied, and that check is skipped at feature levels below fsm.SafeguardLevel.
+	// Ask the gate again. A pause may have begun after the command was applied, and the state machine does not ask at feature
+	// levels below fsm.SafeguardLevel.
 	latest := c.Node().View()
 	if refusal := latest.WithholdsKeystores(a); refusal != nil {
 		return answerWithheld(latest, body, refusal)

@@ -153,7 +153,7 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 		return httpserver.Answer{}, err
 	}
 	view := c.Node().View()
-	present := uint64(chain.slotAt(time.Now())) //nolint:gosec // not negative
+	now := chain.timeAt(time.Now())
 	file := &signinghistory.File{GenesisValidatorsRoot: chain.GenesisValidatorsRoot}
 	for _, pubkey := range pubkeys {
 		k := view.Key(pubkey)
@@ -165,7 +165,7 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 				"the file would be outdated at once. Stop the validator and release its keys first, or use force",
 				httpserver.Hex(pubkey), keyState(k.GetState()))
 		}
-		h := view.HistoryForOthers(k, body.ExportID, present, uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive
+		h := view.HistoryForOthers(k, body.ExportID, now)
 		file.Keys = append(file.Keys, exportedHistory(h))
 	}
 	return httpserver.OK(file), nil

@@ -50,6 +50,9 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "key %s does not exist", httpserver.Hex(pubkey))
 	}
 	w := s.keyWithPlace(c, k)
+	if holderShown := k.GetHolder().GetName() == w.Holder.Pod; holderShown {
+		w.Uses = usesOf(c.View, k)
+	}
 	s.showSigning(&w, c.View, k)
 	return httpserver.OK(w), nil
 }

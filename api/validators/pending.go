@@ -2,6 +2,7 @@ package validators
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -128,11 +129,8 @@ func reasonFor(
 		reason.Since = httpserver.Time(a.GetSinceWallMs())
 		reason.Detail = otherUID(view.Meta(), a)
 	case reasonQuarantine:
-		due := view.DueFor(r)
-		now := view.Meta().GetClusterTimeMs()
-		left := time.Duration(httpserver.Int(due-min(due, now))) * time.Millisecond
-		reason.Detail = fmt.Sprintf("waiting for %s in quarantine instead of paying for new ones, until about %s",
-			format.Plural(p.Missing, "key"), time.Now().Add(left).UTC().Format("2006-01-02 15:04:05 UTC"))
+		reason.Detail = fmt.Sprintf("waiting for %s in quarantine instead of paying for new ones, until %s",
+			format.Plural(p.Missing, "key"), endOfQuarantine(view, r))
 	case reasonPaused:
 		pause := view.AwaitedPause(r.GetPool())
 		reason.Since = httpserver.Time(pause.GetWallMs())
@@ -157,6 +155,26 @@ func reasonFor(
 		reason.Detail = status.GetDetail()
 	}
 	return reason
+}
+
+// endOfQuarantine says when the keys that a request waits for become free, in words that can follow "until".
+func endOfQuarantine(view *fsm.View, r *fsmpb.Request) string {
+	const maxNamed = 5
+	var named []string
+	for k := range view.AwaitedSinceRestore(r.GetPool()) {
+		if len(named) == maxNamed {
+			named = append(named, "and more")
+			break
+		}
+		named = append(named, httpserver.Hex(k.GetPubkey()))
+	}
+	if len(named) > 0 {
+		return "an operator confirms or retires the keys that have been in quarantine since the restore (" +
+			strings.Join(named, ", ") + "): see keysteward restore status"
+	}
+	due := view.DueFor(r)
+	left := time.Duration(httpserver.Int(due-min(due, view.Meta().GetClusterTimeMs()))) * time.Millisecond
+	return "about " + time.Now().Add(left).UTC().Format("2006-01-02 15:04:05 UTC")
 }
 
 func whyUnpaid(pool *fsmpb.Pool) string {

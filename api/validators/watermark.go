@@ -31,6 +31,13 @@ func (c Chain) slotAt(t time.Time) int64 {
 	return max(0, int64(t.Sub(c.GenesisTime)/time.Second)/c.SecondsPerSlot)
 }
 
+//nolint:gosec // none of these is negative
+func (c Chain) timeAt(t time.Time) fsm.ChainTime {
+	return fsm.ChainTime{
+		Slot: uint64(c.slotAt(t)), SlotsPerEpoch: uint64(c.SlotsPerEpoch), SlotMS: uint64(c.SecondsPerSlot) * 1000, WallMS: t.UnixMilli(),
+	}
+}
+
 // signedUntil returns a low watermark for a key: a slot that covers everything in the key's signing history h. The slot is at
 // least that of the last block, and lies in or after the last attestation's target epoch. Its epoch is also higher than that
 // attestation's source epoch, because a watermark in epoch N covers source epochs only up to N-1.
@@ -64,6 +71,7 @@ func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Alloc
 	w := wire.SlashingProtection{
 		GenesisValidatorsRoot: httpserver.Hex(chain.GenesisValidatorsRoot[:]), GenesisTime: chain.GenesisTime.Unix(),
 		SecondsPerSlot: chain.SecondsPerSlot, SlotsPerEpoch: chain.SlotsPerEpoch,
+		Slot: httpserver.Int(view.RestoreWatermark(chain.timeAt(time.Now()))),
 	}
 	for _, pubkey := range a.GetKeys() {
 		w.Slot = max(w.Slot, chain.signedUntil(view.SigningHistory(pubkey)))

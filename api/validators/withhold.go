@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
@@ -39,6 +40,8 @@ func answerWithheld(view *fsm.View, body allocationBody, refusal *fsm.Refusal) (
 		reason.Code = reasonPaused
 	case fsm.RanElsewhere:
 		reason.Code = reasonQuarantine
+	case fsm.StaleFence, fsm.KeyInUse:
+		return httpserver.Answer{}, problem.New(problem.OutcomeUnknown, "the pod has just lost a key: repeat the request")
 	default:
 		return httpserver.Answer{}, refusal
 	}

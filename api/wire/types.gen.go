@@ -1710,6 +1710,9 @@ type BackupFile struct {
 	// Error Why the file cannot be read.
 	Error string `json:"error,omitempty,omitzero"`
 
+	// Index Raft index of the backup.
+	Index int64 `json:"index,omitempty,omitzero"`
+
 	// Keys IDs of key-encryption keys. A restore needs one of them.
 	Keys   []string  `json:"keys,omitempty,omitzero"`
 	MadeAt time.Time `json:"madeAt"`
@@ -1721,7 +1724,9 @@ type BackupFile struct {
 
 // Backups Status of scheduled backups on the leader.
 type Backups struct {
-	EverySeconds int64 `json:"everySeconds,omitempty,omitzero"`
+	// Ahead Name of a backup of this history that was ahead of the leader's state: the data was rolled back.
+	Ahead        string `json:"ahead,omitempty,omitzero"`
+	EverySeconds int64  `json:"everySeconds,omitempty,omitzero"`
 
 	// Failures Consecutive failed attempts.
 	Failures int64 `json:"failures,omitempty,omitzero"`
@@ -2621,6 +2626,10 @@ type Key struct {
 	Returned bool     `json:"returned,omitempty,omitzero"`
 	State    KeyState `json:"state"`
 
+	// Uses What the key may be used for now, by its holder or else by a pod that would get it. Only
+	// the answer for a single key has it. The export is one with `force`.
+	Uses KeyUses `json:"uses,omitempty,omitzero"`
+
 	// ValidatorIndex From the beacon chain, with validatorStatus.
 	ValidatorIndex *int64 `json:"validatorIndex,omitempty"`
 
@@ -2706,6 +2715,26 @@ type KeyPage struct {
 
 // KeyState defines model for KeyState.
 type KeyState string
+
+// KeyUse defines model for KeyUse.
+type KeyUse struct {
+	Allowed bool `json:"allowed"`
+
+	// Code Why not.
+	Code   string `json:"code,omitempty,omitzero"`
+	Detail string `json:"detail,omitempty,omitzero"`
+}
+
+// KeyUses What the key may be used for now, by its holder or else by a pod that would get it. Only
+// the answer for a single key has it. The export is one with `force`.
+type KeyUses struct {
+	Export   KeyUse `json:"export"`
+	Keystore KeyUse `json:"keystore"`
+	Signer   KeyUse `json:"signer"`
+
+	// WaitEndsAt Estimated end of the key's waits, while one lasts.
+	WaitEndsAt time.Time `json:"waitEndsAt,omitempty,omitzero"`
+}
 
 // KeyValue defines model for KeyValue.
 type KeyValue struct {
@@ -3595,9 +3624,21 @@ type Restore struct {
 	BackupMade  time.Time `json:"backupMade,omitempty,omitzero"`
 
 	// By Name of the caller.
-	By          string    `json:"by,omitempty,omitzero"`
-	ConfirmedAt time.Time `json:"confirmedAt,omitempty,omitzero"`
-	ConfirmedBy string    `json:"confirmedBy,omitempty,omitzero"`
+	By string `json:"by,omitempty,omitzero"`
+
+	// ConfirmedAdoptedKeys Those of them that are confirmed and only wait.
+	ConfirmedAdoptedKeys int       `json:"confirmedAdoptedKeys,omitempty,omitzero"`
+	ConfirmedAt          time.Time `json:"confirmedAt,omitempty,omitzero"`
+	ConfirmedBy          string    `json:"confirmedBy,omitempty,omitzero"`
+
+	// DepositsStopped Whether a funding account awaits `deposits resume`.
+	DepositsStopped bool `json:"depositsStopped,omitempty,omitzero"`
+
+	// DiscardedImports Up to 1,000 imported keys whose secrets the restore discarded, and that were not imported again.
+	DiscardedImports []string `json:"discardedImports,omitempty,omitzero"`
+
+	// ListedPods Pods of the backup whose keys are still in quarantine because of the restore.
+	ListedPods int `json:"listedPods,omitempty,omitzero"`
 
 	// Missing Checks that must end before the confirmation.
 	Missing []RestoreMissing `json:"missing"`
@@ -3608,6 +3649,9 @@ type Restore struct {
 	// Open Whether the confirmation is missing.
 	Open bool `json:"open"`
 
+	// PausedKeys Up to 1,000 keys that have been paused since the restore, because they may be in use outside the cluster.
+	PausedKeys []Pause `json:"pausedKeys,omitempty,omitzero"`
+
 	// ReplacedCluster ID of the cluster whose state was replaced.
 	ReplacedCluster string `json:"replacedCluster,omitempty,omitzero"`
 
@@ -3617,8 +3661,17 @@ type Restore struct {
 	// RestingKeys Keys without an allocation that are quarantined until the confirmation.
 	RestingKeys int `json:"restingKeys"`
 
-	// SuspendedTokens Tokens that are still suspended.
+	// SuspendedTokens Tokens that are still suspended and have not expired.
 	SuspendedTokens int `json:"suspendedTokens"`
+
+	// UnconfirmedImports Imported keys that have awaited `keys confirm-stopped` since the restore.
+	UnconfirmedImports int `json:"unconfirmedImports,omitempty,omitzero"`
+
+	// UnplacedKeys Adopted keys that have no pool until `keys move`.
+	UnplacedKeys int `json:"unplacedKeys,omitempty,omitzero"`
+
+	// WaitEndsAt Estimated end of the wait for keystores and exports, while it lasts.
+	WaitEndsAt time.Time `json:"waitEndsAt,omitempty,omitzero"`
 }
 
 // RestoreMissing defines model for RestoreMissing.
@@ -3654,13 +3707,19 @@ type RestoredBackup struct {
 	// ClusterID Cluster ID of the backup, now that of this cluster.
 	ClusterID string `json:"clusterId"`
 
+	// DiscardedImports The imported keys that the backup lacks. Their secrets are discarded.
+	DiscardedImports *[]string `json:"discardedImports,omitempty"`
+
+	// DiscardedSeed Fingerprint of the discarded seed, if the backup has another one or none.
+	DiscardedSeed string `json:"discardedSeed,omitempty,omitzero"`
+
 	// Index Raft index of the backup.
 	Index int64 `json:"index"`
 
 	// MadeAt Time of the backup.
 	MadeAt time.Time `json:"madeAt"`
 
-	// Number Number of the restore, from 1.
+	// Number Number of the restore, from 1; 0 for a dry run.
 	Number int64 `json:"number"`
 
 	// ReplacedCluster ID of the cluster whose state was replaced.
@@ -4397,6 +4456,9 @@ type RestoreStoredBackupParams struct {
 
 	// ForceOlder As for `PUT /v1/snapshot`.
 	ForceOlder bool `form:"forceOlder,omitempty" json:"forceOlder,omitempty,omitzero"`
+
+	// DryRun As for `PUT /v1/snapshot`.
+	DryRun bool `form:"dryRun,omitempty" json:"dryRun,omitempty,omitzero"`
 }
 
 // RemoveMemberParams defines parameters for RemoveMember.
@@ -4555,6 +4617,9 @@ type PutSnapshotParams struct {
 
 	// ForceOlder Discard what this cluster did after the backup.
 	ForceOlder bool `form:"forceOlder,omitempty" json:"forceOlder,omitempty,omitzero"`
+
+	// DryRun Check the backup and report what a restore would discard, but change nothing.
+	DryRun bool `form:"dryRun,omitempty" json:"dryRun,omitempty,omitzero"`
 }
 
 // ListStakeChangesParams defines parameters for ListStakeChanges.

@@ -121,6 +121,12 @@ func TestConfirmationWaitsUnlessKeysSignElsewhere(t *testing.T) {
 			asked := 0
 			confirmed := false
 			cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+				if r.Method == http.MethodPost && asked <= 2 {
+					w.Header().Set("Content-Type", "application/problem+json")
+					w.WriteHeader(http.StatusConflict)
+					tell(w, wire.Problem{Type: "restore-incomplete", Title: "not yet", Status: http.StatusConflict})
+					return true
+				}
 				if r.Method == http.MethodPost {
 					confirmed = true
 					w.WriteHeader(http.StatusNoContent)

@@ -32,7 +32,7 @@ func restores(t *testing.T, answer func(w http.ResponseWriter)) (cluster *client
 			w.WriteHeader(http.StatusTemporaryRedirect)
 			return true
 		}
-		if r.Header.Get("Content-Type") == backup.MediaType {
+		if r.Header.Get("Content-Type") == backup.MediaType && !r.URL.Query().Has("dryRun") {
 			*got, _ = io.ReadAll(r.Body)
 		}
 		*query = r.URL.RawQuery
@@ -60,7 +60,7 @@ func TestRestore(t *testing.T) {
 	require.Equal(t, "forceOlder=true&replaceCluster="+clienttest.ClusterID, *query)
 	require.Contains(t, got.out, "cluster c1 has its state of 2026-11-22 12:00:00Z (index 42); it replaced cluster "+clienttest.ClusterID+
 		" at index 99")
-	require.Contains(t, got.out, "keysteward restore confirm")
+	require.Contains(t, got.out, "next: keysteward restore status")
 	require.Contains(t, got.err, "Lost: the whole state of cluster "+clienttest.ClusterID)
 
 	got = at(cluster).run(t, "restore", path, "--yes", "-q")
@@ -85,6 +85,17 @@ func TestRestoreAsksForConfirmation(t *testing.T) {
 	cluster, sent, _ := restores(t, restoredAnswer)
 	require.Equal(t, ExitUsage, at(cluster).run(t, "restore", path).code, "no terminal")
 	require.Empty(t, *sent)
+}
+
+func TestRestoreNamesDiscardedSecretsBeforeItAsks(t *testing.T) {
+	t.Parallel()
+	file, _ := backupFile(t)
+	path := writeFile(t, string(file))
+	cluster, _, _ := restores(t, func(w http.ResponseWriter) { tell(w, wire.RestoredBackup{DiscardedImports: &[]string{"0xab"}}) })
+	sh := at(cluster)
+	sh.terminal = true
+	sh.stdin = strings.NewReader("restore\n")
+	require.Regexp(t, "(?s)imported key 0xab.*keysteward backup first.*Type restore.*imported key 0xab", sh.run(t, "restore", path).err)
 }
 
 func TestRestoreErrors(t *testing.T) {

@@ -170,6 +170,7 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 		return err
 	}
 	seeds := keys.NewStore(c.sealer, c.node)
+	seeds.ReadsChain = depositConfig.Configured()
 	depositConfig.Logger = c.log
 	depositConfig.Metrics = c.metrics
 	depositConfig.Tracer = c.tracing.Tracer()

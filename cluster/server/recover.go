@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/backup"
 )
 
 // recoverOptions are the flags of `keysteward cluster recover`.
@@ -39,12 +40,16 @@ exists, start those nodes instead: then no data is lost.
 
 Changes that only the lost nodes had are lost, although they were acknowledged: key
 assignments, signed deposits, revoked tokens. The effect is that of restoring a backup
-from the moment of the loss.
+from the time of the node's last entry.
+
+This is also the only safe way to start from volume snapshots or other copies of data
+folders. Started as they are, they forget what was signed since, and validators are slashed.
 
  1. Stop ALL nodes and prevent them from starting: with their old data, the others could
     form a second cluster.
  2. On each node that has its disk: keysteward cluster recover --data-dir FOLDER --inspect
     Choose the node with the highest last term; if several have it, the highest index.
+    If a backup of the same history has a higher index, restore the backup instead.
  3. On that node: keysteward cluster recover --data-dir FOLDER --yes
     Run it as the node's user; other users, including root, are rejected.
  4. Delete the data folders of ALL other nodes. Start the chosen node, then the others:
@@ -83,6 +88,10 @@ func (o *recoverOptions) show(cmd *cobra.Command, log *slog.Logger) error {
 		return fmt.Errorf("inspect: %w", err)
 	}
 	showInspection(cmd.OutOrStdout(), found)
+	meta := found.View.Meta()
+	fmt.Fprintf(cmd.OutOrStdout(), "\nWhatever happened after the last entry is lost, including exports and imports. If you have a backup\n"+
+		"keysteward-%s-TIME-INDEX with an index above %d, restore that instead.\n",
+		backup.Lineage(found.ClusterID, backup.HistoryOf(meta.GetRestore().GetId())), found.LastIndex)
 	if o.inspect {
 		return nil
 	}
@@ -120,11 +129,8 @@ const afterRecovery = `
 Acknowledged changes that only the lost nodes had are lost, and cannot be listed. So the cluster
 continues as after restoring a backup: all keys are quarantined, tokens are suspended (except for
 those of --token-hashes; certificates work), and no deposits or key assignments are made until
-you confirm. Once all nodes run:
-  keysteward restore status                          # what is missing
-  keysteward tokens list; keysteward tokens confirm ID…
-  keysteward restore confirm --validators-stopped    # confirms that validators with this cluster's keys
-                                                     # run only in the pods that 'assignments' lists for them
+you confirm. Once all nodes run, this command prints the next steps:
+  keysteward restore status
 `
 
 func listens(ctx context.Context, address string) bool {
@@ -156,6 +162,9 @@ func showInspection(w io.Writer, i node.Inspection) {
 	row("node", "%s", i.NodeID)
 	row("cluster", "%s", i.ClusterID)
 	row("last entry", "term %d, index %d", i.LastTerm, i.LastIndex)
+	if !i.LastAt.IsZero() {
+		row("time of the last entry", "%s", i.LastAt.UTC().Format(time.RFC3339))
+	}
 	row("highest known term", "%d", i.CurrentTerm)
 	row("snapshot", "term %d, index %d", i.SnapshotTerm, i.SnapshotIndex)
 	meta := i.View.Meta()

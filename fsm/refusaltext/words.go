@@ -228,8 +228,12 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"keystores-elsewhere": "key {key} runs elsewhere, so no pod gets its keystore: " +
 		"stop the other validator client, then run keysteward resume --confirm-stopped with this key",
 	"keystores-paused": "no pod gets a keystore while signing is paused for {target}: keysteward status shows why, and how to resume",
-	"keystores-wait": "a key of pod {pod} ran elsewhere, or may have before a restore, " +
-		"so its keystores are withheld for the servers' --rest-after-proof: wait",
+	"keystore-waits": "key {key} ran elsewhere, or may have before a restore, " +
+		"so its keystore is withheld for the servers' --rest-after-proof: wait",
+	"keystore-not-held":    "pod {pod} no longer holds key {key}: repeat the request",
+	"keystore-with-signer": "key {key} is with the remote signer",
+	"export-waits": "another validator may have signed with key {key} within the servers' --rest-after-proof: " +
+		"keysteward keys show says when that wait ends",
 	"move-allows-keystores": "key {key} is in pool {from}, which has spec.keystores false, and pool {to} allows keystores: " +
 		"an admin of the whole cluster must change one of the pools first",
 	"pool-no-keystores": "pool {pool} has spec.keystores false, so its secrets stay in the cluster: " +

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -128,6 +129,16 @@ func ParseName(name string) (lineage string, madeAt time.Time, ok bool) {
 	digits := strings.Trim(index, "0123456789") == ""
 	ok = ends && begins && has && also && lineage != "" && index != "" && digits && err == nil
 	return lineage, madeAt, ok
+}
+
+// IndexOf returns the Raft index in a [Manifest.Name], or 0 if it has none.
+func IndexOf(name string) uint64 {
+	_, digits, _ := cutLast(strings.TrimSuffix(name, Suffix))
+	index, err := strconv.ParseUint(digits, 10, 64)
+	if err != nil {
+		return 0
+	}
+	return index
 }
 
 func cutLast(s string) (before, after string, ok bool) {

@@ -44,8 +44,8 @@ func restore(r Request) (*Dialog, error) {
 			"signs deposits and changes logical clouds again.",
 		Danger: &Danger{
 			Title: "A key that signs in two places is slashed", Name: "validators stopped", Button: "Confirm restore",
-			Text: "You confirm that validators with this cluster's keys run only in the pods under Assignments, " +
-				"and only with the keys listed there. First stop all others permanently.",
+			Text: "You confirm that this cluster's keystores are in use only in the pods that Assignments lists for them. " +
+				"First stop the lost cluster and all other validators with keystores, permanently. Pods of shared pools keep running.",
 		},
 		run: func(url.Values) error {
 			return r.Invoke(http.MethodPost, "/v1/restore/confirm", wire.RestoreWord{Number: number, ValidatorsStopped: true}, nil)

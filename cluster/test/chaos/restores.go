@@ -12,8 +12,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -31,8 +33,19 @@ var (
 	errNoOffers   = errors.New("the cluster offers no keys")
 )
 
-// restoreRound restores one backup twice while validators sign: into its own cluster, and after all disks
-// were lost. A restore discards acknowledged changes, so it needs a cluster of its own, in which neither
+// incident is a way to get a restored cluster.
+type incident int
+
+const (
+	quorumLoss incident = iota
+	restoreOverCluster
+	totalLoss
+)
+
+// restoreRound recovers a cluster from one node while validators sign, and then restores an older backup twice: into its own
+// cluster, and after all disks were lost.
+//
+// A restore discards acknowledged changes, so it needs a cluster of its own, in which neither
 // linearizability nor the holders that pods remember are checked.
 type restoreRound struct {
 	program
@@ -41,10 +54,11 @@ type restoreRound struct {
 	injector *injector
 	watch    *supervisor
 	operator *client.Client
+	custody  *custody
 	kinds    []kind
 	r        *rand.Rand
 	backup   bytes.Buffer
-	number   int64 // of the last restore
+	last     wire.Restore
 }
 
 // restoreBackups runs one round and returns the violations.
@@ -61,6 +75,7 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 	if err != nil {
 		return nil, err
 	}
+	x.custody = &custody{operator: x.operator, repeat: x.repeat}
 	x.injector = newInjector(s, x.clients.seen, out)
 	x.watch = &supervisor{cluster: s, injector: x.injector}
 	err = x.run(ctx)
@@ -84,6 +99,9 @@ func (x *restoreRound) run(ctx context.Context) error {
 	if err := x.clients.awaitSignatures(ctx); err != nil {
 		return fmt.Errorf("before the backup: %w", err)
 	}
+	if err := x.custody.prepare(ctx); err != nil {
+		return err
+	}
 	if err := x.repeat(ctx, "backup", func() error {
 		return x.operator.Backup(ctx, false, func(string) (io.Writer, error) { x.backup.Reset(); return &x.backup, nil })
 	}); err != nil {
@@ -95,25 +113,35 @@ func (x *restoreRound) run(ctx context.Context) error {
 	if err := x.awaitOffer(ctx); err != nil {
 		return err
 	}
-	first := x.r.IntN(2) == 0
-	for _, lost := range []bool{first, !first} {
-		if lost {
-			if err := x.loseAllDisks(ctx); err != nil {
-				return err
-			}
-		}
-		if err := x.restoreWithFaults(ctx); err != nil {
-			return err
-		}
-		x.clients.owners.restores.Add(1)
-		if err := x.repeat(ctx, "repair of pools", func() error { return x.clients.owners.repair(ctx, x.operator) }); err != nil {
-			return err
-		}
-		if err := x.awaitOffer(ctx); err != nil {
+	// The recovery comes first: it empties the log, and the final audit needs a whole one, which the total loss begins.
+	incidents := []incident{quorumLoss, restoreOverCluster, totalLoss}
+	if x.r.IntN(2) == 0 {
+		slices.Reverse(incidents[1:])
+	}
+	for _, how := range incidents {
+		if err := x.survive(ctx, how); err != nil {
 			return err
 		}
 	}
-	return x.clients.sharers.awaitCopies(ctx)
+	return errors.Join(x.custody.finish(ctx), x.clients.sharers.awaitCopies(ctx))
+}
+
+// survive returns when the cluster works again after an incident.
+func (x *restoreRound) survive(ctx context.Context, how incident) error {
+	if err := x.custody.live(ctx); err != nil {
+		return err
+	}
+	if err := x.loseDisks(ctx, how); err != nil {
+		return err
+	}
+	if err := x.restoreWithFaults(ctx, how); err != nil {
+		return err
+	}
+	x.clients.owners.restores.Add(1)
+	if err := x.repeat(ctx, "repair of pools", func() error { return x.clients.owners.repair(ctx, x.operator) }); err != nil {
+		return err
+	}
+	return errors.Join(x.custody.takeAll(ctx), x.awaitOffer(ctx))
 }
 
 // awaitOffer waits for one more batch of offered keys.
@@ -141,24 +169,51 @@ func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []s
 	return append(found, x.clients.poolViolations(ctx)...)
 }
 
-// loseAllDisks leaves a new cluster, which does not know what was signed after the backup.
-func (x *restoreRound) loseAllDisks(ctx context.Context) error {
-	x.injector.log("lose all disks")
+// loseDisks leaves a new cluster, which does not know what was signed after the backup, or one that was recovered from the
+// disk of the last leader.
+func (x *restoreRound) loseDisks(ctx context.Context, how incident) (err error) {
+	survivor := -1
+	switch how {
+	case restoreOverCluster:
+		return nil
+	case totalLoss:
+		x.injector.log("lose all disks")
+	case quorumLoss:
+		survivor, err = x.cluster.Nodes.AwaitLeader(ctx)
+		if err != nil {
+			return err
+		}
+		x.injector.log("lose all disks but that of %s", faults.NodeName(survivor))
+	}
 	for i := range x.cluster.count {
-		if _, err := x.cluster.Replace(i).Inject(ctx); err != nil {
+		fault := x.cluster.Replace(i)
+		if i == survivor {
+			fault = x.cluster.Kill(i)
+		}
+		if _, err := fault.Inject(ctx); err != nil {
 			return err
 		}
 	}
+	if survivor >= 0 {
+		var out bytes.Buffer
+		args := []string{"cluster", "recover", "--data-dir", x.cluster.Nodes.DataDir(survivor), "--yes"}
+		if err := x.cluster.Nodes.Execute(ctx, args, &out, &out); err != nil {
+			return fmt.Errorf("%w: %s", err, &out)
+		}
+	}
 	if err := x.cluster.Nodes.Restart(ctx); err != nil {
-		return fmt.Errorf("start the empty nodes: %w", err)
+		return fmt.Errorf("start the nodes: %w", err)
 	}
 	return x.cluster.awaitHealth(ctx)
 }
 
 // restoreWithFaults returns when validators sign again and all faults are healed.
-func (x *restoreRound) restoreWithFaults(ctx context.Context) error {
+func (x *restoreRound) restoreWithFaults(ctx context.Context, how incident) error {
 	defer x.watch.start(ctx)()
 	if err := x.withFaults(ctx, x.restore); err != nil {
+		return err
+	}
+	if err := x.custody.beforeConfirmation(ctx, how, x.last); err != nil {
 		return err
 	}
 	if err := x.withFaults(ctx, x.confirm); err != nil {
@@ -186,24 +241,24 @@ func (x *restoreRound) withFaults(ctx context.Context, step func(context.Context
 	return step(ctx)
 }
 
-// restore returns when only the confirmation is missing.
+// restore returns when a restore is open, as it already is after a recovery.
 func (x *restoreRound) restore(ctx context.Context) error {
 	if err := x.repeat(ctx, "restore", func() error { return x.upload(ctx) }); err != nil {
 		return err
 	}
-	return x.repeat(ctx, "search for deposits", func() error {
+	return x.repeat(ctx, "restore status", func() error {
 		r, err := x.operator.Restore(ctx)
-		if err == nil && (!r.Open || len(r.Missing) > 0) {
-			return fmt.Errorf("not ready to confirm: %+v", r)
+		if err == nil && !r.Open {
+			return fmt.Errorf("no restore is open: %+v", r)
 		}
-		x.number = r.Number
+		x.last = r
 		return err
 	})
 }
 
-// confirm returns when validators sign again. The confirmation is true: only the remote signer signs.
+// confirm returns when validators sign again.
 func (x *restoreRound) confirm(ctx context.Context) error {
-	if err := x.repeat(ctx, "confirmation", func() error { return x.operator.ConfirmRestore(ctx, x.number, false) }); err != nil {
+	if err := x.repeat(ctx, "confirmation", func() error { return x.operator.ConfirmRestore(ctx, x.last.Number, false) }); err != nil {
 		return err
 	}
 	if err := x.clients.awaitSignatures(ctx); err != nil {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -44,7 +45,7 @@ func (f *File) Examine(view *fsm.View) error {
 	if err != nil {
 		return err
 	}
-	err = fsm.CheckBackup(in, f.Manifest.ClusterID, f.Manifest.Index, view.Meta().GetFeatureLevel())
+	state, err := fsm.CheckBackup(in, f.Manifest.ClusterID, f.Manifest.Index, view.Meta().GetFeatureLevel())
 	if err != nil {
 		kind := ErrInvalidState
 		if errors.Is(err, fsm.ErrUnknownCommand) || errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {
@@ -54,6 +55,10 @@ func (f *File) Examine(view *fsm.View) error {
 			return fmt.Errorf("%w: %s", kind, refusaltext.Of(refusal.Detail))
 		}
 		return fmt.Errorf("%w: %w", kind, err)
+	}
+	f.DiscardedImports = slices.Collect(view.DiscardedImports(state))
+	if seed := view.Secret(fsm.SecretSeed).GetFingerprint(); seed != state.Secret(fsm.SecretSeed).GetFingerprint() {
+		f.DiscardedSeed = seed
 	}
 	f.examined = true
 	return nil

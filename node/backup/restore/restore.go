@@ -104,6 +104,10 @@ func New(folder string, log *slog.Logger) *Restorer {
 type File struct {
 	Manifest backup.Manifest
 	Trailer  backup.Trailer
+	// [File.Examine] names the secrets that a restore would discard: imported keys by their public keys, and the seed by its
+	// fingerprint.
+	DiscardedImports [][]byte
+	DiscardedSeed    string
 
 	of       *Restorer
 	file     *os.File

@@ -93,6 +93,8 @@ type Status struct {
 	Next time.Time
 	// Last is the newest backup. Its name is empty if no backup is known.
 	Last Entry
+	// Ahead names a backup which shows that the data folders were rolled back. No backup is deleted while there is one.
+	Ahead string
 	// Failures counts consecutive failed attempts. Code and Detail say why the last attempt failed.
 	Failures     int
 	Code, Detail string
@@ -163,9 +165,10 @@ func (s *Schedule) Run(ctx context.Context) error {
 }
 
 func (s *Schedule) work(ctx context.Context, view func() *fsm.View) {
+	start := sessionStart{time.Now(), view().Meta().GetAppliedIndex()}
 	retry := retryFirst
 	for ctx.Err() == nil {
-		due, err := s.step(ctx, view())
+		due, err := s.step(ctx, view(), start)
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -189,7 +192,7 @@ func (s *Schedule) work(ctx context.Context, view func() *fsm.View) {
 }
 
 // step creates a backup if one is due, and returns when the next backup is due.
-func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err error) {
+func (s *Schedule) step(ctx context.Context, view *fsm.View, start sessionStart) (due time.Time, err error) {
 	// Skip the backup while the cluster is new. Without a keyring, the cluster cannot authenticate a backup. And if it
 	// replaces a cluster that was lost, a backup of its empty state would become the newest one in the bucket.
 	if view.Secret(fsm.SecretKeyring) == nil || view.IsEmpty() {
@@ -205,6 +208,7 @@ func (s *Schedule) step(ctx context.Context, view *fsm.View) (due time.Time, err
 		return due, fmt.Errorf("list backups in %s: %w", s.cfg.Store, err)
 	}
 	all = slices.DeleteFunc(all, func(e Entry) bool { return s.unverified[e.Name] })
+	s.checkRollback(ofLineage(all, lineage), start)
 	now := time.Now()
 	if last, ok := newest(ofLineage(all, lineage), now); ok {
 		s.Learn(last)
@@ -284,7 +288,7 @@ func (s *Schedule) readBack(ctx context.Context, name string, b *create.Backup) 
 func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, made string, now time.Time) {
 	// Backups with a time in the future come from a wrong clock. They are neither counted nor deleted.
 	list := slices.DeleteFunc(ofLineage(all, lineage), func(e Entry) bool { return e.MadeAt.After(now.Add(maxClockSkew)) })
-	if s.cfg.Keep == 0 || len(list) <= s.cfg.Keep {
+	if s.cfg.Keep == 0 || len(list) <= s.cfg.Keep || s.Status().Ahead != "" {
 		return
 	}
 	for _, e := range list[s.cfg.Keep:] {

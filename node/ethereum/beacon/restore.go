@@ -66,7 +66,9 @@ func (w *Watcher) checkRestore(ctx context.Context, c *client, view *fsm.View) e
 	if evidence.doubt == nil {
 		var indexes []uint64
 		for _, k := range unusedKeys(view) {
-			indexes = append(indexes, k.GetValidatorIndex())
+			if hasValidator(k) {
+				indexes = append(indexes, k.GetValidatorIndex())
+			}
 		}
 		live, err := c.live(ctx, epoch, indexes)
 		if err != nil {
@@ -82,13 +84,18 @@ func (w *Watcher) checkRestore(ctx context.Context, c *client, view *fsm.View) e
 // examines the keys that this cluster would sign with or assign once the restore is confirmed. All of them must have been
 // inactive on the chain in the latest full epoch since the restore. If that is not proven, the error wraps [ErrRunning].
 //
-// A cluster that never used the remote signer always passes, because quarantines protect its keys. Call CheckRestored on the
-// leader, because only the leader's watcher collects the chain data.
-func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) error {
+// Without such keys there is nothing to wait for, and quiet is false. Call CheckRestored on the leader, because only the
+// leader's watcher collects the chain data.
+func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) (quiet bool, err error) {
 	keys := unusedKeys(view)
 	if len(keys) == 0 {
-		return nil
+		return false, nil
 	}
+	err = w.checkQuiet(view, keys, now)
+	return err == nil, err
+}
+
+func (w *Watcher) checkQuiet(view *fsm.View, keys []*fsmpb.Key, now time.Time) error {
 	first := w.firstAfterRestore(view)
 	evidence := w.sinceRestore.Load()
 	if evidence == nil || evidence.epoch < first || evidence.epoch+inclusionEpochs < w.clock.epochAt(now) {
@@ -100,7 +107,7 @@ func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) error {
 	}
 	var active []string
 	for _, k := range keys {
-		if evidence.active.has(k.GetValidatorIndex()) {
+		if hasValidator(k) && evidence.active.has(k.GetValidatorIndex()) {
 			active = append(active, validator.PublicKey(k.GetPubkey()).String())
 		}
 	}
@@ -118,26 +125,19 @@ func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) error {
 	return nil
 }
 
-// unusedKeys returns the keys that must be inactive on the chain after a restore: quarantined keys that have a validator and
-// that no pod holds as a keystore. It returns nil if the remote signer was never used.
+// unusedKeys returns the keys that must be inactive on the chain after a restore: quarantined keys that no pod holds as a
+// keystore. That includes keys that had no validator or had never signed when the backup was made.
 func unusedKeys(view *fsm.View) (list []*fsmpb.Key) {
-	remote := false
 	for k := range view.Keys(nil) {
-		remote = remote || view.SigningHistory(k.GetPubkey()) != nil
-		if !hasValidator(k) || k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
-			continue
-		}
-		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
-			// Skip a key that is still quarantined from its import. It may legitimately run in its previous setup, and it
-			// stays in quarantine when the restore is confirmed.
+		// These keys may run outside the cluster, and stay out of use when the restore is confirmed.
+		unconfirmed := fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil
+		paused := k.GetPaused() && view.Pause(fsm.KeyTarget(k.GetPubkey())).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
+		if k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING || unconfirmed || paused {
 			continue
 		}
 		if h := k.GetHolder(); h == nil || view.Allocation(h.GetNamespace(), h.GetName()).GetRemote() {
 			list = append(list, k)
 		}
-	}
-	if !remote {
-		return nil
 	}
 	return list
 }

@@ -26,7 +26,11 @@ func (w *watched) restore() {
 	w.changeLeader(w.watcher.Summary(), Span{})
 }
 
-func (w *watched) checkRestored() error { return w.watcher.CheckRestored(w.View(), w.now()) }
+func (w *watched) checkRestored() error {
+	quiet, err := w.watcher.CheckRestored(w.View(), w.now())
+	require.Equal(w.t, err == nil, quiet)
+	return err
+}
 
 // newRestored restores a cluster in the second slot of epoch 10. The pod has key 0.
 func newRestored(t *testing.T, pod string) *watched {
@@ -55,9 +59,22 @@ func TestRestoreIsCheckedTwoSlotsAfterAWholeEpoch(t *testing.T) {
 	require.ErrorContains(t, w.checkRestored(), "has not read the last epoch", "old evidence does not count")
 }
 
-func TestRestoreWithoutRemoteSignerNeedsNoCheck(t *testing.T) {
+func TestRestoreWithOnlyKeystoresNeedsNoCheck(t *testing.T) {
 	t.Parallel()
-	require.NoError(t, newRestored(t, "files").checkRestored())
+	w := newRestored(t, "files")
+	quiet, err := w.watcher.CheckRestored(w.View(), w.now())
+	require.NoError(t, err)
+	require.False(t, quiet, "no epoch was seen")
+}
+
+func TestBackupFromBeforeTheFirstSignatureIsChecked(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 1)
+	w.confirm(false)
+	w.restore()
+	w.onChain = always
+	w.until(13)
+	require.ErrorIs(t, w.checkRestored(), ErrActive)
 }
 
 func TestActivityOrDoubtDelaysARestore(t *testing.T) {

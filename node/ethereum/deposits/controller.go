@@ -211,8 +211,8 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 //
 // After a restore from a backup, fewer steps run until an operator confirms the restore. The backup lacks the cluster's latest
 // actions, so an unexpected transaction on the chain may be the cluster's own. Therefore no deposit is planned, declared lost
-// or attributed to a third party. Deposits that are already signed are still sent and replaced, because the funding account's
-// next nonce can be determined only after they are final.
+// or attributed to a third party. Deposits that are already signed are still sent, because the funding account's next nonce can
+// be determined only after they are final. They are replaced only once an operator has asked for the confirmation.
 func (p *pass) steps() []func(context.Context) error {
 	if p.view.RestoreOpen() {
 		return []func(context.Context) error{

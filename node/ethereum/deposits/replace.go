@@ -20,6 +20,9 @@ import (
 // The replacement has the same nonce and higher fees. The earlier transactions are still tracked, because any of them can be
 // the one that is included.
 func (p *pass) replaceStuck(ctx context.Context) error {
+	if !p.view.MayReplace() {
+		return nil
+	}
 	reserved, err := p.reserved(p.view)
 	if err != nil {
 		return err

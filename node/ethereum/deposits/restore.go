@@ -78,6 +78,8 @@ func (p *pass) recoverNonces(ctx context.Context) error {
 	return nil
 }
 
+const replacementHint = "; fees rise up to --max-fee-gwei once you run keysteward restore confirm --validators-stopped --wait"
+
 // waitReason returns why the next nonce is not known, nil if it is.
 func (n *nonces) waitReason() *waiting.Reason {
 	address := common.Address(n.account.GetAddress())
@@ -85,10 +87,10 @@ func (n *nonces) waitReason() *waiting.Reason {
 	switch {
 	case n.pending != n.latest:
 		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+
-			"transactions with nonces %d to %d are pending", address, n.latest, n.pending-1)
+			"transactions with nonces %d to %d are pending"+replacementHint, address, n.latest, n.pending-1)
 	case uint64(n.latest) < next:
 		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+
-			"the deposit with nonce %d is not included yet; it is sent again, with a fee up to --max-fee-gwei", address, n.latest)
+			"the deposit with nonce %d is not included yet; it is sent again"+replacementHint, address, n.latest)
 	case n.final != n.latest:
 		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+
 			"transactions with nonces %d to %d are not final yet", address, n.final, n.latest-1)
@@ -112,8 +114,7 @@ func (p *pass) recoverNonce(ctx context.Context, n *nonces) error {
 // confirmation is the last missing step of the restore.
 func (p *pass) reportUnconfirmed(context.Context) error {
 	if view := p.session.View(); view.RestoreOpen() && len(view.RestoreMissing()) == 0 {
-		p.addReason(waiting.For(waiting.RestoreUnconfirmed, "the restore of a backup is not confirmed: compare the running validators with "+
-			"keysteward assignments, stop those that differ, then run keysteward restore status"))
+		p.addReason(waiting.For(waiting.RestoreUnconfirmed, "the restore of a backup is not confirmed: see keysteward restore status"))
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *fsmtest.Session, lost []*types.Transaction) {
 	t.Helper()
 	s = freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.ReplaceAfter = 2 })
-	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: 1}}})
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}}})
 	d = s.controller()
 	leader = s.Begin()
 	s.Front.Refusing(isSending)
@@ -38,6 +38,12 @@ func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *
 	leader = s.Begin()
 	first := hexutil.Encode(s.only().GetAttempts()[0].GetRaw())
 	s.Front.Refusing(func(c chaintest.Call) bool { return isSending(c) && string(c.Params[0]) == `"`+first+`"` })
+	for range 3 {
+		s.mine()
+		require.NoError(t, d.pass(t.Context(), leader))
+	}
+	require.Len(t, s.attempts(), 1, "a rehearsal signs no replacement")
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_AllowReplacements{AllowReplacements: &fsmpb.AllowReplacements{Number: 1}}})
 	return s, d, leader, lost
 }
 

@@ -310,3 +310,19 @@ func TestNextLeaderContinuesTheSearch(t *testing.T) {
 	require.ErrorIs(t, err, fsm.Refused(fsm.StaleSession))
 	s.requirePaid(1)
 }
+
+func TestSearchSkipsUnusedIndexesAndFollowsUnexplainedNonces(t *testing.T) {
+	t.Parallel()
+	const leap = fsm.IndexLeap
+	r := &fsmpb.Restore{Number: 2, Open: true, FirstIndex: leap + 1, NextIndex: 2*leap + 1, Gaps: []*fsmpb.IndexRange{{From: 1, To: leap + 1}}}
+	indexes := func(found uint64) []uint64 {
+		return nextIndexes(searchPlan(&fsmpb.Meta{NextIndex: r.GetNextIndex(), Restore: r}, nil, found, false), found, leap)
+	}
+	require.Less(t, len(indexes(1)), 3*skipGap)
+	require.NotContains(t, indexes(1), uint64(4*leap+1))
+
+	r.SkippedNonces = 1
+	require.Subset(t, indexes(1), []uint64{4*leap + 1, (maxLeaps+1)*leap + 1})
+	require.Less(t, len(indexes(1)), (maxLeaps+3)*skipGap)
+	require.Contains(t, indexes(4*leap+3000), uint64(5*leap+3000), "a later restore continued behind the keys that were found")
+}

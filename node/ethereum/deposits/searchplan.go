@@ -19,6 +19,8 @@ const (
 	// those keys can have long gaps: if a pod was deleted before its deposits were made, all the keys that it requested are
 	// left without a deposit.
 	skipGap = 2048
+	// maxLeaps is how many restores in a row the search looks beyond, while skipped nonces suggest that keys are missing.
+	maxLeaps = 8
 	// lastUsualStart is the highest key index that usualStarts suggests as the start of a range.
 	lastUsualStart = 1_000_000
 )
@@ -58,10 +60,13 @@ func searchPlan(meta *fsmpb.Meta, holes []indexRange, found uint64, wide bool) [
 	// the backup. That cluster used indexes in ascending order, so the search of this range can stop after skipGap consecutive
 	// indexes without a deposit.
 	plan := []indexRange{{0, min(end, max(r.GetFirstIndex(), found)+skipGap)}, {r.GetNextIndex(), end}}
-	for _, hole := range holes {
+	for _, hole := range slices.Concat(holes, gapsOf(r)) {
 		plan = without(plan, indexRange{max(hole.from, found) + skipGap, hole.to})
 	}
 	plan = append(plan, earlierRestores(r, found)...)
+	if r.GetOpen() && fsm.UnexplainedNonces(r) > 0 {
+		plan = append(plan, unknownRestores(r, found)...)
+	}
 	if !wide {
 		return plan
 	}
@@ -85,6 +90,27 @@ func earlierRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 		ranges = append(ranges, indexRange{from, min(from+used+skipGap, r.GetNextIndex())})
 	}
 	return ranges
+}
+
+// unknownRestores returns the ranges in which keys would be if the lost history had restores that no state remembers. They can
+// follow the backup's keys, or the start of a gap if the backup itself comes from a restore that missed them.
+func unknownRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
+	for _, space := range append(gapsOf(r), indexRange{r.GetFirstIndex(), fsm.FirstOfferedIndex}) {
+		beyond := max(found, space.from) - space.from
+		for n := range uint64(maxLeaps + 1) {
+			from := space.from + (beyond/fsm.IndexLeap+n)*fsm.IndexLeap
+			ranges = append(ranges, indexRange{from, min(from+beyond%fsm.IndexLeap+skipGap, space.to)})
+		}
+	}
+	return ranges
+}
+
+// gapsOf returns the long ranges in which the restored backup had no key, such as those that earlier restores skipped.
+func gapsOf(r *fsmpb.Restore) (gaps []indexRange) {
+	for _, gap := range r.GetGaps() {
+		gaps = append(gaps, indexRange{gap.GetFrom(), gap.GetTo()})
+	}
+	return gaps
 }
 
 // holesOf returns the long gaps that adopted keys leave in the key indexes. For example, a cluster with the keys 0 to 99 may

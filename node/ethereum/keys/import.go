@@ -18,7 +18,11 @@ func (s *Store) ImportKeys(
 ) (fsm.Imported, error) {
 	value, err := s.proposeSealed(ctx, func(ring *seal.Keyring) (*fsmpb.Command, error) {
 		c, err := sealKeys(ring, pool, secrets)
-		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_ImportKeys{ImportKeys: c}}, err
+		if err != nil {
+			return nil, err
+		}
+		c.ReadsChain = s.ReadsChain
+		return &fsmpb.Command{Caller: caller, RequestId: requestID, Body: &fsmpb.Command_ImportKeys{ImportKeys: c}}, nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("import keys: %w", err)

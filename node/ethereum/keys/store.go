@@ -45,6 +45,9 @@ type Cluster interface {
 
 // Store decrypts secrets on an unsealed node. It keeps the seed in memory.
 type Store struct {
+	// ReadsChain says that this node has an execution client. Imported keys then wait until their deposits are found.
+	ReadsChain bool
+
 	sealer Sealer
 	node   Cluster
 

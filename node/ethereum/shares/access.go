@@ -51,13 +51,12 @@ type Request struct {
 // a pod must pass Check before anything is written to the Raft log. All checks use the same view, so a pod cannot evade one by
 // joining or leaving a pool meanwhile. A stale view can cause a wrong refusal.
 func (s *Shares) Check(view *fsm.View, r *Request) error {
-	if refusal := view.RefuseSigner(r.Pod, r.Key[:]); refusal != nil {
-		return refusal
-	}
+	use := fsm.Use{Purpose: fsm.ForMessage, Pod: r.Pod}
 	if r.Kind == Attestation || r.Kind == Block {
-		if refusal := view.RefusePaused(r.Pod, r.Key[:]); refusal != nil {
-			return refusal
-		}
+		use.Purpose = fsm.ForDuty
+	}
+	if refusal := view.RefuseUse(r.Key[:], use); refusal != nil {
+		return refusal
 	}
 	if proto.Equal(view.Key(r.Key[:]).GetHolder(), r.Pod) {
 		return nil

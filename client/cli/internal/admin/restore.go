@@ -11,67 +11,15 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
 func RestoreCommand(a *kit.App) *cobra.Command {
 	l := &listing{}
 	cmd := restoreFileCommand(a)
-	cmd.AddCommand(l.Command(a, "status", "Show what a restore waits for", kit.NoArguments, l.restoreStatus),
+	cmd.AddCommand(l.Command(a, "status", "Show what a restore waits for, and the next command", kit.NoArguments, l.restoreStatus),
 		confirmRestoreCommand(a))
 	return cmd
-}
-
-func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-	r, err := c.Restore(ctx)
-	if err != nil {
-		return err
-	}
-	return l.Print(cmd.OutOrStdout(), r, func(g *kit.Grid) {
-		restoreNotes(g, r)
-		if r.Open && len(r.Missing) == 0 {
-			// Print this advice here and not in restoreNotes, because "cluster status" calls restoreNotes too. That command
-			// does not learn whether keys still sign on the beacon chain, so it cannot tell whether the restore is ready to
-			// confirm.
-			g.Note("ready to confirm: stop every validator with a key of this cluster, except in the pods that keysteward assignments lists " +
-				"with that key, then run keysteward restore confirm --validators-stopped")
-		}
-	})
-}
-
-func restoreNotes(g *kit.Grid, r wire.Restore) {
-	switch {
-	case r.Number == 0:
-		g.Note("no backup was restored")
-		return
-	case !r.Open:
-		g.Note("restore %d (backup of %s, index %d) was confirmed by %s at %s",
-			r.Number, wallText(r.BackupMade), r.BackupIndex, r.ConfirmedBy, wallText(r.ConfirmedAt))
-	default:
-		g.Note("RESTORED, NOT CONFIRMED: %s restored the backup of %s, index %d, at %s (restore %d)",
-			r.By, wallText(r.BackupMade), r.BackupIndex, wallText(r.At), r.Number)
-		g.Note("until it is confirmed, keys do not change their holder, deposits stop, and logical clouds do not change")
-		for _, m := range r.Missing {
-			g.Note("missing: %s", m.Detail)
-		}
-		g.Note("%s in quarantine without an allocation", format.Plural(r.RestingKeys, "key"))
-	}
-	if r.AdoptedKeys > 0 {
-		g.Note("%s found on chain with deposits that the backup lacks: stop their validators, "+
-			"then run keysteward keys confirm-stopped --all-adopted", format.Plural(r.AdoptedKeys, "key"))
-	}
-	if r.SuspendedTokens > 0 {
-		g.Note("%s suspended until keysteward tokens confirm: they may have been revoked after the backup",
-			format.Plural(r.SuspendedTokens, "token"))
-	}
-}
-
-func wallText(t time.Time) string {
-	if t.IsZero() {
-		return "an unknown time"
-	}
-	return t.UTC().Format(time.RFC3339)
 }
 
 type restoreConfirmFlags struct {
@@ -91,22 +39,18 @@ func confirmRestoreCommand(a *kit.App) *cobra.Command {
 after the backup: a pod may hold a key that the backup lists as free. Until you confirm,
 no key is allocated, no deposit is signed, and no logical cloud changes.
 
---validators-stopped confirms that validators with this cluster's keys run only in the
-pods that keysteward assignments lists, and only with the keys listed there. First stop
-all others permanently: a key that signs in two places is slashed.
+--validators-stopped confirms that the lost cluster is stopped, and that this cluster's
+keystores are in use only in the pods that keysteward assignments lists for them. First stop
+all others permanently: a key that signs in two places is slashed. Pods of the remote signer
+and of shared pools keep running. Never run this command in a rehearsal, even if it would fail.
 
 The cluster itself finds deposits and nonces that are newer than the backup. Until it has
 them, the command fails and reports what is missing. With a beacon node, it also fails until
-a whole epoch has shown that the keys of the remote signer sign nowhere else. With
+a whole epoch has shown that free and remote keys sign nowhere else. With
 --wait it waits for both instead, but still fails if the chain shows that keys sign.
 
-Afterwards:
-  - Keys in quarantine because of the restore are free after the usual wait.
-  - Pods of the remote signer have their keys again.
-  - After that wait, restart pods that have keystores: their keys stay in quarantine until
-    they request them. For a pod with another UID, proof of termination is needed as usual.
-  - Keys found on chain with a deposit need keysteward keys confirm-stopped --all-adopted.
-  - Suspended tokens need keysteward tokens confirm.
+Afterwards the remote signer works again. Keystores and exports wait for the servers'
+--rest-after-proof, and keysteward restore status prints what is left to do.
 
 ` + kit.ExitHelp,
 		Args: kit.NoArguments,
@@ -123,7 +67,7 @@ Afterwards:
 	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait until the restore can be confirmed; only a --timeout on the command line limits that")
 	kit.WithoutVariable(cmd, "wait")
 	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
-		"confirm that validators with this cluster's keys run only in the pods that assignments lists for those keys (required)")
+		"confirm that this cluster's keystores are in use only in the pods that assignments lists for them (required)")
 	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false,
 		"confirm that no deposit was ever made for this cluster's seed; for clusters without an execution client")
 	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false,
@@ -134,15 +78,14 @@ Afterwards:
 
 func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
 	if !f.validatorsStopped {
-		return kit.Usagef("--validators-stopped is required: it confirms that validators with this cluster's keys run only in the pods that " +
-			"keysteward assignments lists, and only with the keys listed there")
+		return kit.Usagef("--validators-stopped is required: it confirms that this cluster's keystores are in use only in the pods that " +
+			"keysteward assignments lists for them")
 	}
 	before, err := c.Restore(ctx)
 	if err != nil {
 		return err
 	}
-	result := fmt.Sprintf("restore %d confirmed; keys in quarantine because of it are free after the usual wait. "+
-		"Restart the pods that have keystores after that wait: their keys stay in quarantine until they ask again", before.Number)
+	result := fmt.Sprintf("restore %d confirmed; next: keysteward restore status", before.Number)
 	switch {
 	case before.Number == 0 || f.number != 0 && f.number != before.Number:
 		return fmt.Errorf("no such restore to confirm: the last one has the number %d", before.Number)
@@ -165,12 +108,16 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 // restorePoll is how often "restore confirm --wait" checks whether the restore can be confirmed.
 const restorePoll = time.Second
 
-// confirm confirms the restore. With --wait it first polls the restore's status until all preconditions are met. It does not
-// simply retry the confirmation, because each refused attempt would add an audit record.
+// confirm confirms the restore. With --wait it polls the restore's status after a refusal, until all preconditions are met. It
+// does not simply retry, because each refused attempt would add an audit record. The first attempt is needed even so: it lets
+// the cluster replace the stuck transactions that it may be waiting for.
 func (f *restoreConfirmFlags) confirm(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, word wire.RestoreWord) error {
+	if err := c.ConfirmRestoreWith(ctx, word); !f.wait || !client.IsType(err, "restore-incomplete") {
+		return err
+	}
 	line := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
 	defer line.End()
-	for f.wait {
+	for {
 		r, err := c.Restore(ctx)
 		if err != nil {
 			return err

@@ -38,13 +38,12 @@ list, and the leader reads it from its bucket or folder.
 First stop everything that the old cluster still runs. Two clusters with the same seed
 would allocate the same keys and make the same deposits.
 
+Keys that were imported after the backup are discarded. The command names them before it
+asks; --yes consents to that.
+
 Afterwards every key is in quarantine, tokens are suspended, and nothing is deposited or
-applied:
-  - Authenticate with a token of the servers' file (--token-hashes) or a certificate.
-  - keysteward tokens confirm reactivates tokens that were not revoked since.
-  - keysteward restore confirm --validators-stopped --wait resumes operation, once the
-    cluster has checked the chain. Validators with this cluster's keys may then run only
-    in the pods that keysteward assignments lists, with the keys listed there.
+applied. Authenticate with a token of the servers' file (--token-hashes) or a certificate,
+and follow keysteward restore status.
 
 `
 
@@ -82,29 +81,65 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 		f.explain(cmd.ErrOrStderr(), chosen, present)
 	}
 	if !f.yes {
+		if err := f.preview(ctx, cmd, a, c, chosen); err != nil {
+			return err
+		}
 		if err := f.ask(ctx, cmd); err != nil {
 			return err
 		}
 	}
-	done, err := f.send(ctx, cmd, a, c, chosen)
+	done, err := f.send(ctx, cmd, a, c, chosen, false)
 	switch {
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		return fmt.Errorf("%w; check keysteward restore status before you repeat it", err)
 	case err != nil:
 		return err
 	}
+	for _, secret := range discardedSecrets(done) {
+		kit.Warn(cmd, "discarded "+secret+": it is left only in your own copy, and in newer backups")
+	}
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "restored: cluster %s has its state of %s (index %d); it replaced cluster %s at index %d\n"+
-			"next: keysteward tokens confirm, then keysteward restore confirm --validators-stopped --wait\n",
+			"next: keysteward restore status\n",
 			done.ClusterID, done.MadeAt.UTC().Format(timeForm), done.Index, done.ReplacedCluster, done.ReplacedIndex)
 	}
 	return nil
 }
 
+// preview names the secrets that the restore would discard.
+func (f *restoreFlags) preview(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup) error {
+	would, err := f.send(ctx, cmd, a, c, b, true)
+	secrets := discardedSecrets(would)
+	if refused, ok := errors.AsType[*client.Problem](err); ok && refused.Field == "dryRun" {
+		secrets = []string{"the secrets of all keys that were imported after the backup; the servers are too old to name them"}
+	} else if err != nil {
+		return err
+	}
+	for _, secret := range secrets {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Lost: %s.\n", secret)
+	}
+	if len(secrets) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Unless you have other copies of these secrets, stop here and run keysteward backup first.")
+	}
+	return nil
+}
+
+func discardedSecrets(r wire.RestoredBackup) (secrets []string) {
+	if r.DiscardedSeed != "" {
+		secrets = append(secrets, "the seed with the fingerprint "+kit.OneLine(r.DiscardedSeed))
+	}
+	if r.DiscardedImports != nil {
+		for _, pubkey := range *r.DiscardedImports {
+			secrets = append(secrets, "the secret of imported key "+kit.OneLine(pubkey))
+		}
+	}
+	return secrets
+}
+
 func (f *restoreFlags) send(
-	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup,
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, dryRun bool,
 ) (wire.RestoredBackup, error) {
-	options := client.RestoreOptions{ReplaceCluster: f.replace, ForceOlder: f.forceOlder}
+	options := client.RestoreOptions{ReplaceCluster: f.replace, ForceOlder: f.forceOlder, DryRun: dryRun}
 	if f.stored {
 		return c.RestoreStoredBackup(ctx, options, b.name)
 	}
@@ -143,8 +178,9 @@ func (f *restoreFlags) describe(ctx context.Context, c *client.Client, name stri
 	if b.Error != "" {
 		return chosenBackup{}, fmt.Errorf("%s: %s", name, b.Error)
 	}
-	return chosenBackup{name: name, clusterID: b.ClusterID, size: b.Bytes, summary: fmt.Sprintf("%s, cluster %s, %s: %d keys, %d clouds",
-		megabytes(b.Bytes), b.ClusterID, b.MadeAt.UTC().Format(time.RFC3339), b.ValidatorKeys, b.Clouds)}, nil
+	summary := fmt.Sprintf("%s, cluster %s at index %d, %s: %d keys, %d clouds",
+		megabytes(b.Bytes), b.ClusterID, backup.IndexOf(name), b.MadeAt.UTC().Format(time.RFC3339), b.ValidatorKeys, b.Clouds)
+	return chosenBackup{name: name, clusterID: b.ClusterID, size: b.Bytes, summary: summary}, nil
 }
 
 // verifyFile checks a backup file before it is sent.

@@ -101,7 +101,13 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 
 // selects reports whether --all-imported or --all-adopted includes a key.
 func (f *confirmStoppedFlags) selects(key wire.Key) bool {
-	return key.Holder.Pod == "" && (f.allImported && (key.Imported || key.Returned) || f.allAdopted && isAdopted(key))
+	switch {
+	case key.Holder.Pod != "":
+		return false
+	case key.Imported || key.Returned:
+		return f.allImported
+	}
+	return f.allAdopted && hasFoundDeposit(key)
 }
 
 // keys returns the selected keys with their current fencing tokens.
@@ -128,7 +134,7 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 			return nil, err
 		}
 		switch {
-		case !key.Imported && !key.Returned && !isAdopted(key):
+		case !key.Imported && !key.Returned && !hasFoundDeposit(key):
 			return nil, fmt.Errorf("key %s was neither imported nor adopted", pubkey)
 		case key.Holder.Pod != "":
 			return nil, fmt.Errorf("key %s is %s with pod %s: see keysteward release --confirm-stopped", pubkey, key.State, holder(key))

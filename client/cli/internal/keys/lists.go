@@ -151,6 +151,7 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 		if key.Pause.Scope != "" {
 			g.Row("paused", pauseText(key.Pause))
 		}
+		useRows(g, key.Uses)
 	})
 }
 
@@ -164,6 +165,23 @@ func queueCell(key wire.Key) string {
 		return fmt.Sprintf("queued(%d)", q.Place)
 	}
 	return fmt.Sprintf("queued(%d,~%s)", q.Place, q.Expected.Local().Format(time.DateOnly))
+}
+
+func useRows(g *kit.Grid, uses wire.KeyUses) {
+	row := func(name string, use wire.KeyUse) {
+		switch {
+		case use.Allowed:
+			g.Row(name, "allowed")
+		case use.Detail != "": // Older servers give no answer.
+			g.Row(name, "refused: "+use.Detail)
+		}
+	}
+	row("remote signing", uses.Signer)
+	row("keystore", uses.Keystore)
+	row("export", uses.Export)
+	if !uses.WaitEndsAt.IsZero() {
+		g.Row("wait ends", "about "+uses.WaitEndsAt.UTC().Format(time.RFC3339))
+	}
 }
 
 // hasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not make.

@@ -1,0 +1,117 @@
+package operation
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
+	r := restoreOf(c.View)
+	if r.Number > 0 {
+		addKeysOfRestore(&r, c.View)
+		addRemainingWork(&r, c.View)
+	}
+	if check := s.cfg.CheckRestored; check != nil && r.Open {
+		if _, err := check(c.View, time.Now()); err != nil {
+			r.Missing = append(r.Missing, wire.RestoreMissing{Code: "liveness", Detail: err.Error(), KeysActive: errors.Is(err, beacon.ErrActive)})
+		}
+	}
+	return httpserver.OK(r), nil
+}
+
+func restoreOf(view *fsm.View) wire.Restore {
+	r := view.Meta().GetRestore()
+	w := wire.Restore{
+		Number: httpserver.Int(r.GetNumber()), Open: r.GetOpen(),
+		BackupMade: httpserver.Time(r.GetMadeWallMs()), BackupIndex: httpserver.Int(r.GetIndex()), By: r.GetBy(),
+		At:          httpserver.Time(r.GetWallMs()),
+		ConfirmedBy: r.GetConfirmedBy(), ConfirmedAt: httpserver.Time(r.GetConfirmedWallMs()),
+		ReplacedCluster: r.GetReplacedCluster(), ReplacedIndex: httpserver.Int(r.GetReplacedIndex()),
+		Missing: []wire.RestoreMissing{},
+	}
+	for _, m := range view.RestoreMissing() {
+		w.Missing = append(w.Missing, wire.RestoreMissing{Code: m.Code, Detail: missingText(m)})
+	}
+	if r == nil {
+		return w
+	}
+	for t := range view.Tokens("") {
+		if t.GetSuspended() && !tokenOf(t).Expired {
+			w.SuspendedTokens++
+		}
+	}
+	for k := range view.QuarantinedWithoutPod() {
+		switch {
+		case k.GetRestored():
+			w.RestingKeys++
+		case isAdoptedInQuarantine(k):
+			w.AdoptedKeys++
+		}
+	}
+	return w
+}
+
+func isAdoptedInQuarantine(k *fsmpb.Key) bool {
+	return k.GetAdopted() != nil && !k.GetReturned() && fsm.IsQuarantinedSinceImport(k)
+}
+
+// addKeysOfRestore names the keys that the restore has paused or discarded, as long as that lasts.
+func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
+	r := view.Meta().GetRestore()
+	for p := range view.Pauses() {
+		k := view.PausedKey(p.GetTarget())
+		sinceRestore := p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && p.GetWallMs() <= r.GetWallMs()
+		if sinceRestore && k != nil && k.GetRetiredReason() == "" && len(w.PausedKeys) < fsm.MaxPauseTargets {
+			w.PausedKeys = append(w.PausedKeys, wire.Pause{
+				Scope: "key", Name: p.GetTarget().GetName(), Cause: "runs-elsewhere", Reason: p.GetReason(), Since: httpserver.Time(p.GetWallMs()),
+			})
+		}
+	}
+	for _, pubkey := range r.GetFirstDiscardedImports() {
+		if view.Key(pubkey) == nil {
+			w.DiscardedImports = append(w.DiscardedImports, httpserver.Hex(pubkey))
+		}
+	}
+}
+
+// addRemainingWork counts what still waits for the operator.
+func addRemainingWork(w *wire.Restore, view *fsm.View) {
+	r := view.Meta().GetRestore()
+	w.WaitEndsAt = httpserver.EndOfWait(view, r.GetBarrierMs())
+	for range view.UnplacedKeys() {
+		w.UnplacedKeys++
+	}
+	for k := range view.QuarantinedWithoutPod() {
+		confirmed := k.GetProof() != nil && !fsm.IsContradicted(k)
+		sinceRestore := r.GetOpen() || k.GetFence() <= r.GetConfirmedFence()
+		switch {
+		case isAdoptedInQuarantine(k) && confirmed:
+			w.ConfirmedAdoptedKeys++
+		case !isAdoptedInQuarantine(k) && fsm.IsQuarantinedSinceImport(k) && !confirmed && sinceRestore:
+			w.UnconfirmedImports++
+		}
+	}
+	for a := range view.Allocations() {
+		if a.GetCode() == fsm.CodeRestored && a.GetProof() == nil {
+			w.ListedPods++
+		}
+	}
+	for a := range view.Accounts() {
+		w.DepositsStopped = w.DepositsStopped || a.GetStop() != nil
+	}
+}
+
+func missingText(m fsm.Missing) string {
+	if m.Code == fsm.MissingAccount {
+		return fmt.Sprintf("the next nonce of account %s on chain %d is unknown until all its transactions are finalized",
+			httpserver.Hex(m.Account.GetAddress()), m.Account.GetChainId())
+	}
+	return fmt.Sprintf("the chain is being searched for deposits of the seed's keys: the next index is %d", m.NextIndex)
+}

@@ -1,0 +1,30 @@
+package validators
+
+import (
+	"strings"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/refusaltext"
+)
+
+// usesOf asks the state machine's gate what a key may be used for now: by its holder, or else by a pod that would get it.
+func usesOf(view *fsm.View, k *fsmpb.Key) wire.KeyUses {
+	ask := func(purpose fsm.Purpose) wire.KeyUse {
+		refusal := view.RefuseUse(k.GetPubkey(), fsm.Use{
+			Purpose: purpose, Pod: k.GetHolder(), AnyPod: k.GetState() != fsmpb.KeyState_KEY_STATE_HELD,
+			Export: &fsmpb.ExportKeys{Force: true},
+		})
+		if refusal == nil {
+			return wire.KeyUse{Allowed: true}
+		}
+		detail := strings.ReplaceAll(refusaltext.Of(refusal.Detail), "key "+httpserver.Hex(k.GetPubkey()), "this key")
+		return wire.KeyUse{Code: string(refusal.Code), Detail: detail}
+	}
+	return wire.KeyUses{
+		Signer: ask(fsm.ForDuty), Keystore: ask(fsm.ForKeystore), Export: ask(fsm.ForExport),
+		WaitEndsAt: httpserver.EndOfWait(view, view.WaitEndsAt(k)),
+	}
+}

@@ -1,0 +1,136 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	r, err := c.Restore(ctx)
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), r, func(g *kit.Grid) {
+		restoreNotes(g, r)
+		if r.Open && len(r.Missing) == 0 {
+			g.Note("ready to confirm: the cluster has finished its checks")
+		}
+		if r.Number > 0 {
+			restoredKeyNotes(g, r)
+			printSteps(g, stepsAfter(r))
+		}
+	})
+}
+
+// restoreNotes summarizes a restore, also for "cluster status".
+func restoreNotes(g *kit.Grid, r wire.Restore) {
+	switch {
+	case r.Number == 0:
+		g.Note("no backup was restored")
+	case !r.Open:
+		g.Note("restore %d (backup of %s, index %d) was confirmed by %s at %s",
+			r.Number, wallText(r.BackupMade), r.BackupIndex, r.ConfirmedBy, wallText(r.ConfirmedAt))
+	default:
+		g.Note("RESTORED, NOT CONFIRMED: %s restored the backup of %s, index %d, at %s (restore %d)",
+			r.By, wallText(r.BackupMade), r.BackupIndex, wallText(r.At), r.Number)
+		g.Note("until it is confirmed, keys do not change their holder, deposits stop, and logical clouds do not change")
+		for _, m := range r.Missing {
+			g.Note("missing: %s", m.Detail)
+		}
+		g.Note("%s in quarantine without an allocation", format.Plural(r.RestingKeys, "key"))
+	}
+}
+
+func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
+	if !r.WaitEndsAt.IsZero() {
+		g.Note("keystores and exports wait until about %s", wallText(r.WaitEndsAt))
+	}
+	for _, p := range r.PausedKeys {
+		g.Note("paused: key %s %s", p.Name, p.Reason)
+	}
+	for _, pubkey := range r.DiscardedImports {
+		g.Note("discarded: the secret of imported key %s", pubkey)
+	}
+}
+
+// restoreStep is something that the operator has to do after a restore.
+type restoreStep struct {
+	needed          bool
+	command, reason string
+}
+
+// stepsAfter lists the steps in the order in which validators return soonest.
+func stepsAfter(r wire.Restore) []restoreStep {
+	return []restoreStep{
+		{
+			r.SuspendedTokens > 0, "keysteward tokens confirm --all",
+			format.Plural(r.SuspendedTokens, "token") + " suspended: first revoke those that were revoked after the backup",
+		},
+		{
+			len(r.DiscardedImports) > 0, "keysteward keys import FOLDER",
+			"import the discarded keys that you still need before you confirm the restore, or their pods cause new deposits",
+		},
+		{
+			r.Open && r.ListedPods > 0, "keysteward assignments",
+			"run keysteward release --confirm-stopped for each pod that no longer exists, or other pods cause deposits in place of its keys",
+		},
+		{
+			r.Open, "keysteward restore confirm --validators-stopped --wait",
+			"first stop the lost cluster, and every validator with a keystore that keysteward assignments does not list for it; " +
+				"pods of the remote signer and of shared pools keep running",
+		},
+		{
+			r.UnplacedKeys > 0, "keysteward keys move PUBLICKEY… --pool NAME",
+			format.Plural(r.UnplacedKeys, "key") + " without a pool: keysteward keys list shows them",
+		},
+		{
+			r.AdoptedKeys > r.ConfirmedAdoptedKeys, "keysteward keys confirm-stopped --all-adopted",
+			format.Plural(r.AdoptedKeys-r.ConfirmedAdoptedKeys, "key") +
+				" found on chain with deposits that the backup lacks: first stop the validators with their keystores",
+		},
+		{
+			r.UnconfirmedImports > 0, "keysteward keys confirm-stopped --all-imported",
+			format.Plural(r.UnconfirmedImports, "imported key") + " in quarantine: first stop the validators with their keystores",
+		},
+		{
+			len(r.PausedKeys) > 0, "keysteward keys retire PUBLICKEY --force --reason TEXT",
+			"for each paused key that stays elsewhere; to use one here, stop it there and run keysteward resume PUBLICKEY --confirm-stopped",
+		},
+		{
+			!r.Open && r.DepositsStopped, "keysteward deposits resume",
+			"deposits are stopped: first read the reason in keysteward status",
+		},
+		{
+			!r.Open && r.ListedPods > 0, "keysteward assignments",
+			format.Plural(r.ListedPods, "pod") + " with keystores in quarantine: once the wait has ended, restart each, so that it asks again",
+		},
+	}
+}
+
+func printSteps(g *kit.Grid, steps []restoreStep) {
+	label := "next"
+	for _, s := range steps {
+		if s.needed {
+			g.Note("%s: %s", label, s.command)
+			g.Note("      (%s)", s.reason)
+			label = "then"
+		}
+	}
+	if label == "next" {
+		g.Note("nothing is left to do")
+	}
+}
+
+func wallText(t time.Time) string {
+	if t.IsZero() {
+		return "an unknown time"
+	}
+	return t.UTC().Format(time.RFC3339)
+}

@@ -1,0 +1,224 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const (
+	custodyPool = "custody"
+	// custodyKeys is enough for an export and a retirement before each of three incidents, and for pods after the last one.
+	custodyKeys = 8
+	// outsider is the user of the keys that have left the cluster.
+	outsider = "a validator outside"
+)
+
+var errTwoUsers = errors.New("a keystore is in two places")
+
+// custody follows imported keys whose secrets leave the cluster: to pods as keystores, by an export, or back to their owner.
+// Its operator does only what the runbook says, and trusts a running cluster to remember what it was told.
+type custody struct {
+	operator *client.Client
+	repeat   func(ctx context.Context, name string, command func() error) error
+	secrets  map[validator.PublicKey]*validator.SecretKey
+	// users has the party that signs with each key.
+	users    map[validator.PublicKey]string
+	exported validator.PublicKey
+	// late was imported after the backup.
+	late validator.PublicKey
+	pods int
+}
+
+// prepare imports the keys that the backup will have, and gives one of them to a pod.
+func (c *custody) prepare(ctx context.Context) error {
+	c.secrets = map[validator.PublicKey]*validator.SecretKey{}
+	c.users = map[validator.PublicKey]string{}
+	spec := wire.PoolSpec{
+		Namespaces: []string{namespace}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: local.WithdrawalAddress,
+	}
+	if err := c.repeat(ctx, "pool for keystores", func() error {
+		_, err := c.operator.Pool(custodyPool).Put(ctx, spec)
+		return err
+	}); err != nil {
+		return err
+	}
+	for range custodyKeys {
+		if _, err := c.importNew(ctx); err != nil {
+			return err
+		}
+	}
+	return c.startPod(ctx, 1)
+}
+
+func (c *custody) importNew(ctx context.Context) (validator.PublicKey, error) {
+	secret, err := validator.SecretKeyFromBytes(append(make([]byte, 31), byte(len(c.secrets)+1))) //nolint:gosec // there are few keys
+	if err != nil {
+		return validator.PublicKey{}, err
+	}
+	c.secrets[secret.PublicKey()] = secret
+	return secret.PublicKey(), c.moveIn(ctx, secret.PublicKey())
+}
+
+// moveIn stops a key outside, imports it, and confirms that.
+func (c *custody) moveIn(ctx context.Context, pubkey validator.PublicKey) error {
+	delete(c.users, pubkey)
+	return c.repeat(ctx, "import", func() error {
+		if _, err := c.operator.Pool(custodyPool).ImportKeys(ctx, []*validator.SecretKey{c.secrets[pubkey]}, nil); err != nil {
+			return err
+		}
+		key, err := c.operator.Key(ctx, pubkey)
+		if err != nil {
+			return err
+		}
+		return c.operator.ConfirmStoppedWithoutDeposit(ctx, pubkey, key.Fence)
+	})
+}
+
+func (c *custody) use(pubkey validator.PublicKey, party string) error {
+	if other := c.users[pubkey]; other != "" {
+		return fmt.Errorf("%w: %s got %s, with which %s signs", errTwoUsers, party, pubkey, other)
+	}
+	c.users[pubkey] = party
+	return nil
+}
+
+func (c *custody) startPod(ctx context.Context, keys int) error {
+	c.pods++
+	name := fmt.Sprint("files-", c.pods)
+	options := client.AllocateOptions{Namespace: namespace, Pod: name, PodUID: name, Keys: int64(keys), Pool: custodyPool}
+	var got *client.KeySet
+	err := c.repeat(ctx, "keystores", func() (err error) {
+		attempt, cancel := context.WithTimeout(ctx, callTime)
+		defer cancel()
+		got, err = c.operator.AllocateKeys(attempt, options, nil)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer got.Zero()
+	for _, key := range got.Keys {
+		err = errors.Join(err, c.use(key.PublicKey, name))
+	}
+	return err
+}
+
+// stopPods stops the pods. That is enough for the confirmation of a restore, since the pod of the backup has long ended.
+func (c *custody) stopPods() {
+	maps.DeleteFunc(c.users, func(_ validator.PublicKey, user string) bool { return user != outsider })
+}
+
+// freeKeys stops and releases all pods, and returns the keys that the cluster then offers.
+func (c *custody) freeKeys(ctx context.Context) (free []validator.PublicKey, err error) {
+	c.stopPods()
+	err = c.repeat(ctx, "release of keystores", func() error {
+		if err := c.releasePods(ctx); err != nil {
+			return err
+		}
+		free = nil
+		for pubkey := range c.secrets {
+			switch key, err := c.operator.Key(ctx, pubkey); {
+			case client.IsType(err, client.TypeNotFound), key.State == wire.KeyStateRetired, key.Pause.Scope != "":
+			case err != nil:
+				return err
+			case !key.Uses.Keystore.Allowed:
+				return fmt.Errorf("%s: %s", pubkey, key.Uses.Keystore.Detail)
+			default:
+				free = append(free, pubkey)
+			}
+		}
+		return nil
+	})
+	return free, err
+}
+
+func (c *custody) releasePods(ctx context.Context) error {
+	list, err := c.operator.Assignments(ctx, wire.ConsistencyLinearizable)
+	for _, a := range list.Assignments {
+		if a.Pool == custodyPool {
+			release := client.ReleaseOptions{Namespace: a.Namespace, Pod: a.Pod, PodUID: a.PodUID, Fence: a.Fence, ConfirmStopped: true}
+			err = errors.Join(err, c.operator.Release(ctx, release))
+		}
+	}
+	return err
+}
+
+// live does what the backup lacks: it exports a key, gives one back to its owner, imports one, and starts another pod.
+func (c *custody) live(ctx context.Context) error {
+	free, err := c.freeKeys(ctx)
+	if err != nil {
+		return err
+	}
+	if len(free) < 2 {
+		return fmt.Errorf("only %d imported keys can be used", len(free))
+	}
+	c.exported = free[0]
+	export := client.ExportOptions{ID: uuid.NewString()}
+	err = c.repeat(ctx, "export", func() error {
+		_, err := c.operator.ExportKeys(ctx, free[:1], export)
+		return err
+	})
+	if err := errors.Join(err, c.use(free[0], outsider), c.retire(ctx, free[1]), c.use(free[1], outsider)); err != nil {
+		return err
+	}
+	c.late, err = c.importNew(ctx)
+	if err != nil {
+		return err
+	}
+	return c.startPod(ctx, 1)
+}
+
+func (c *custody) retire(ctx context.Context, pubkey validator.PublicKey) error {
+	return c.repeat(ctx, "retirement", func() error {
+		_, err := c.operator.RetireKey(ctx, pubkey, "it runs elsewhere", true)
+		if client.IsType(err, client.TypeNotFound) {
+			return nil
+		}
+		return err
+	})
+}
+
+// beforeConfirmation stops the pods. After a total loss, it tells the cluster again which keys have left.
+func (c *custody) beforeConfirmation(ctx context.Context, how incident, r wire.Restore) (err error) {
+	c.stopPods()
+	if how == restoreOverCluster && !slices.Contains(r.DiscardedImports, c.late.String()) {
+		return fmt.Errorf("the restore does not name the discarded key %s", c.late)
+	}
+	if how == totalLoss {
+		for pubkey := range c.users {
+			err = errors.Join(err, c.retire(ctx, pubkey))
+		}
+	}
+	return err
+}
+
+// takeAll gives a new pod every keystore that the cluster offers.
+func (c *custody) takeAll(ctx context.Context) error {
+	free, err := c.freeKeys(ctx)
+	if err != nil {
+		return err
+	}
+	return c.startPod(ctx, len(free))
+}
+
+// finish brings the last exported key back to a pod, and then frees all keys.
+func (c *custody) finish(ctx context.Context) error {
+	if err := errors.Join(c.moveIn(ctx, c.exported), c.takeAll(ctx)); err != nil {
+		return err
+	}
+	if c.users[c.exported] == "" {
+		return fmt.Errorf("the exported key %s cannot be used again", c.exported)
+	}
+	_, err := c.freeKeys(ctx)
+	return err
+}

@@ -1,0 +1,210 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// This file has the gate, which says whether a key may be used now, and why not. Every signature for a pod, every keystore and
+// every export asks it. It makes these checks:
+//
+//	                                     message  duty  keystore  export
+//	The key's pool allows keystores.     -        -     yes       yes
+//	The key is with this user.           yes      yes   yes       yes
+//	No pause covers it.                  -        yes   yes       -
+//	The wait for other users is over.    -        -     yes       yes
+//
+// While a restore is unconfirmed, no key is with any user. The remote signer never waits, because its watermark covers the
+// other users (signing.go). An admin may export a paused key, so that a pause cannot keep a key from its owner. Exits do not
+// ask the gate, because a leaked key must be able to exit in any state.
+
+// Purpose is what a key is used for.
+type Purpose int
+
+const (
+	// ForMessage is a signature that cannot be slashed.
+	ForMessage Purpose = iota
+	// ForDuty is the signature of a block or an attestation. The key's history must allow the message too.
+	ForDuty
+	// ForKeystore gives the secret to a pod.
+	ForKeystore
+	// ForExport gives the secret to an admin.
+	ForExport
+)
+
+// Use is a question to the gate.
+type Use struct {
+	Purpose Purpose
+	// Pod is the user of a signature or a keystore.
+	Pod *fsmpb.Pod
+	// AnyPod asks whether a pod could use the key after getting it. It is only for reports.
+	AnyPod bool
+	// Export has the options of an export.
+	Export *fsmpb.ExportKeys
+}
+
+type gate struct {
+	view View
+	// meta is given apart, because the counters of a view lag while an entry is applied.
+	meta *fsmpb.Meta
+}
+
+func (v *View) gate() *gate { return &gate{view: *v, meta: v.Meta()} }
+
+func (w *entryTxn) gate() *gate { return &gate{view: View{txn: w.txn}, meta: w.meta} }
+
+// RefuseUse returns why a key may not be used now, or nil if it may. The view can be outdated on any node, so this answer alone
+// authorizes neither a new block or attestation nor the disclosure of a secret. Only a command does.
+func (v *View) RefuseUse(pubkey []byte, use Use) *Refusal { return v.gate().refuse(pubkey, use) }
+
+// WaitEndsAt returns the cluster time at which the key's present waits end. The time is past if there is none.
+func (v *View) WaitEndsAt(k *fsmpb.Key) uint64 { return v.gate().waitEndsAt(k, ForExport) }
+
+// refuse is the gate. The order of its checks is part of the log's format, because the first refusal is recorded.
+func (g *gate) refuse(pubkey []byte, use Use) *Refusal {
+	k := g.view.Key(pubkey)
+	if k == nil {
+		return refuseKeyUnknown(hexName(pubkey))
+	}
+	switch use.Purpose {
+	case ForMessage:
+		return g.refuseSigner(k, use)
+	case ForDuty:
+		return cmp.Or(g.refuseSigner(k, use), refusePaused(g.view.txn, use.Pod, pubkey))
+	case ForKeystore:
+		return cmp.Or(g.refuseBanned(k), g.refuseHolder(k, use), g.refusePausedKeystore(k, use.Pod), g.refuseWait(k, use))
+	default:
+		return cmp.Or(g.refuseBanned(k), g.refuseExporter(k, use.Export), g.refuseWait(k, use))
+	}
+}
+
+// refuseKeystores asks the gate for each key of an allocation, because a pod gets all its keystores or none.
+func (g *gate) refuseKeystores(a *fsmpb.Allocation) *Refusal {
+	for _, pubkey := range a.GetKeys() {
+		if refusal := g.refuse(pubkey, Use{Purpose: ForKeystore, Pod: a.GetPod()}); refusal != nil {
+			return refusal
+		}
+	}
+	return nil
+}
+
+func (g *gate) allocationOf(k *fsmpb.Key) *fsmpb.Allocation {
+	return g.view.Allocation(k.GetHolder().GetNamespace(), k.GetHolder().GetName())
+}
+
+func (g *gate) refuseBanned(k *fsmpb.Key) *Refusal {
+	return refuseKeystoresOf(g.view.PoolByID(PoolID(k)))
+}
+
+func isHeldBy(k *fsmpb.Key, p *fsmpb.Pod) bool {
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && k.GetHolder().GetUid() == p.GetUid() && podName(k.GetHolder()) == podName(p)
+}
+
+// refuseSigner refuses a pod unless it holds the key through the remote signer, or has joined the key's shared pool.
+func (g *gate) refuseSigner(k *fsmpb.Key, use Use) *Refusal {
+	switch p := use.Pod; {
+	case use.AnyPod:
+		return g.refuseOutOfService(k)
+	case signsInPool(g.view.txn, p, k):
+		return nil
+	case !isHeldBy(k, p):
+		return refuseSignerNotHolder(hexName(k.GetPubkey()), podName(p), truncate(p.GetUid()))
+	case !g.allocationOf(k).GetRemote():
+		return refuseSignerHasKeystore(hexName(k.GetPubkey()), podName(p))
+	}
+	return nil
+}
+
+// refuseHolder refuses a pod unless it holds the key as a keystore.
+func (g *gate) refuseHolder(k *fsmpb.Key, use Use) *Refusal {
+	switch p := use.Pod; {
+	case g.view.IsWithSigner(k):
+		return refuseKeystoreWithSigner(hexName(k.GetPubkey()))
+	case use.AnyPod:
+		return g.refuseOutOfService(k)
+	case !isHeldBy(k, p):
+		return refuseKeystoreNotHeld(hexName(k.GetPubkey()), podName(p))
+	case PoolID(k) != g.allocationOf(k).GetPool():
+		return refuseKeyMoved(hexName(k.GetPubkey()), g.view.PoolOf(k))
+	}
+	return nil
+}
+
+// refuseOutOfService refuses a key that no pod can have now.
+func (g *gate) refuseOutOfService(k *fsmpb.Key) *Refusal {
+	name := hexName(k.GetPubkey())
+	switch k.GetState() {
+	case fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_DEPOSITING:
+		return refuseKeyNotDeposited(name)
+	case fsmpb.KeyState_KEY_STATE_OFFERED:
+		return refuseKeyOffered(name)
+	case fsmpb.KeyState_KEY_STATE_RETIRED:
+		return refuseKeyRetired(name, k.GetRetiredReason())
+	case fsmpb.KeyState_KEY_STATE_RESTING:
+		return cmp.Or(refuseDuringRestore(g.meta), refuseKeyInQuarantine(name))
+	default:
+		return nil
+	}
+}
+
+// refuseExporter refuses to export a key that has no deposit, or with which another party may still sign.
+func (g *gate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
+	name := hexName(k.GetPubkey())
+	held := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD
+	switch {
+	case isRestoreOpen(g.meta):
+		return refuseDuringRestore(g.meta)
+	case held && !g.allocationOf(k).GetRemote():
+		return refuseKeyHeld(name, podName(k.GetHolder()))
+	case held && !c.GetForce():
+		return refuseKeyWithSigner(name, podName(k.GetHolder()))
+	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED && !c.GetForce():
+		return refuseKeyShared(name)
+	case isExported(k) && !repeatsExport(k, c) && !c.GetAgain():
+		return refuseKeyExported(name, k.GetRetiredDetail())
+	case isExported(k), g.isCleared(k):
+		return nil
+	}
+	// A key that was retired for another reason skipped the quarantine, so its last holder may still sign.
+	return g.refuseOutOfService(k)
+}
+
+// isCleared reports whether a quarantined key's last user is known to have stopped long enough ago. Such a key only waits for
+// its deposit or its pool.
+func (g *gate) isCleared(k *fsmpb.Key) bool {
+	mayRunElsewhere := g.meta.GetFeatureLevel() >= SafeguardLevel && WaitsForChain(k)
+	return k.GetProof() != nil && !mayRunElsewhere && k.GetFreeAtMs() <= g.meta.GetClusterTimeMs()
+}
+
+func (g *gate) refusePausedKeystore(k *fsmpb.Key, p *fsmpb.Pod) *Refusal {
+	if pause := g.view.PauseOf(p, k); pause != nil {
+		return RefusePausedKeystores(pause)
+	}
+	return nil
+}
+
+// refuseWait keeps a secret in the cluster while its receiver could contradict another user. An interrupted export may be
+// repeated at once, because its secret may have left already.
+func (g *gate) refuseWait(k *fsmpb.Key, use Use) *Refusal {
+	switch {
+	case g.waitEndsAt(k, use.Purpose) <= g.meta.GetClusterTimeMs():
+		return nil
+	case use.Purpose == ForKeystore:
+		return refuseKeystoreWaits(hexName(k.GetPubkey()))
+	case repeatsExport(k, use.Export), g.meta.GetFeatureLevel() < GateLevel:
+		return nil
+	}
+	return refuseExportWaits(hexName(k.GetPubkey()))
+}
+
+// waitEndsAt returns the latest of the waits that apply: the barrier of the last restore, the wait after a use outside the
+// cluster, and the wait for the previous holder. A pod that holds the key has been allowed to skip the last one.
+func (g *gate) waitEndsAt(k *fsmpb.Key, purpose Purpose) uint64 {
+	a := g.allocationOf(k)
+	end := max(g.meta.GetRestore().GetBarrierMs(), a.GetWithheldUntilMs())
+	if purpose == ForKeystore {
+		return end
+	}
+	return max(end, k.GetFreeAtMs(), a.GetFreeAtMs())
+}

@@ -1,0 +1,183 @@
+package fsm
+
+import (
+	"cmp"
+	"iter"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// A restore never frees a key that the running cluster had blocked, and names every secret that it discards.
+//
+// A block says that a key may be in use outside the cluster. It is stored in the key's row, which a restore rolls back. Pauses
+// survive any restore, even for keys that the state lacks. So a pause stands in for each block that the restored row lacks.
+
+// blockReasons are the reasons of those pauses.
+var blockReasons = map[fsmpb.Pause_Block]string{
+	fsmpb.Pause_BLOCK_EXPORTED:     "was exported before the restore",
+	fsmpb.Pause_BLOCK_RETIRED:      "was retired before the restore",
+	fsmpb.Pause_BLOCK_ADOPTED:      "was adopted, and still in quarantine before the restore",
+	fsmpb.Pause_BLOCK_USED_OUTSIDE: "was used outside the cluster, and still in quarantine before the restore",
+}
+
+// blockOf returns the block of a key, which may be nil. An exit or a slashing is no block, because the chain reports it again.
+func (w *entryTxn) blockOf(k *fsmpb.Key) fsmpb.Pause_Block {
+	knownOutside := k.GetReturned() || k.GetProof().GetRanElsewhere() || IsContradicted(k)
+	switch reason := k.GetRetiredReason(); {
+	case reason == RetiredExported:
+		return fsmpb.Pause_BLOCK_EXPORTED
+	case reason == RetiredOperator || reason == RetiredForeign:
+		return fsmpb.Pause_BLOCK_RETIRED
+	case !IsQuarantinedSinceImport(k) || w.gate().isCleared(k):
+		return fsmpb.Pause_BLOCK_UNSPECIFIED
+	case k.GetAdopted() != nil && !knownOutside:
+		return fsmpb.Pause_BLOCK_ADOPTED
+	}
+	return fsmpb.Pause_BLOCK_USED_OUTSIDE
+}
+
+// carryBlocks blocks every key that the discarded state had blocked. An exported key is retired, unless the backup lacks it or
+// has imported it again. Any other key is paused, so that an operator can still undo a mistaken retirement.
+func (w *entryTxn) carryBlocks(backup *View, old *entryTxn) {
+	retired := newRetirement()
+	for was := range old.view().Keys(nil) {
+		block := old.blockOf(was)
+		if block == fsmpb.Pause_BLOCK_UNSPECIFIED {
+			continue
+		}
+		k := w.key(was.GetPubkey())
+		saved := backup.Key(was.GetPubkey())
+		returnedLater := saved.GetReturned() && saved.GetFence() > was.GetFence()
+		switch {
+		case isExported(was) && k != nil && !returnedLater:
+			w.carryExport(retired, k, was)
+		case w.needsPause(block, was, saved, old):
+			w.mergePause(w.pauseFor(block, was))
+		}
+	}
+	w.dropRetired(retired)
+}
+
+// needsPause reports whether the restored state lacks the block of a key. The key's row is was in the discarded state, and
+// saved in the backup.
+func (w *entryTxn) needsPause(block fsmpb.Pause_Block, was, saved *fsmpb.Key, old *entryTxn) bool {
+	own := w.blockOf(w.key(was.GetPubkey()))
+	blockedAlike := own == block || own == fsmpb.Pause_BLOCK_EXPORTED || own == fsmpb.Pause_BLOCK_RETIRED
+	// Both states have the same confirmation, and the barrier outlasts the rest of its wait.
+	onlyWaits := was.GetProof() != nil && !WaitsForChain(was) && saved.GetProof() != nil && saved.GetFence() == was.GetFence()
+	// A new cluster that got the seed adopts all keys of the backup, without knowing anything about them.
+	adoptedByStranger := block == fsmpb.Pause_BLOCK_ADOPTED && saved != nil && old.meta.GetClusterId() != w.meta.GetClusterId()
+	return !blockedAlike && !onlyWaits && !adoptedByStranger
+}
+
+func (w *entryTxn) pauseFor(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmpb.Pause {
+	p := &fsmpb.Pause{
+		Target: KeyTarget(was.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
+		Reason: blockReasons[block], Block: block,
+	}
+	if isExported(was) {
+		p.ExportId = was.GetRetiredDetail()
+	}
+	return p
+}
+
+// carryExport retires a key as exported, even if the backup has it retired for another reason. The key keeps the fence of its
+// export, by which a further restore tells whether its backup has a later import.
+func (w *entryTxn) carryExport(retired *retirement, k, was *fsmpb.Key) {
+	w.retire(retired, k, RetiredExported, was.GetRetiredDetail())
+	k = copyKey(w.key(k.GetPubkey()))
+	k.RetiredReason = RetiredExported
+	k.RetiredDetail = was.GetRetiredDetail()
+	k.Fence = was.GetFence()
+	w.putKey(k)
+}
+
+// keepPauses adds the pauses of the discarded state to those of the backup.
+func (w *entryTxn) keepPauses(old *entryTxn) {
+	for p := range old.view().Pauses() {
+		w.mergePause(p)
+	}
+	w.markPausedKeys()
+}
+
+// mergePause adds a pause. Of two for one target, the one that needs a confirmation stays. It then stands for more than a
+// block, so only an operator can end it.
+func (w *entryTxn) mergePause(p *fsmpb.Pause) {
+	present := cmp.Or(w.view().Pause(p.GetTarget()), p)
+	kept := p
+	if present.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+		kept = present
+	}
+	if present.GetBlock() != p.GetBlock() || present.GetExportId() != p.GetExportId() {
+		kept = withoutBlock(kept)
+	}
+	mustInsert(w.txn, tablePauses, kept)
+}
+
+func withoutBlock(p *fsmpb.Pause) *fsmpb.Pause {
+	p = proto.CloneOf(p)
+	p.Block = fsmpb.Pause_BLOCK_UNSPECIFIED
+	p.ExportId = ""
+	return p
+}
+
+// endCarriedPause ends the pause that stands in for a block, if the key has one. The caller has just blocked the key's own row.
+func (w *entryTxn) endCarriedPause(pubkey []byte) {
+	if p := w.view().Pause(KeyTarget(pubkey)); p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED {
+		mustDelete(w.txn, tablePauses, p)
+		w.markPausedKey(p.GetTarget())
+	}
+}
+
+// blockAdopted gives a key that was just adopted the block that it had before a restore. Other blocks stay pauses, because
+// the confirmation for adopted keys is about the cluster's own pods.
+func (w *entryTxn) blockAdopted(k *fsmpb.Key) {
+	switch p := w.view().Pause(KeyTarget(k.GetPubkey())); p.GetBlock() {
+	case fsmpb.Pause_BLOCK_EXPORTED:
+		w.retire(newRetirement(), k, RetiredExported, p.GetExportId())
+		w.endCarriedPause(k.GetPubkey())
+	case fsmpb.Pause_BLOCK_ADOPTED:
+		w.endCarriedPause(k.GetPubkey())
+	default:
+	}
+}
+
+// keepRemotePods keeps refusing keystores to the pods that used the remote signer after the backup.
+func (w *entryTxn) keepRemotePods(old *entryTxn) {
+	for r := range rows[*fsmpb.RemotePod](old.txn, tableRemotePods, indexOrder) {
+		if a := w.allocation(r.GetPod()); a.GetRemote() || a.GetPod().GetUid() != r.GetPod().GetUid() {
+			w.rememberRemote(&fsmpb.Allocation{Pod: r.GetPod(), Remote: true})
+		}
+	}
+}
+
+// DiscardedImports iterates over the imported keys whose secrets would be lost if the backup replaced this state.
+func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for k := range v.Keys(nil) {
+			if !k.GetImported() {
+				continue
+			}
+			saved := backup.Key(k.GetPubkey())
+			lost := saved == nil || isGenerated(saved) || isUnpaid(backup.Deposit(k.GetPubkey()))
+			if lost && !yield(k.GetPubkey()) {
+				return
+			}
+		}
+	}
+}
+
+// maxDiscardedImports is how many of those keys the record of a restore names. The answer to the restore names all.
+const maxDiscardedImports = 1000
+
+func (w *entryTxn) noteDiscardedImports(backup *View, old *entryTxn) {
+	r := w.changeRestore()
+	for pubkey := range old.view().DiscardedImports(backup) {
+		r.DiscardedImports++
+		if r.GetDiscardedImports() <= maxDiscardedImports {
+			r.FirstDiscardedImports = append(r.FirstDiscardedImports, pubkey)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package fsm
+
+// fate says what a restore does with a table, or with a field of a table's rows.
+type fate int
+
+const (
+	// fromBackup data returns to its value in the backup.
+	fromBackup fate = iota + 1
+	// fromDiscarded data keeps its value in the running cluster.
+	fromDiscarded
+	// merged data combines both, so that whatever stops signing or paying in either state still does.
+	merged
+	// madeSafe data comes from the backup, and is changed because the lost history may have used it.
+	madeSafe
+	// dropped data is in the restored state from neither.
+	dropped
+)
+
+// restoreRule has the fate of a table's rows. If their fields differ in fate, it lists the names of all fields.
+type restoreRule struct {
+	rows   fate
+	fields map[fate]string
+}
+
+// restoreRules declares what [entryTxn.rewind] does. A fact about the outside world must be merged, because a fact that a
+// restore forgets no longer forbids anything. Tests require a rule for every table and field, and compare each restore of the
+// model with the rules.
+var restoreRules = map[string]restoreRule{
+	tableMeta: {madeSafe, map[fate]string{
+		fromBackup: "cluster_id cluster_time_ms next_request next_deposit final_block seal next_signing_refusal " +
+			"audit_kept audit_refusals audit_refusals_at_ms audit_left_out",
+		fromDiscarded: "feature_level mark",
+		merged:        "fence next_index next_key generation restore offers next_remote_pod running_hash applied_index applied_term",
+		madeSafe:      "key_counts deposit_counts next_audit first_audit audit_anchor",
+		dropped:       "session session_node seed_search staging",
+	}},
+	tableMembers: {rows: fromDiscarded},
+	tableSecrets: {rows: fromBackup},
+	tableStaging: {rows: dropped},
+	tableAudit:   {rows: madeSafe}, // recordRestore
+	tableTokens:  {rows: madeSafe}, // Tokens are suspended.
+
+	tableKeys: {madeSafe, map[fate]string{ // rewindKey, carryBlocks, keepOffered, keepMoves
+		fromBackup: "pubkey ordinal index imported sealed returned proven_second validator_status validator_index effective_balance_gwei",
+		merged:     "state retired_reason retired_detail paused origin adopted",
+		madeSafe:   "restored holder fence proof proof_fence proven_wall_ms free_at_ms deposit_check",
+		dropped:    "reserved_by",
+	}},
+	tableAllocations: {rows: madeSafe}, // rewindAllocation
+	tableRequests:    {rows: dropped},
+
+	tableSigningHistory:  {rows: merged}, // rewindHistories
+	tableSigningRefusals: {rows: fromBackup},
+	tableRemotePods:      {rows: merged}, // keepRemotePods
+	tablePauses:          {rows: merged}, // keepPauses, carryBlocks
+
+	tableAccounts: {merged, map[fate]string{ // keepStops
+		fromBackup: "chain_id genesis_hash address first_nonce next_nonce resumed_nonce given_up",
+		merged:     "stop",
+		madeSafe:   "unsettled",
+	}},
+	tableDeposits:     {rows: madeSafe}, // Those that were never signed are dropped.
+	tableStakeChanges: {rows: merged},   // rewindStakeChanges
+	tableStatus:       {rows: fromBackup},
+	tableCountedExits: {rows: merged}, // keepCountedExits
+
+	tablePools: {merged, map[fate]string{ // keepPools; of the settings, keepKeystoreBans merges only the ban.
+		fromBackup: "id name added_terms",
+		merged:     "settings terms counted deleted keystores_allowed_by keystores_allowed_wall_ms",
+	}},
+	tableTerms:     {rows: merged}, // keepPools
+	tableOffers:    {rows: fromBackup},
+	tablePoolPods:  {rows: dropped},
+	tableLastMoves: {rows: merged}, // keepMoves
+
+	tableObjects:      {rows: madeSafe}, // rewindClouds
+	tableCertificates: {rows: madeSafe},
+}

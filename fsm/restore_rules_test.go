@@ -1,0 +1,64 @@
+package fsm
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+func TestEveryTableAndFieldHasARestoreRule(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, slices.Sorted(maps.Keys(schema().Tables)), slices.Sorted(maps.Keys(restoreRules)))
+	r := newReplica(t)
+	r.stock(1)
+	r.putPool("a")
+	for table, rule := range restoreRules {
+		if rule.fields == nil {
+			continue
+		}
+		var names []string
+		fields := lowest[proto.Message](r.View().txn, table, indexID).ProtoReflect().Descriptor().Fields()
+		for i := range fields.Len() {
+			names = append(names, string(fields.Get(i).Name()))
+		}
+		declared := strings.Fields(strings.Join(slices.Collect(maps.Values(rule.fields)), " "))
+		require.ElementsMatch(t, names, declared, "the fields of table %s in restore_rules.go", table)
+	}
+}
+
+// requireRestoreRules compares a restored state with the rules that name one source.
+func requireRestoreRules(t require.TestingT, backup, discarded, restored *View) {
+	sources := map[fate]*View{fromBackup: backup, fromDiscarded: discarded, dropped: New().View()}
+	for name, table := range schema().Tables {
+		rule := restoreRules[name]
+		rowsOf := func(v *View) []proto.Message { return gather(lowerBound[proto.Message](v.txn, name, nil)) }
+		if source := sources[rule.rows]; source != nil {
+			require.True(t, slices.EqualFunc(rowsOf(source), rowsOf(restored), proto.Equal), "table %s", name)
+		}
+		if rule.fields == nil {
+			continue
+		}
+		for _, row := range rowsOf(restored) {
+			_, id, err := table.Indexes[indexID].Indexer.FromObject(row)
+			require.NoError(t, err)
+			requireFields(t, row, first[proto.Message](backup.txn, name, id), rule.fields[fromBackup])
+			requireFields(t, row, first[proto.Message](discarded.txn, name, id), rule.fields[fromDiscarded])
+			requireFields(t, row, row.ProtoReflect().New().Interface(), rule.fields[dropped])
+		}
+	}
+}
+
+func requireFields(t require.TestingT, row, source proto.Message, names string) {
+	if source == nil {
+		return
+	}
+	for name := range strings.FieldsSeq(names) {
+		field := row.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(name))
+		require.True(t, row.ProtoReflect().Get(field).Equal(source.ProtoReflect().Get(field)), "field %s", field.FullName())
+	}
+}

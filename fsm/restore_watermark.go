@@ -1,0 +1,36 @@
+package fsm
+
+import "github.com/keysteward/keysteward/fsm/fsmpb"
+
+// ChainTime is the present by one node's clock.
+type ChainTime struct {
+	Slot, SlotsPerEpoch, SlotMS uint64
+	// WallMS is the same moment in milliseconds since 1970.
+	WallMS int64
+}
+
+// RestoreWatermark returns a slot of the last epoch for which the history that the last restore lost can have signed. It
+// returns 0 if there was no restore.
+func (v *View) RestoreWatermark(now ChainTime) uint64 { return restoreWatermark(v.Meta(), now) }
+
+// restoreWatermark assumes that the lost history signed until the confirmation. The signer of every release accepts messages up
+// to the end of the next epoch, so the watermark covers that epoch too. This is unnecessary if a whole epoch was seen to pass
+// without a signature.
+func restoreWatermark(m *fsmpb.Meta, now ChainTime) uint64 {
+	r := m.GetRestore()
+	if r == nil {
+		return 0
+	}
+	last := now.Slot + unknownMarginSlots
+	if !r.GetQuietEpoch() {
+		last += now.SlotsPerEpoch
+	}
+	if r.GetOpen() || now.SlotMS == 0 {
+		return last
+	}
+	// Wall clocks can be wrong, and cluster time stops without a leader. The shorter time gives the later watermark.
+	byWall := uint64(max(0, now.WallMS-r.GetConfirmedWallMs()))
+	confirmedMS := uint64(max(1, r.GetConfirmedSecond())-1) * 1000
+	byCluster := m.GetClusterTimeMs() - min(m.GetClusterTimeMs(), confirmedMS)
+	return last - min(last, min(byWall, byCluster)/now.SlotMS)
+}

@@ -1,0 +1,46 @@
+package fsm
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// brokenRule switches off one rule of restores, by replacing a text in a source file.
+type brokenRule struct{ file, from, to string }
+
+var brokenRules = map[string]brokenRule{
+	"exports carry over":       {"restore_blocks.go", "case reason == RetiredExported:", "case false:"},
+	"retirements carry over":   {"restore_blocks.go", "reason == RetiredOperator ||", ""},
+	"quarantines carry over":   {"restore_blocks.go", "case !IsQuarantinedSinceImport(k) ||", "case true ||"},
+	"absent keys are blocked":  {"restore_blocks.go", "case w.needsPause(", "case k != nil && w.needsPause("},
+	"a later import counts":    {"restore_blocks.go", "returnedLater := ", "returnedLater := false && "},
+	"pauses carry over":        {"restore_blocks.go", "w.mergePause(p)", "_ = p"},
+	"bans carry over":          {"restore_rewind.go", "w.keepKeystoreBans(old)", ""},
+	"stops carry over":         {"restore_rewind.go", "w.keepStops(old)", ""},
+	"the barrier":              {"key_gate.go", "g.meta.GetRestore().GetBarrierMs()", "0"},
+	"exports wait":             {"key_gate.go", "return refuseExportWaits(hexName(k.GetPubkey()))", "return nil"},
+	"the watermark":            {"restore_watermark.go", "!r.GetQuietEpoch()", "false"},
+	"rehearsals sign nothing":  {"restore_money.go", "return refuseDuringRestore(m)", "return nil"},
+	"adopted keys are due":     {"restore_confirm.go", "r.ConfirmedFence = w.meta.GetFence()", ""},
+	"unexplained nonces stop":  {"restore_confirm.go", "w.stopForUnexplainedNonces()", ""},
+	"discarded keys are named": {"restore_rewind.go", "w.noteDiscardedImports(backup, old)", ""},
+	"imports need a deposit":   {"key_import.go", "c.GetReadsChain()", "false"},
+}
+
+func (b brokenRule) source(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile(b.file)
+	require.NoError(t, err)
+	require.Equal(t, 1, strings.Count(string(text), b.from), "%q in %s", b.from, b.file)
+	return strings.Replace(string(text), b.from, b.to, 1)
+}
+
+func TestBrokenRulesFitTheSources(t *testing.T) {
+	t.Parallel()
+	for _, rule := range brokenRules {
+		rule.source(t)
+	}
+}
