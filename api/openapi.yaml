@@ -4041,7 +4041,7 @@ components:
           items: {$ref: "#/components/schemas/Pause"}
         discardedImports:
           type: array
-          description: Up to 1,000 imported keys whose secrets the restore discarded, and that were not imported again.
+          description: Up to 1,000 keys whose import the restore has undone, and that were not imported again.
           items: {type: string}
     KeyUses:
       type: object
@@ -4654,7 +4654,7 @@ components:
         discardedImports:
           type: array
           x-go-type-skip-optional-pointer: false # RestoredBackup stays comparable in Go
-          description: The imported keys that the backup lacks. Their secrets are discarded.
+          description: The keys whose import is undone. The backup lacks their secrets, or has them retired.
           items: {type: string}
         discardedSeed: {type: string, description: "Fingerprint of the discarded seed, if the backup has another one or none."}
     ScheduledBackup:

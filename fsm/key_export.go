@@ -44,11 +44,22 @@ func repeatsExport(k *fsmpb.Key, c *fsmpb.ExportKeys) bool {
 }
 
 // CanReturn reports whether a retired key can be put back into use by importing it. That is allowed if the key was exported,
-// if it was retired because of a third-party deposit, or if it came from outside the cluster and an operator retired it. The
-// validator of such a key may still be active, and needs no deposit from this cluster.
-func CanReturn(k *fsmpb.Key) bool {
-	reason := k.GetRetiredReason()
-	return reason == RetiredExported || reason == RetiredForeign || reason == RetiredOperator && IsFromOutside(k)
+// if it was retired because of a third-party deposit, or if an operator retired it after it was paid for or came from outside.
+// The validator of such a key may still be active, and needs no deposit from this cluster.
+func (v *View) CanReturn(k *fsmpb.Key) bool {
+	return (&entryTxn{txn: v.txn, meta: v.Meta()}).canReturn(k)
+}
+
+func (w *entryTxn) canReturn(k *fsmpb.Key) bool {
+	switch k.GetRetiredReason() {
+	case RetiredExported, RetiredForeign:
+		return true
+	case RetiredOperator:
+		// After a restore, an operator retires the exported keys that the cluster has forgotten.
+		paid := w.atLevel(GateLevel) && !isOpen(w.deposit(k.GetPubkey()))
+		return paid || IsFromOutside(k)
+	}
+	return false
 }
 
 // returnKey brings a retired key back when it is imported, and reports whether it did. The key is quarantined like a newly
@@ -61,7 +72,7 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check f
 		w.deleteDeposit(d)
 		d = nil
 	}
-	if !w.atLevel(ExportLevel) || !CanReturn(old) || d != nil && isOpen(d) {
+	if !w.atLevel(ExportLevel) || !w.canReturn(old) || d != nil && isOpen(d) {
 		// Keep the key retired. In particular, bringing back a key whose deposit is not final could get that deposit signed
 		// again.
 		return false

@@ -16,8 +16,8 @@ import (
 //	The wait for other users is over.    -        -     yes       yes
 //
 // While a restore is unconfirmed, no key is with any user. The remote signer never waits, because its watermark covers the
-// other users (signing.go). An admin may export a paused key, so that a pause cannot keep a key from its owner. Exits do not
-// ask the gate, because a leaked key must be able to exit in any state.
+// other users (signing.go). An admin may export a paused key, so that a pause cannot keep a key from its owner, unless a restore
+// imposed it (restore_blocks.go). Exits do not ask the gate, because a leaked key must be able to exit in any state.
 
 // Purpose is what a key is used for.
 type Purpose int
@@ -75,7 +75,7 @@ func (g *gate) refuse(pubkey []byte, use Use) *Refusal {
 	case ForKeystore:
 		return cmp.Or(g.refuseBanned(k), g.refuseHolder(k, use), g.refusePausedKeystore(k, use.Pod), g.refuseWait(k, use))
 	default:
-		return cmp.Or(g.refuseBanned(k), g.refuseExporter(k, use.Export), g.refuseWait(k, use))
+		return cmp.Or(g.refuseBanned(k), g.refuseExporter(k, use.Export), g.refuseCarriedBlock(k, use.Export), g.refuseWait(k, use))
 	}
 }
 
@@ -175,6 +175,16 @@ func (g *gate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 func (g *gate) isCleared(k *fsmpb.Key) bool {
 	mayRunElsewhere := g.meta.GetFeatureLevel() >= SafeguardLevel && WaitsForChain(k)
 	return k.GetProof() != nil && !mayRunElsewhere && k.GetFreeAtMs() <= g.meta.GetClusterTimeMs()
+}
+
+// refuseCarriedBlock refuses a new export while a pause stands in for a block, because the block would have refused it.
+func (g *gate) refuseCarriedBlock(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
+	pause := g.view.Pause(KeyTarget(k.GetPubkey()))
+	interrupted := pause.GetExportId() != "" && pause.GetExportId() == c.GetExportId()
+	if !hasBlock(pause) || isExported(k) || interrupted {
+		return nil
+	}
+	return refuseExportBlocked(hexName(k.GetPubkey()))
 }
 
 func (g *gate) refusePausedKeystore(k *fsmpb.Key, p *fsmpb.Pod) *Refusal {

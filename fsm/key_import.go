@@ -21,7 +21,7 @@ const indexKeyFreeAt = "import_free_at"
 type Imported []bool
 
 // importKeys adds keys that were created outside the cluster. Another validator client may be signing with them, so they are
-// quarantined until an operator confirms that this client is stopped. A key that already exists changes only if [CanReturn]
+// quarantined until an operator confirms that this client is stopped. A key that already exists changes only if [View.CanReturn]
 // is true, so repeating the command is safe.
 func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	pool, refusal := w.requirePool(c.GetPool())

@@ -12,6 +12,7 @@ var (
 	refuseKeystoreWaits       = reason1(RanElsewhere, "keystore-waits", "key", "")
 	refuseKeystoreNotHeld     = reason2(StaleFence, "keystore-not-held", "key pod", "")
 	refuseKeystoreWithSigner  = reason1(KeyInUse, "keystore-with-signer", "key", "")
+	refuseExportBlocked       = reason1(KeyInUse, "export-blocked", "key", "")
 	refuseExportWaits         = reason1(KeyInUse, "export-waits", "key", "")
 	refuseMoveAllowsKeystores = reason3(NoKeystores, "move-allows-keystores", "key from to", "")
 	refuseOfferedToOther      = reason3(WrongState, "offered-to-other", "key credentials pool", "")

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"iter"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -102,30 +103,39 @@ func (w *entryTxn) keepPauses(old *entryTxn) {
 	w.markPausedKeys()
 }
 
-// mergePause adds a pause. Of two for one target, the one that needs a confirmation stays. It then stands for more than a
-// block, so only an operator can end it.
+// mergePause adds a pause. Of two for one target, the stricter one stays. It then stands for more than its block, so only an
+// operator can end it.
 func (w *entryTxn) mergePause(p *fsmpb.Pause) {
 	present := cmp.Or(w.view().Pause(p.GetTarget()), p)
 	kept := p
-	if present.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+	if present.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && strictness(present) >= strictness(p) {
 		kept = present
 	}
-	if present.GetBlock() != p.GetBlock() || present.GetExportId() != p.GetExportId() {
-		kept = withoutBlock(kept)
+	alike := present.GetBlock() == p.GetBlock() && present.GetExportId() == p.GetExportId() && !p.GetOutlastsBlock()
+	if !alike {
+		kept = outlastingBlock(kept)
 	}
 	mustInsert(w.txn, tablePauses, kept)
 }
 
-func withoutBlock(p *fsmpb.Pause) *fsmpb.Pause {
+func strictness(p *fsmpb.Pause) int {
+	ascending := []fsmpb.Pause_Block{
+		fsmpb.Pause_BLOCK_ADOPTED, fsmpb.Pause_BLOCK_USED_OUTSIDE, fsmpb.Pause_BLOCK_RETIRED, fsmpb.Pause_BLOCK_EXPORTED,
+	}
+	return slices.Index(ascending, p.GetBlock())
+}
+
+func hasBlock(p *fsmpb.Pause) bool { return p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED }
+
+func outlastingBlock(p *fsmpb.Pause) *fsmpb.Pause {
 	p = proto.CloneOf(p)
-	p.Block = fsmpb.Pause_BLOCK_UNSPECIFIED
-	p.ExportId = ""
+	p.OutlastsBlock = true
 	return p
 }
 
 // endCarriedPause ends the pause that stands in for a block, if the key has one. The caller has just blocked the key's own row.
 func (w *entryTxn) endCarriedPause(pubkey []byte) {
-	if p := w.view().Pause(KeyTarget(pubkey)); p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED {
+	if p := w.view().Pause(KeyTarget(pubkey)); hasBlock(p) && !p.GetOutlastsBlock() {
 		mustDelete(w.txn, tablePauses, p)
 		w.markPausedKey(p.GetTarget())
 	}
@@ -153,16 +163,19 @@ func (w *entryTxn) keepRemotePods(old *entryTxn) {
 	}
 }
 
-// DiscardedImports iterates over the imported keys whose secrets would be lost if the backup replaced this state.
+// DiscardedImports iterates over the keys whose import would be undone if the backup replaced this state. The backup lacks
+// their secrets, or still has them retired.
 func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for k := range v.Keys(nil) {
-			if !k.GetImported() {
+			if !k.GetImported() && !k.GetReturned() {
 				continue
 			}
 			saved := backup.Key(k.GetPubkey())
 			lost := saved == nil || isGenerated(saved) || isUnpaid(backup.Deposit(k.GetPubkey()))
-			if lost && !yield(k.GetPubkey()) {
+			retiredAgain := k.GetReturned() && k.GetRetiredReason() == "" && saved.GetRetiredReason() != ""
+			discarded := (k.GetImported() && lost) || retiredAgain
+			if discarded && !yield(k.GetPubkey()) {
 				return
 			}
 		}
@@ -172,12 +185,26 @@ func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
 // maxDiscardedImports is how many of those keys the record of a restore names. The answer to the restore names all.
 const maxDiscardedImports = 1000
 
+// noteDiscardedImports names those keys, and the ones that an earlier restore discarded and that are still missing.
 func (w *entryTxn) noteDiscardedImports(backup *View, old *entryTxn) {
-	r := w.changeRestore()
-	for pubkey := range old.view().DiscardedImports(backup) {
-		r.DiscardedImports++
-		if r.GetDiscardedImports() <= maxDiscardedImports {
-			r.FirstDiscardedImports = append(r.FirstDiscardedImports, pubkey)
+	discarded := gather(old.view().DiscardedImports(backup))
+	for _, pubkey := range old.meta.GetRestore().GetFirstDiscardedImports() {
+		missingInBoth := w.key(pubkey) == nil && !old.key(pubkey).GetImported()
+		retiredInBoth := w.key(pubkey).GetRetiredReason() != "" && old.view().AwaitsImport(pubkey)
+		if missingInBoth || retiredInBoth {
+			discarded = append(discarded, pubkey)
 		}
 	}
+	w.changeRestore().FirstDiscardedImports = slices.Clone(discarded[:min(len(discarded), maxDiscardedImports)])
+}
+
+// AwaitsImport reports whether a key whose import the last restore discarded is still out of use because of that. It is not if
+// the key had left the cluster again before the restore, or has been imported since.
+func (v *View) AwaitsImport(pubkey []byte) bool {
+	r := v.Meta().GetRestore()
+	if k := v.Key(pubkey); k != nil {
+		return k.GetRetiredReason() != "" && (r.GetOpen() || k.GetFence() <= r.GetConfirmedFence())
+	}
+	block := v.Pause(KeyTarget(pubkey)).GetBlock()
+	return block != fsmpb.Pause_BLOCK_EXPORTED && block != fsmpb.Pause_BLOCK_RETIRED
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -37,18 +38,42 @@ func refuseRehearsal(m *fsmpb.Meta) *Refusal {
 	return refuseDuringRestore(m)
 }
 
-// keepStops stops the funding accounts that the discarded state had stopped, also those that the backup lacks.
-func (w *entryTxn) keepStops(old *entryTxn) {
+// keepAccounts stops the funding accounts that the discarded state had stopped. It also adds the accounts that the cluster
+// began to use after the backup, so that their nonces are compared with the keys that are found.
+func (w *entryTxn) keepAccounts(old *entryTxn) {
 	for was := range old.view().Accounts() {
-		if was.GetStop() == nil || w.checkGenesis(was.GetChainId(), was.GetGenesisHash()) != nil {
+		usedByUs := old.meta.GetClusterId() == w.meta.GetClusterId() && was.GetNextNonce() > was.GetFirstNonce()
+		matters := usedByUs || was.GetStop() != nil
+		if !matters || w.checkGenesis(was.GetChainId(), was.GetGenesisHash()) != nil {
 			continue
 		}
 		a := cmp.Or(w.account(was.GetChainId(), was.GetAddress()), &fsmpb.Account{
 			ChainId: was.GetChainId(), GenesisHash: was.GetGenesisHash(), Address: was.GetAddress(),
 			FirstNonce: was.GetFirstNonce(), NextNonce: was.GetFirstNonce(), Unsettled: true,
 		})
-		w.recordStop(a, was.GetStop().GetReason(), was.GetStop().GetNonce())
+		mustInsert(w.txn, tableAccounts, a)
+		if stop := was.GetStop(); stop != nil {
+			w.addStop(a, stop.GetReason(), stop.GetNonce())
+		}
 	}
+}
+
+// addStop stops an account for one more reason. The operator ends all of them with one command, and so must see all. A
+// front-run deposit comes first, because the reason's beginning decides what the operator is advised to do.
+func (w *entryTxn) addStop(a *fsmpb.Account, reason string, nonce uint64) {
+	switch earlier := a.GetStop().GetReason(); {
+	case strings.Contains(earlier, reason):
+		reason = earlier
+	case strings.Contains(reason, earlier):
+	case strings.HasPrefix(reason, FrontRun):
+		reason += "; also: " + earlier
+	default:
+		reason = earlier + "; also: " + reason
+	}
+	nonce = max(nonce, a.GetStop().GetNonce())
+	a = proto.CloneOf(a)
+	a.Stop = nil
+	w.recordStop(a, reason, nonce)
 }
 
 // prepareSearch records what the search for paid keys needs to know: which seed indexes it can leave out, and how many nonces
@@ -120,7 +145,7 @@ func (w *entryTxn) stopForUnexplainedNonces() {
 	}
 	for _, a := range gather(w.view().Accounts()) {
 		if !a.GetUnsettled() {
-			w.recordStop(a, fmt.Sprintf(UnexplainedStop+" for %d of the transactions that were sent after the backup: "+
+			w.addStop(a, fmt.Sprintf(UnexplainedStop+" for %d of the transactions that were sent after the backup: "+
 				"check in a block explorer that none is the first deposit of a key that keysteward keys list lacks, "+
 				"then run keysteward deposits resume", n), a.GetNextNonce())
 		}

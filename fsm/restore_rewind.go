@@ -54,7 +54,7 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *
 		w.keepPauses(old)
 		w.keepRemotePods(old)
 		w.noteDiscardedImports(backup, old)
-		w.keepStops(old)
+		w.keepAccounts(old)
 		w.prepareSearch(backup, old)
 	} else {
 		w.keepSomeBlocks(old)

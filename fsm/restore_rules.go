@@ -54,7 +54,7 @@ var restoreRules = map[string]restoreRule{
 	tableRemotePods:      {rows: merged}, // keepRemotePods
 	tablePauses:          {rows: merged}, // keepPauses, carryBlocks
 
-	tableAccounts: {merged, map[fate]string{ // keepStops
+	tableAccounts: {merged, map[fate]string{ // keepAccounts
 		fromBackup: "chain_id genesis_hash address first_nonce next_nonce resumed_nonce given_up",
 		merged:     "stop",
 		madeSafe:   "unsettled",

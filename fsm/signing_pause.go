@@ -168,9 +168,8 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 // operator's confirmation before signing resumes.
 func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
 	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
-		if old.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED {
-			// The pause must now outlast the block that it stands for.
-			mustInsert(w.txn, tablePauses, withoutBlock(old))
+		if hasBlock(old) && !old.GetOutlastsBlock() {
+			mustInsert(w.txn, tablePauses, outlastingBlock(old))
 			w.record("signing.pause", TargetName(t), reason)
 		}
 		return

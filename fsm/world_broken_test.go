@@ -19,7 +19,7 @@ var brokenRules = map[string]brokenRule{
 	"a later import counts":    {"restore_blocks.go", "returnedLater := ", "returnedLater := false && "},
 	"pauses carry over":        {"restore_blocks.go", "w.mergePause(p)", "_ = p"},
 	"bans carry over":          {"restore_rewind.go", "w.keepKeystoreBans(old)", ""},
-	"stops carry over":         {"restore_rewind.go", "w.keepStops(old)", ""},
+	"stops carry over":         {"restore_rewind.go", "w.keepAccounts(old)", ""},
 	"the barrier":              {"key_gate.go", "g.meta.GetRestore().GetBarrierMs()", "0"},
 	"exports wait":             {"key_gate.go", "return refuseExportWaits(hexName(k.GetPubkey()))", "return nil"},
 	"the watermark":            {"restore_watermark.go", "!r.GetQuietEpoch()", "false"},

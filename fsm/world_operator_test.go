@@ -55,9 +55,13 @@ func (w *world) releaseRunning() {
 	w.try(&fsmpb.Release{Namespace: "ns", Pod: a.GetPod().GetName(), Fence: a.GetFence()})
 }
 
-// export tries any key with --force. The operator heeds the warning about a paused key.
+// export tries any key with --force. The operator heeds the warning that a key runs elsewhere, unless the cluster
+// knew that the key had left, and so would have refused.
 func (w *world) export() {
-	key := pick(w, w.keys(func(k *fsmpb.Key) bool { return !k.GetPaused() })).GetPubkey()
+	key := pick(w, w.keys(func(k *fsmpb.Key) bool {
+		warned := w.view().Pause(KeyTarget(k.GetPubkey())).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
+		return !warned || w.outside[string(k.GetPubkey())] == gone
+	})).GetPubkey()
 	id := w.newID()
 	destroyed := !w.runs(key, outsider)
 	if !w.accepts(&fsmpb.ExportKeys{Pubkeys: [][]byte{key}, ExportId: id, Force: true, Again: destroyed}) {
@@ -77,6 +81,20 @@ func (w *world) retire() {
 		w.startOutside(k.GetPubkey())
 		w.outside[string(k.GetPubkey())] = gone
 	}
+}
+
+// retirePaused follows the advice of restore status for the paused keys that stay elsewhere.
+func (w *world) retirePaused() {
+	for _, k := range w.keys((*fsmpb.Key).GetPaused) {
+		if w.runs(k.GetPubkey(), outsider) {
+			w.retireOutside(k.GetPubkey())
+		}
+	}
+}
+
+func (w *world) retireOutside(key []byte) {
+	w.r.ok(&fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredOperator, Force: true})
+	w.outside[string(key)] = gone
 }
 
 func (w *world) importNew() {
@@ -193,7 +211,8 @@ func (w *world) repair() {
 	w.confirm()
 	w.mine()
 	w.lead()
-	for _, k := range w.keys(func(k *fsmpb.Key) bool { return k.GetRetiredReason() == RetiredExported }) {
+	hasLeft := func(k *fsmpb.Key) bool { return isExported(k) || k.GetRetiredReason() == RetiredOperator }
+	for _, k := range w.keys(hasLeft) {
 		w.forbid(!w.importKey(k.GetPubkey()), cannotReturn, "%.4x", k.GetPubkey())
 	}
 	for _, r := range slices.Collect(w.view().Requests()) {

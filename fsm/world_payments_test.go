@@ -118,7 +118,7 @@ func (w *world) lead() {
 	case w.view().RestoreOpen():
 		w.settleAndSearch()
 	case a.GetNextNonce() < w.nextNonce():
-		w.try(&fsmpb.StopAccount{ChainId: 1, Account: a.GetAddress(), Stop: &fsmpb.Stop{Reason: "r", Nonce: w.nextNonce()}})
+		w.try(&fsmpb.StopAccount{ChainId: 1, Account: a.GetAddress(), Stop: &fsmpb.Stop{Reason: "a stranger", Nonce: w.nextNonce()}})
 	default:
 		w.lookUpImports()
 		w.generate()

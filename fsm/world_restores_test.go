@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/stretchr/testify/require"
 
@@ -80,12 +81,26 @@ func (w *world) restore(b worldBackup) {
 	w.startTwin()
 	w.rehearsing = true
 	w.restoredNonce = w.account().GetNextNonce()
+	w.checkRestoredKeys(b, discarded)
+}
+
+func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {
 	named := w.view().Meta().GetRestore().GetFirstDiscardedImports()
+	requireNamed := func(key []byte) {
+		w.forbid(!slices.ContainsFunc(named, func(other []byte) bool { return bytes.Equal(key, other) }), secretUnnamed, "%.4x", key)
+	}
+	for _, key := range discarded.Meta().GetRestore().GetFirstDiscardedImports() {
+		if w.view().Key(key) == nil {
+			requireNamed(key)
+		}
+	}
 	for was := range discarded.Keys(nil) {
 		key := was.GetPubkey()
 		k := w.view().Key(key)
-		isNamed := slices.ContainsFunc(named, func(other []byte) bool { return bytes.Equal(key, other) })
-		w.forbid(was.GetImported() && k == nil && !isNamed, secretUnnamed, "%.4x", key)
+		importUndone := was.GetReturned() && was.GetRetiredReason() == "" && w.view().CanReturn(k)
+		if (was.GetImported() && k == nil) || importUndone {
+			requireNamed(key)
+		}
 		returned := b.view.Key(key).GetReturned() && b.view.Key(key).GetRetiredReason() == "" && w.exportedAt[string(key)] < b.serial
 		inOneHistory := b.view.Meta().GetRestore() == nil
 		w.forbid(returned && inOneHistory && k.GetRetiredReason() == RetiredExported, retiredByOldExport, "%.4x", key)
@@ -111,13 +126,16 @@ func (w *world) confirm() {
 		// The check ends two slots after the first whole epoch.
 		w.pass(2*testSlotsPerEpoch - w.slot%testSlotsPerEpoch + 2)
 	}
+	earlierReason := w.account().GetStop().GetReason()
 	w.r.ok(&fsmpb.ConfirmRestore{Number: number, Proof: proof(), WaitMs: worldWaitMS, QuietEpoch: quiet})
+	reason := w.account().GetStop().GetReason()
+	w.forbid(!strings.HasPrefix(reason, earlierReason), stopForgotten, "the reason %q is gone", earlierReason)
 	for k := range w.view().QuarantinedWithoutPod() {
 		w.idle[string(k.GetPubkey())] = !w.unfunded[string(k.GetPubkey())]
 	}
 	for _, tx := range w.chain[w.restoredNonce-firstNonce:] {
 		missing := tx.key != nil && w.view().Key(tx.key.GetPubkey()) == nil
-		w.forbid(missing && w.account().GetStop() == nil, stakeForgotten, "index %d", tx.key.GetIndex())
+		w.forbid(missing && !strings.Contains(reason, UnexplainedStop), stakeForgotten, "index %d", tx.key.GetIndex())
 	}
 }
 
@@ -134,6 +152,8 @@ func (w *world) stopUnlisted() {
 			w.outside[key] = gone
 		case k.GetImported() && IsQuarantinedSinceImport(k) && k.GetProof() == nil:
 			w.outside[key] = arriving
+		case k != nil && w.oneIn(2):
+			w.retireOutside(k.GetPubkey())
 		default:
 			w.stopOutside([]byte(key))
 		}

@@ -107,7 +107,7 @@ var actions = map[string]func(*world){
 	"export": (*world).export, "import": (*world).bringBack, "import-new": (*world).importNew, "retire": (*world).retire,
 	"confirm-stopped": (*world).confirmStopped, "chain-check": (*world).checkChain, "elsewhere": (*world).runElsewhere,
 	"pause": (*world).pause, "resume": (*world).resume, "move": (*world).move, "place": (*world).place,
-	"grow-pool": (*world).growPool, "ban": (*world).banKeystores, "spares": (*world).spares,
+	"grow-pool": (*world).growPool, "ban": (*world).banKeystores, "spares": (*world).spares, "retire-paused": (*world).retirePaused,
 
 	"lead": (*world).lead, "mine": (*world).mine, "replace": (*world).replace, "top-up": (*world).topUp,
 	"stranger": (*world).stranger, "hide": (*world).hide, "resume-deposits": (*world).resumeDeposits,
@@ -135,7 +135,7 @@ var (
 	}
 	handovers = []string{
 		"release wait ask-a", "release wait ask-b", "release wait remote", "release wait export", "release wait export import",
-		"release wait retire", "elsewhere resume export", "import confirm-stopped",
+		"release wait retire", "elsewhere resume export", "import confirm-stopped", "release wait pause export",
 	}
 	hurried       = []string{"ask-a ask-b", "export", "half-wait ask-b ask-a", "release half-wait ask-b", "half-wait duties"}
 	signerPhrases = []string{"duties", "duties", "slot duties", "release remote duties", "move duties", "election duties"}
@@ -149,6 +149,7 @@ var (
 	}
 	repairs = []string{
 		"release half-wait", "lead confirm-stopped half-wait", "resume half-wait", "import", "wait", "duties", "replace", "lead place", "backup",
+		"retire-paused",
 	}
 	aftermath = []string{
 		"ask-a ask-b lead", "half-wait ask-b ask-a duties", "duties slot duties half-wait duties", "remote duties half-wait duties",

@@ -68,14 +68,16 @@ func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 	for p := range view.Pauses() {
 		k := view.PausedKey(p.GetTarget())
 		sinceRestore := p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && p.GetWallMs() <= r.GetWallMs()
-		if sinceRestore && k != nil && k.GetRetiredReason() == "" && len(w.PausedKeys) < fsm.MaxPauseTargets {
+		// The search for deposits can still bring an absent key.
+		matters := k.GetRetiredReason() == "" && (k != nil || r.GetOpen())
+		if sinceRestore && matters && len(w.PausedKeys) < fsm.MaxPauseTargets {
 			w.PausedKeys = append(w.PausedKeys, wire.Pause{
 				Scope: "key", Name: p.GetTarget().GetName(), Cause: "runs-elsewhere", Reason: p.GetReason(), Since: httpserver.Time(p.GetWallMs()),
 			})
 		}
 	}
 	for _, pubkey := range r.GetFirstDiscardedImports() {
-		if view.Key(pubkey) == nil {
+		if view.AwaitsImport(pubkey) {
 			w.DiscardedImports = append(w.DiscardedImports, httpserver.Hex(pubkey))
 		}
 	}

@@ -64,7 +64,7 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 func checkReturningKeys(c *httpserver.Call, pubkeys []validator.PublicKey) error {
 	view := c.Node().View()
 	for _, pubkey := range pubkeys {
-		if k := view.Key(pubkey[:]); fsm.CanReturn(k) && !c.Caller.InPool(view.PoolOf(k)) {
+		if k := view.Key(pubkey[:]); view.CanReturn(k) && !c.Caller.InPool(view.PoolOf(k)) {
 			return c.DenyAccess("key " + pubkey.String() + ", which was retired in another pool")
 		}
 	}
@@ -135,7 +135,6 @@ func pathOf(k *fsmpb.Key) string {
 func showImported(w *wire.Key, k *fsmpb.Key) {
 	w.Imported = k.GetImported()
 	w.Returned = k.GetReturned()
-	w.Reimportable = fsm.CanReturn(k)
 	w.NoDeposit = hasNoDeposit(k)
 	if s := k.GetAdopted(); s != nil { // This is also set for a deposit that another party paid.
 		w.Adopted = wire.Stake{

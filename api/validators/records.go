@@ -63,6 +63,7 @@ func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 		Pool: namedPool(view.PoolOf(k)), External: terms.GetExternal() || fsm.IsOfferedIndex(k),
 		WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()),
 	}
+	w.Reimportable = view.CanReturn(k)
 	showImported(&w, k)
 	w.RetiredReason = k.GetRetiredReason()
 	w.RetiredDetail = k.GetRetiredDetail()

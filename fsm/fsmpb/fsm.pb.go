@@ -6040,10 +6040,12 @@ type Pause struct {
 	By     string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
 	WallMs int64                  `protobuf:"varint,5,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
 	// The block of a discarded state for which a restore imposed this pause. It is set from GateLevel
-	// on, unless the key was paused anyway.
+	// on.
 	Block Pause_Block `protobuf:"varint,6,opt,name=block,proto3,enum=keysteward.fsm.v1.Pause_Block" json:"block,omitempty"`
 	// The ID of the export, for BLOCK_EXPORTED.
-	ExportId      string `protobuf:"bytes,7,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
+	ExportId string `protobuf:"bytes,7,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
+	// The pause has a further reason, so it does not end when the key's row has the block again.
+	OutlastsBlock bool `protobuf:"varint,8,opt,name=outlasts_block,json=outlastsBlock,proto3" json:"outlasts_block,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6125,6 +6127,13 @@ func (x *Pause) GetExportId() string {
 		return x.ExportId
 	}
 	return ""
+}
+
+func (x *Pause) GetOutlastsBlock() bool {
+	if x != nil {
+		return x.OutlastsBlock
+	}
+	return false
 }
 
 type PauseSigning struct {
@@ -8872,9 +8881,8 @@ type Restore struct {
 	// by an adopted key or by a stake change of the discarded state.
 	SkippedNonces   uint64 `protobuf:"varint,24,opt,name=skipped_nonces,json=skippedNonces,proto3" json:"skipped_nonces,omitempty"`
 	ExplainedNonces uint64 `protobuf:"varint,25,opt,name=explained_nonces,json=explainedNonces,proto3" json:"explained_nonces,omitempty"`
-	// The number of imported keys whose secrets only the discarded state had, and the first of them.
-	DiscardedImports      uint64   `protobuf:"varint,26,opt,name=discarded_imports,json=discardedImports,proto3" json:"discarded_imports,omitempty"`
-	FirstDiscardedImports [][]byte `protobuf:"bytes,27,rep,name=first_discarded_imports,json=firstDiscardedImports,proto3" json:"first_discarded_imports,omitempty"`
+	// The first of the keys whose import the restore has undone.
+	FirstDiscardedImports [][]byte `protobuf:"bytes,26,rep,name=first_discarded_imports,json=firstDiscardedImports,proto3" json:"first_discarded_imports,omitempty"`
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -9080,13 +9088,6 @@ func (x *Restore) GetSkippedNonces() uint64 {
 func (x *Restore) GetExplainedNonces() uint64 {
 	if x != nil {
 		return x.ExplainedNonces
-	}
-	return 0
-}
-
-func (x *Restore) GetDiscardedImports() uint64 {
-	if x != nil {
-		return x.DiscardedImports
 	}
 	return 0
 }
@@ -16196,7 +16197,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"SCOPE_POOL\x10\x02\x12\r\n" +
 	"\tSCOPE_POD\x10\x03\x12\r\n" +
-	"\tSCOPE_KEY\x10\x04\"\xdd\x03\n" +
+	"\tSCOPE_KEY\x10\x04\"\x84\x04\n" +
 	"\x05Pause\x126\n" +
 	"\x06target\x18\x01 \x01(\v2\x1e.keysteward.fsm.v1.PauseTargetR\x06target\x124\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.CauseR\x05cause\x12\x16\n" +
@@ -16204,7 +16205,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x17\n" +
 	"\awall_ms\x18\x05 \x01(\x03R\x06wallMs\x124\n" +
 	"\x05block\x18\x06 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.BlockR\x05block\x12\x1b\n" +
-	"\texport_id\x18\a \x01(\tR\bexportId\"`\n" +
+	"\texport_id\x18\a \x01(\tR\bexportId\x12%\n" +
+	"\x0eoutlasts_block\x18\b \x01(\bR\routlastsBlock\"`\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCAUSE_OPERATOR\x10\x01\x12\x18\n" +
@@ -16456,7 +16458,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04Work\x12\x14\n" +
 	"\x10WORK_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fWORK_WORKING\x10\x01\x12\x0f\n" +
-	"\vWORK_FAILED\x10\x02\"\xd2\a\n" +
+	"\vWORK_FAILED\x10\x02\"\xa5\a\n" +
 	"\aRestore\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x0e\n" +
@@ -16488,9 +16490,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x14replacements_allowed\x18\x16 \x01(\bR\x13replacementsAllowed\x121\n" +
 	"\x04gaps\x18\x17 \x03(\v2\x1d.keysteward.fsm.v1.IndexRangeR\x04gaps\x12%\n" +
 	"\x0eskipped_nonces\x18\x18 \x01(\x04R\rskippedNonces\x12)\n" +
-	"\x10explained_nonces\x18\x19 \x01(\x04R\x0fexplainedNonces\x12+\n" +
-	"\x11discarded_imports\x18\x1a \x01(\x04R\x10discardedImports\x126\n" +
-	"\x17first_discarded_imports\x18\x1b \x03(\fR\x15firstDiscardedImports\"0\n" +
+	"\x10explained_nonces\x18\x19 \x01(\x04R\x0fexplainedNonces\x126\n" +
+	"\x17first_discarded_imports\x18\x1a \x03(\fR\x15firstDiscardedImports\"0\n" +
 	"\n" +
 	"IndexRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +

@@ -232,6 +232,8 @@ var words = map[string]string{ //nolint:gosec // no credentials
 		"so its keystore is withheld for the servers' --rest-after-proof: wait",
 	"keystore-not-held":    "pod {pod} no longer holds key {key}: repeat the request",
 	"keystore-with-signer": "key {key} is with the remote signer",
+	"export-blocked": "key {key} may have left the cluster before the restore: " +
+		"stop its other validator client, then run keysteward resume --confirm-stopped with this key",
 	"export-waits": "another validator may have signed with key {key} within the servers' --rest-after-proof: " +
 		"keysteward keys show says when that wait ends",
 	"move-allows-keystores": "key {key} is in pool {from}, which has spec.keystores false, and pool {to} allows keystores: " +

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,15 +85,16 @@ func (w *Watcher) checkRestore(ctx context.Context, c *client, view *fsm.View) e
 // examines the keys that this cluster would sign with or assign once the restore is confirmed. All of them must have been
 // inactive on the chain in the latest full epoch since the restore. If that is not proven, the error wraps [ErrRunning].
 //
-// Without such keys there is nothing to wait for, and quiet is false. Call CheckRestored on the leader, because only the
-// leader's watcher collects the chain data.
+// The result is quiet only if one of those keys was with the remote signer, because idle keys say nothing about the original
+// cluster. Call CheckRestored on the leader, because only the leader's watcher collects the chain data.
 func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) (quiet bool, err error) {
 	keys := unusedKeys(view)
 	if len(keys) == 0 {
 		return false, nil
 	}
 	err = w.checkQuiet(view, keys, now)
-	return err == nil, err
+	witness := func(k *fsmpb.Key) bool { return hasValidator(k) && view.SigningHistory(k.GetPubkey()) != nil }
+	return err == nil && slices.ContainsFunc(keys, witness), err
 }
 
 func (w *Watcher) checkQuiet(view *fsm.View, keys []*fsmpb.Key, now time.Time) error {

@@ -96,7 +96,7 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 		return err
 	}
 	for _, secret := range discardedSecrets(done) {
-		kit.Warn(cmd, "discarded "+secret+": it is left only in your own copy, and in newer backups")
+		kit.Warn(cmd, "discarded "+secret+": only your own copy or a newer backup brings it back")
 	}
 	if !f.Quiet {
 		fmt.Fprintf(cmd.OutOrStdout(), "restored: cluster %s has its state of %s (index %d); it replaced cluster %s at index %d\n"+
@@ -130,7 +130,7 @@ func discardedSecrets(r wire.RestoredBackup) (secrets []string) {
 	}
 	if r.DiscardedImports != nil {
 		for _, pubkey := range *r.DiscardedImports {
-			secrets = append(secrets, "the secret of imported key "+kit.OneLine(pubkey))
+			secrets = append(secrets, "imported key "+kit.OneLine(pubkey))
 		}
 	}
 	return secrets

@@ -56,7 +56,7 @@ func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
 		g.Note("paused: key %s %s", p.Name, p.Reason)
 	}
 	for _, pubkey := range r.DiscardedImports {
-		g.Note("discarded: the secret of imported key %s", pubkey)
+		g.Note("discarded: the import of key %s", pubkey)
 	}
 }
 
@@ -74,7 +74,7 @@ func stepsAfter(r wire.Restore) []restoreStep {
 			format.Plural(r.SuspendedTokens, "token") + " suspended: first revoke those that were revoked after the backup",
 		},
 		{
-			len(r.DiscardedImports) > 0, "keysteward keys import FOLDER",
+			r.Open && len(r.DiscardedImports) > 0, "keysteward keys import FOLDER",
 			"import the discarded keys that you still need before you confirm the restore, or their pods cause new deposits",
 		},
 		{
@@ -100,7 +100,7 @@ func stepsAfter(r wire.Restore) []restoreStep {
 			format.Plural(r.UnconfirmedImports, "imported key") + " in quarantine: first stop the validators with their keystores",
 		},
 		{
-			len(r.PausedKeys) > 0, "keysteward keys retire PUBLICKEY --force --reason TEXT",
+			!r.Open && len(r.PausedKeys) > 0, "keysteward keys retire PUBLICKEY --force --reason TEXT",
 			"for each paused key that stays elsewhere; to use one here, stop it there and run keysteward resume PUBLICKEY --confirm-stopped",
 		},
 		{

@@ -1,0 +1,38 @@
+//go:build integration
+
+package upgrade
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm"
+)
+
+func TestLevelIsRaisedDuringARestore(t *testing.T) { //nolint:paralleltest // it needs the ports of TestReleasedBackupIsRestored
+	forEachRelease(t, func(t *testing.T, from release) {
+		t.Helper()
+		c := openReleased(t, from, "n1", "n2", "n3")
+		c.startChain()
+		c.start(fmt.Sprint("KEYSTEWARD_MAX_FEATURE_LEVEL=", from.level))
+		empty, err := c.client.Cluster(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, from.level, empty.FeatureLevel)
+		c.must("restore", from.file(backupFile), "--replace-cluster", empty.ClusterID, "--yes")
+		for i := range members {
+			require.NoError(t, c.nodes.Signal(i, syscall.SIGKILL))
+			require.NoError(t, c.nodes.AwaitEnd(t.Context(), i))
+		}
+		c.start()
+		c.await("the level is raised", func() bool {
+			now, err := c.client.Cluster(t.Context())
+			return err == nil && now.FeatureLevel == fsm.FeatureLevel
+		})
+		c.confirmRestore()
+		c.must("audit", "verify")
+		c.requireSecrets()
+	})
+}
