@@ -20,7 +20,7 @@ export GOFLAGS     := $(strip $(NO_DWARF) $(filter-out $(NO_DWARF) -buildvcs=% -
 GOLANGCI := go tool -modfile=scripts/tools/golangci-lint/go.mod golangci-lint
 
 # The build tags of all tests that are asked for.
-TEST_TAGS := integration,e2e,devnet,manyclouds,record
+TEST_TAGS := integration,e2e,devnet,manyclouds,record,broken
 
 .PHONY: help
 help: ## list the targets
@@ -55,8 +55,8 @@ test-more: setup ## the long tests (root, Linux): crashes, chaos, upgrades, Kube
 	@scripts/test-more $(STEPS)
 
 .PHONY: test-release
-test-release: ## what a release must pass beyond CI (root, Linux): e2e, fuzz, crash, chaos for DURATION (30m), chaos-broken
-	@$(MAKE) --no-print-directory -j1 e2e fuzz crash chaos chaos-broken DURATION='$(or $(DURATION),30m)'
+test-release: ## what a release must pass beyond CI (root, Linux): e2e, fuzz, crash, chaos for DURATION (30m), chaos-broken, model
+	@$(MAKE) --no-print-directory -j1 e2e fuzz crash chaos chaos-broken model DURATION='$(or $(DURATION),30m)'
 
 .PHONY: lint
 lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS
@@ -65,7 +65,7 @@ lint: setup ## check scripts, generated code, go.mod, style and architecture; ve
 	@scripts/manifests --check
 	@go run ./scripts/onestep .
 	@echo "linting (first run: several minutes to compile the linter)"
-	@$(GOLANGCI) run --build-tags integration,e2e,devnet
+	@$(GOLANGCI) run --build-tags integration,e2e,devnet,broken
 	@$(GOLANGCI) run --build-tags failpoints ./node/failpoint/...
 	@go vet -tags $(TEST_TAGS) ./...
 	@go run ./scripts/typecheck darwin/arm64 ./...
@@ -104,6 +104,10 @@ chaos: setup ## random faults in a cluster of real processes; DURATION=2m SEED=n
 .PHONY: chaos-broken
 chaos-broken: setup ## check that the chaos test detects broken builds; BROKEN="term-check" tests some
 	@scripts/chaos-broken $(BROKEN)
+
+.PHONY: model
+model: setup ## play HISTORIES (100000) incidents against the model of restores, and check that it fails without any one rule
+	@go test -tags broken -vet=off -timeout 60m -v -run 'TestRestoresInAnyHistory|TestModel' ./fsm -histories '$(or $(HISTORIES),100000)'
 
 .PHONY: fuzz
 fuzz: setup ## run every fuzz target for FUZZTIME (10s)

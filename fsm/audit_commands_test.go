@@ -185,9 +185,10 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 	default:
 		require.Empty(t, left, "a record without a change: %v", c)
 	}
-	disclosed := c.GetAllocate().GetDisclose() && res.Refusal == nil &&
+	answer, _ := res.Value.(Allocated)
+	disclosed := c.GetAllocate().GetDisclose() && res.Refusal == nil && answer.Withheld == nil &&
 		after.requests[podName(c.GetAllocate().GetPod())].GetPod().GetUid() != c.GetAllocate().GetPod().GetUid()
-	require.Len(t, of(left, "key.disclose"), map[bool]int{true: 1}[disclosed], "%v", c)
+	require.Len(t, of(left, "key.disclose"), map[bool]int{true: 1}[disclosed], "%v\n%+v", c, res.Value)
 }
 
 // publicBytes are the fields of commands that may be published. All others, also future ones,

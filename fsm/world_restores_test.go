@@ -98,7 +98,8 @@ func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {
 		key := was.GetPubkey()
 		k := w.view().Key(key)
 		importUndone := was.GetReturned() && was.GetRetiredReason() == "" && w.view().CanReturn(k)
-		if (was.GetImported() && k == nil) || importUndone {
+		// Level 6 names nothing. Judging that here too would end each history before an old export can do harm.
+		if (was.GetImported() && k == nil) || (importUndone && w.level >= GateLevel) {
 			requireNamed(key)
 		}
 		returned := b.view.Key(key).GetReturned() && b.view.Key(key).GetRetiredReason() == "" && w.exportedAt[string(key)] < b.serial

@@ -169,6 +169,12 @@ var themes = []theme{
 	{openings, moneyPhrases, disasters, aftermath},
 	{[]string{"remote lead", "remote lead backup replace mine lead export"}, moneyPhrases, disasters, aftermath},
 	{
+		[]string{"remote lead mine lead export"},
+		[]string{"backup import confirm-stopped chain-check wait", "export"},
+		[]string{"backup restore-older restore-last", "backup restore-any restore-any restore-last", "restore-last"},
+		hurried,
+	},
+	{
 		[]string{"remote grow-pool lead mine lead"},
 		signerPhrases,
 		[]string{"total-loss", "recover-stale"},

@@ -3634,7 +3634,7 @@ type Restore struct {
 	// DepositsStopped Whether a funding account awaits `deposits resume`.
 	DepositsStopped bool `json:"depositsStopped,omitempty,omitzero"`
 
-	// DiscardedImports Up to 1,000 imported keys whose secrets the restore discarded, and that were not imported again.
+	// DiscardedImports Up to 1,000 keys whose import the restore has undone, and that were not imported again.
 	DiscardedImports []string `json:"discardedImports,omitempty,omitzero"`
 
 	// ListedPods Pods of the backup whose keys are still in quarantine because of the restore.
@@ -3707,7 +3707,7 @@ type RestoredBackup struct {
 	// ClusterID Cluster ID of the backup, now that of this cluster.
 	ClusterID string `json:"clusterId"`
 
-	// DiscardedImports The imported keys that the backup lacks. Their secrets are discarded.
+	// DiscardedImports The keys whose import is undone. The backup lacks their secrets, or has them retired.
 	DiscardedImports *[]string `json:"discardedImports,omitempty"`
 
 	// DiscardedSeed Fingerprint of the discarded seed, if the backup has another one or none.

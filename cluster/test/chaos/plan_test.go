@@ -141,8 +141,10 @@ func TestPlanOfDutiesSparesMajority(t *testing.T) {
 			seen[s.kind.name] = true
 			unhealthy := len(s.kind.members(s.member, nodes))
 			earlier := 0
+			if i > 0 {
+				require.GreaterOrEqual(t, s.at-list[i-1].at, dutyWindow)
+			}
 			for _, other := range list[:i] {
-				require.GreaterOrEqual(t, s.at-other.at, dutyWindow)
 				if other.at+other.duration+recoveryTime > s.at {
 					earlier += len(other.kind.members(other.member, nodes))
 				}

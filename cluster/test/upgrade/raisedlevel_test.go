@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-func TestLevelIsRaisedDuringARestore(t *testing.T) { //nolint:paralleltest // it needs the ports of TestReleasedBackupIsRestored
+//nolint:paralleltest // it needs the ports of TestReleasedBackupIsRestored
+func TestLevelIsRaisedDuringARestore(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, from release) {
 		t.Helper()
 		c := openReleased(t, from, "n1", "n2", "n3")

@@ -128,7 +128,8 @@ func (c *circumstances) restoreSpan() Span {
 	if r.GetOpen() {
 		return Span{from, forever}
 	}
-	return Span{from, c.clock.startOf(c.clock.epochAt(time.UnixMilli(r.GetConfirmedWallMs())) + 2)}
+	confirmed := (c.clock.slotAt(time.UnixMilli(r.GetConfirmedWallMs())) + clockMargin) / c.clock.perEpoch
+	return Span{from, c.clock.startOf(confirmed + 2)}
 }
 
 var forever = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
