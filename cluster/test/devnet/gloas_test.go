@@ -32,6 +32,8 @@ func TestGloas(t *testing.T) {
 	g.restartNodes()
 	assert.Regexp(t, fmt.Sprint("Gloas on .* in epoch ", gloasEpoch), w.logStatus(t))
 	w.awaitSlot(t, w.FirstSlot(gloasEpoch))
+	// The new keys get no client, and Prysm serves the former sync committee in the first epoch of a period.
+	w.alarms.May("duties-missed")
 	together(t, map[string]func(*testing.T){"remote signer": g.loseBlocks, "keystores": g.loseFees, "deposits": g.queueDeposits})
 	w.logStatus(t)
 	t.Run("syncing", g.syncTogether)
@@ -168,7 +170,6 @@ func (g *crossing) queueDeposits(t *testing.T) {
 	g.awaitStake(t, last.Pubkey, "the validator", 6, func(Stake) bool { return true })
 	g.logf(t, "the validator exists %v after the estimate", time.Since(last.DepositQueue.Expected).Round(time.Second))
 	assert.WithinDuration(t, last.DepositQueue.Expected, time.Now(), 2*g.EpochTime())
-	g.alarms.May("duties-missed") // No client runs for these keys.
 	g.awaitStake(t, last.Pubkey, "the activation", 8, func(s Stake) bool { return s.Status == "active_ongoing" })
 }
 
@@ -184,8 +185,12 @@ func (g *crossing) syncTogether(t *testing.T) {
 		}
 	}
 	setAt(g.FirstSlot(first)+g.FirstSlot(1)/2, syncing)
+	before := g.overview(t).Duties
 	setAt(g.FirstSlot(first+2), down)
 	setAt(g.FirstSlot(first+3), healthy)
+	after := g.overview(t).Duties
+	g.logf(t, "meanwhile %d requests were signed, and %d were not", after.Signed-before.Signed, after.Missed-before.Missed)
+	assert.Equal(t, before.Missed, after.Missed)
 	ours := (&pod{world: g.world, keys: g.keys}).indexes(t)
 	for epoch := first + 1; epoch < first+3; epoch++ {
 		duties, err := g.Duties(t.Context(), epoch)
