@@ -65,3 +65,19 @@ func TestErrorNamesRedirectOfServerThatDoesNotForward(t *testing.T) {
 	require.ErrorContains(t, err, "leader.invalid")
 	require.NotErrorIs(t, err, ErrOutcomeUnknown)
 }
+
+func TestRestoreIsNotRepeatedAfterErrorOfBalancer(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int64
+	balancer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		w.WriteHeader(http.StatusGatewayTimeout)
+	}))
+	defer balancer.Close()
+	c, err := New(Config{Servers: []string{balancer.URL}})
+	require.NoError(t, err)
+	defer c.Close()
+	_, err = c.do(t.Context(), call{method: http.MethodPut, path: "/v1/snapshot", once: true})
+	require.ErrorIs(t, err, ErrOutcomeUnknown)
+	require.EqualValues(t, 1, requests.Load())
+}

@@ -203,7 +203,9 @@ func (t *callState) record(server string, r reply, err error) (final bool) {
 		if p.Type == TypeBeaconUnavailable {
 			t.beacon = p
 		}
-		t.uncertain = t.uncertain || p.Type == TypeOutcomeUnknown && t.q.method != http.MethodGet
+		if mayHaveActed(p) && t.q.method != http.MethodGet {
+			t.uncertain = true
+		}
 		if wait := retryAfter(r.header); wait > 0 && (t.retryAfter == 0 || wait < t.retryAfter) {
 			t.retryAfter = wait
 		}
@@ -301,6 +303,12 @@ func isTemporary(status int) bool {
 	default:
 		return false
 	}
+}
+
+// mayHaveActed reports whether a request may have taken effect despite this answer. A load balancer answers 502 or 504 also if the
+// server failed after it had received the request.
+func mayHaveActed(p *Problem) bool {
+	return p.Type == TypeOutcomeUnknown || p.Status == http.StatusBadGateway || p.Status == http.StatusGatewayTimeout
 }
 
 // neverSent reports whether a request certainly reached no server that would process it.
