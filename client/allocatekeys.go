@@ -198,7 +198,7 @@ func stillPending(ctx context.Context, pending *wire.PendingAllocation, err erro
 	if pending == nil || ctx.Err() == nil {
 		return err
 	}
-	return &PendingError{Pending: *pending, Cause: ctx.Err()}
+	return &PendingError{Pending: *pending, Cause: causeOfEnd(ctx, err)}
 }
 
 var errNotBootstrapped = errors.New("the cluster is not bootstrapped yet")
@@ -206,6 +206,8 @@ var errNotBootstrapped = errors.New("the cluster is not bootstrapped yet")
 // clusterID waits until the cluster is bootstrapped and returns its ID. Secrets are bound to this ID, so the client rejects
 // answers with another ID from then on.
 func (c *Client) clusterID(ctx context.Context, retryOptions call) (string, error) {
+	ctx, cancel := c.limitWait(ctx)
+	defer cancel()
 	for {
 		cluster, _, err := c.clusterAndServer(ctx, retryOptions)
 		if err != nil {

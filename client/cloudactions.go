@@ -49,6 +49,8 @@ func (c *Client) cloudStatus(ctx context.Context, project, cloud string) (wire.L
 // action. If the answer is lost, Act reads the status again to see whether the action has started. It cannot distinguish its
 // own action from the same action of another caller.
 func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAction) (wire.LogicalCloudStatus, error) {
+	ctx, cancel := c.limitWait(ctx)
+	defer cancel()
 	since := c.config.Clock.Now()
 	before, err := c.cloudStatus(ctx, project, cloud)
 	for err == nil {
@@ -112,6 +114,8 @@ const (
 func (c *Client) AwaitCloud(
 	ctx context.Context, project, cloud string, done func(wire.LogicalCloudStatus) bool, look func(wire.LogicalCloudStatus),
 ) (wire.LogicalCloudStatus, error) {
+	ctx, cancel := c.limitWait(ctx)
+	defer cancel()
 	var last wire.LogicalCloudStatus
 	for pause := firstStatusPause; ; pause = min(2*pause, statusPause) {
 		status, err := c.CloudStatus(ctx, project, cloud)
@@ -124,7 +128,7 @@ func (c *Client) AwaitCloud(
 			err = c.config.Clock.Sleep(ctx, pause)
 		}
 		if err != nil && last.Cloud != "" && ctx.Err() != nil {
-			return last, &CloudPendingError{Status: last, Cause: ctx.Err()}
+			return last, &CloudPendingError{Status: last, Cause: causeOfEnd(ctx, err)}
 		}
 		if err != nil {
 			return last, err
@@ -137,7 +141,7 @@ func (c *Client) AwaitCloud(
 type CloudPendingError struct {
 	// Status is the last status that the client received.
 	Status wire.LogicalCloudStatus
-	// Cause is the context's error.
+	// Cause is or wraps the context's error.
 	Cause error
 }
 

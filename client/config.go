@@ -39,6 +39,9 @@ type Config struct {
 	RequestTimeout time.Duration
 	// RetryFor bounds a call with all its attempts. The default is 30 s. If it is negative, only the context ends the call.
 	RetryFor time.Duration
+	// WaitTimeout limits each wait of the client like a context's deadline: one request with all its attempts, or the wait for a
+	// cloud or a kubeconfig. It limits neither a series of requests nor a transfer that advances. 0 means no limit.
+	WaitTimeout time.Duration
 	// BackoffMin and BackoffMax bound the pause after all servers have failed. The pause doubles each time. The defaults are
 	// 100 ms and 5 s.
 	BackoffMin, BackoffMax time.Duration

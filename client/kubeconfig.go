@@ -133,6 +133,8 @@ func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (st
 // AwaitKubeconfig requests a kubeconfig until the certificate is issued. The function progress may be nil. The error is a
 // KubeconfigPendingError if ctx ends first.
 func (c *Client) AwaitKubeconfig(ctx context.Context, o KubeconfigOptions, progress func(wire.PendingKubeconfig)) (Kubeconfig, error) {
+	ctx, cancel := c.limitWait(ctx)
+	defer cancel()
 	var last *KubeconfigPendingError
 	for {
 		text, pause, err := c.kubeconfig(ctx, o)
@@ -147,7 +149,7 @@ func (c *Client) AwaitKubeconfig(ctx context.Context, o KubeconfigOptions, progr
 			err = c.config.Clock.Sleep(ctx, max(pause, kubeconfigPause))
 		}
 		if err != nil && last != nil && ctx.Err() != nil {
-			return nil, &KubeconfigPendingError{Pending: last.Pending, Cause: ctx.Err(), what: o.text()}
+			return nil, &KubeconfigPendingError{Pending: last.Pending, Cause: causeOfEnd(ctx, err), what: o.text()}
 		}
 		if err != nil {
 			return nil, err
@@ -159,7 +161,7 @@ func (c *Client) AwaitKubeconfig(ctx context.Context, o KubeconfigOptions, progr
 type KubeconfigPendingError struct {
 	// Pending is the last answer.
 	Pending wire.PendingKubeconfig
-	// Cause is the context's error. It is nil if the call did not wait.
+	// Cause is or wraps the context's error. It is nil if the call did not wait.
 	Cause error
 
 	what string

@@ -71,6 +71,11 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		}
 	}
 	ctx = ensureRequestID(ctx)
+	if q.stream == nil && !q.retryForever {
+		var cancel context.CancelFunc
+		ctx, cancel = c.limitWait(ctx)
+		defer cancel()
+	}
 	t := &callState{q: q, since: c.config.Clock.Now(), pause: c.config.BackoffMin, skipped: map[string]bool{}, silent: map[string]bool{}}
 	for {
 		r, done, err := c.round(ctx, t)
@@ -226,7 +231,7 @@ func (c *Client) backoff(ctx context.Context, t *callState) error {
 	if !t.q.retryForever && limit > 0 && c.config.Clock.Now().Add(pause).After(t.since.Add(limit)) {
 		return t.timeout(nil)
 	}
-	if deadline, ok := ctx.Deadline(); ok && c.config.Clock.Now().Add(pause).After(deadline) && !t.q.retryForever {
+	if deadline, ok := c.retryDeadline(ctx, t); ok && c.config.Clock.Now().Add(pause).After(deadline) && !t.q.retryForever {
 		return t.timeout(context.DeadlineExceeded)
 	}
 	if err := c.config.Clock.Sleep(ctx, pause); err != nil {

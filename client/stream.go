@@ -23,7 +23,13 @@ type stream struct {
 func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply, error) {
 	watched, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	w := &watch{limit: c.config.RequestTimeout, wait: q.wait, timer: time.AfterFunc(c.config.RequestTimeout, func() { cancel(errNoAnswer) })}
+	limit := c.config.RequestTimeout
+	wait := q.wait
+	if !q.retryForever {
+		wait = c.withinWait(limit+wait) - c.withinWait(limit)
+		limit = c.withinWait(limit)
+	}
+	w := &watch{limit: limit, wait: wait, timer: time.AfterFunc(limit, func() { cancel(errNoAnswer) })}
 	defer w.timer.Stop()
 	request, err := c.request(watched, target, q)
 	if err != nil {

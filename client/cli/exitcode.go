@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,6 +102,9 @@ func tuneForProxy() {
 func Run(ctx context.Context, root *cobra.Command) int {
 	kit.ConfigureBuiltins(root)
 	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil || errors.Is(err, kit.ErrAttention) {
+		err = cmp.Or(kit.OutputError(cmd), err)
+	}
 	if err != nil && !errors.Is(err, kit.ErrAttention) {
 		text := strings.NewReplacer(
 			context.DeadlineExceeded.Error()+": "+context.DeadlineExceeded.Error(), "timeout",

@@ -50,6 +50,7 @@ type shell struct {
 // display is a pipe, or a terminal of 24 lines.
 type display struct {
 	columns int
+	failure error // of every write
 	mu      sync.Mutex
 	text    strings.Builder
 }
@@ -59,6 +60,9 @@ func (d *display) Size() (int, int) { return d.columns, kit.UsualHeight }
 func (d *display) Write(p []byte) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.failure != nil {
+		return 0, d.failure
+	}
 	return d.text.Write(p)
 }
 

@@ -105,5 +105,11 @@ func prepare(a *kit.App, cmd *cobra.Command) error {
 	if err := kit.BindEnv(cmd, a.LookupEnv); err != nil {
 		return err
 	}
+	if err := kit.ResolveDashes(cmd); err != nil {
+		return err
+	}
+	if !isService(cmd) {
+		kit.CheckOutput(cmd)
+	}
 	return kit.KeepKubeContext(cmd)
 }

@@ -32,6 +32,23 @@ func Quote(name string) string {
 	return fmt.Sprintf("(%d characters, not shown)", utf8.RuneCountInString(name))
 }
 
+// fieldName matches a few words in camelCase, snake_case, kebab-case or UPPER_CASE. Random tokens and keys change between
+// letters, digits and cases more often, and a mnemonic has more words.
+var fieldName = regexp.MustCompile(`^[_$]?(` +
+	`[A-Za-z][a-z]{1,23}\d?(([A-Z]{1,4}|[_. -][A-Z]?)[a-z]{1,14}){0,4}([A-Z]{1,4}|\d{1,3})?` +
+	`|[A-Z]{2,14}(_[A-Z]{2,14}){0,4})$`)
+
+const maxFieldName = 40
+
+// QuoteField quotes the name of an unknown field. It shows longer names than [Quote], because a secret is rarely pasted in front
+// of a colon.
+func QuoteField(name string) string {
+	if len(name) <= maxFieldName && fieldName.MatchString(name) {
+		return strconv.Quote(name)
+	}
+	return Quote(name)
+}
+
 // JSONError rewrites an error from package json, because such errors can quote the input. The new error gives only the kind
 // of mistake and its position in text. Pass nil as text if the input was a stream. The original error is not wrapped.
 func JSONError(err error, text []byte) error {
@@ -46,7 +63,7 @@ func JSONError(err error, text []byte) error {
 		return fmt.Errorf("invalid JSON: unexpected %s for %s%s", kind, cmp.Or(wrong.Field, "the value"), position(text, wrong.Offset))
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
-		return fmt.Errorf("invalid JSON: unknown field %s%s", Quote(strings.Trim(name, `"`)), Line(text, memberAt(text, name)))
+		return fmt.Errorf("invalid JSON: unknown field %s%s", QuoteField(strings.Trim(name, `"`)), Line(text, memberAt(text, name)))
 	}
 	if wrong, ok := errors.AsType[*time.ParseError](err); ok {
 		at := bytes.Index(text, []byte(`"`+wrong.Value+`"`))

@@ -113,7 +113,7 @@ func (d *decoder) mapping(node *yaml.Node, to reflect.Value, field string) error
 		value := entries[name]
 		if known[name] == nil {
 			return fmt.Errorf("line %d: unknown field %s in %s: expected %s",
-				value.Line, textfile.Quote(name), field, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+				value.Line, textfile.QuoteField(name), field, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		}
 		if err := d.decode(&value, to.FieldByIndex(known[name]), name); err != nil {
 			return err

@@ -49,6 +49,7 @@ places. Names, counts and public keys are readable in the file.
 		"output file, replaced if it exists; -: standard output (default: cluster and time, in this folder)")
 	cmd.Flags().BoolVar(&f.stale, "stale", false, "download from any member, which may lack recent changes")
 	kit.RenameToOut(cmd, "output")
+	kit.AllowStdout(cmd, "-")
 	cmd.AddCommand(backupVerifyCommand(), backupShowCommand(), backupStatusCommand(a), backupListCommand(a))
 	return cmd
 }

@@ -66,6 +66,8 @@ lost their disk, join automatically.
 const votePoll = 500 * time.Millisecond
 
 func (f *memberFlags) awaitVote(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, id string) error {
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
 	line := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
 	defer line.End()
 	tick := time.NewTicker(votePoll)

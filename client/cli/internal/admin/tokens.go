@@ -86,6 +86,7 @@ the holder chooses: the first cloud that they request becomes the token's only o
 	flags.StringVar(&f.out, "out", "", "write the token to this new file")
 	kit.Complete(cmd, "role", tokenRoles...)
 	_ = cmd.MarkFlagFilename("out")
+	kit.AllowStdout(cmd, "")
 	kit.WithoutVariable(cmd, "cloud")
 	kit.WithoutVariable(cmd, "user")
 	kit.WithoutVariable(cmd, "pod")
@@ -114,8 +115,31 @@ func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 	if err != nil {
 		return err
 	}
+	if err := f.show(cmd, created, token); err != nil {
+		return f.withdraw(ctx, c, created.ID, err)
+	}
+	return nil
+}
+
+// withdraw revokes a token that could not be printed, so that a failed command leaves no valid token behind.
+func (f *tokensCreateFlags) withdraw(ctx context.Context, c *client.Client, id string, cause error) error {
+	var err error
+	if f.cloud.cloud != "" {
+		err = c.RevokeCloudToken(ctx, f.cloud.project, f.cloud.cloud, id)
+	} else {
+		err = c.RevokeToken(ctx, id)
+	}
+	if err != nil {
+		return fmt.Errorf("token %s could not be printed (%w) and may still be valid: revoke it: %w", id, cause, err)
+	}
+	return fmt.Errorf("token %s could not be printed, and was revoked: %w", id, cause)
+}
+
+func (f *tokensCreateFlags) show(cmd *cobra.Command, created wire.Token, token client.Token) error {
 	if f.out == "" && f.Form == kit.OutputTable {
-		fmt.Fprintln(cmd.OutOrStdout(), string(token))
+		if _, err := fmt.Fprintln(cmd.OutOrStdout(), string(token)); err != nil {
+			return err
+		}
 	}
 	if f.Form == kit.OutputTable {
 		if !f.Quiet {

@@ -115,6 +115,8 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 		}
 	}
 	r.pruneOthers(ctx, cmd, c, files.Clouds)
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
 	for _, plan := range started {
 		status, err := awaitCloud(ctx, a, cmd, c, plan.Project, plan.Cloud, client.Update, f.Quiet || plan.Action == "")
 		r.failed = errors.Join(r.failed, err)

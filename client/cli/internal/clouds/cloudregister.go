@@ -122,7 +122,9 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		return err
 	}
 	if f.createAccount {
-		cluster, err = kubeaccount.Create(ctx, flat)
+		limited, cancel := f.Limit(ctx)
+		defer cancel()
+		cluster, err = kubeaccount.Create(limited, flat)
 		if err != nil {
 			return err
 		}

@@ -64,6 +64,7 @@ func kubeconfigGetCommand(a *kit.App) *cobra.Command {
 	f.AddTo(cmd, waitTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&f.out, "out", "-", "output file; -: standard output")
+	kit.AllowStdout(cmd, "-")
 	flags.BoolVar(&f.merge, "merge", false, "merge into the file that kubectl uses, or into --out")
 	flags.StringVar(&f.context, "context", "", "with --merge and a REFERENCE: context name (default USER@REFERENCE)")
 	flags.BoolVar(&f.setCurrent, "set-current", false, "with --merge: set the current context")

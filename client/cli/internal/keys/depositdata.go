@@ -60,6 +60,7 @@ Withdrawal credentials have no default, because wrong ones lose the stake.`,
 	flags.BoolVar(&f.blsWithdrawal, "bls-withdrawal", false, "use the mnemonic's BLS withdrawal keys (0x00 credentials)")
 	flags.StringVar(&f.outputFile, "output-file", "", "write to this new file instead of stdout")
 	kit.RenameToOut(cmd, "output-file")
+	kit.AllowStdout(cmd, "")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print errors only")
 	kit.Complete(cmd, "network", validator.NetworkNames()...)
 	return cmd

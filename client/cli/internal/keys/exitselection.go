@@ -15,8 +15,7 @@ import (
 // lookUp asks the servers what their beacon node knows about these validators. The caller passes at most [client.MaxExitBatch] keys.
 func (r *exitRun) lookUp(pubkeys []string) (wire.ExitPreviews, error) {
 	if !r.oneByOne {
-		ctx, cancel := r.Limit(r.cmd.Context())
-		defer cancel()
+		ctx := r.cmd.Context()
 		found, err := r.client.PreviewExits(ctx, wire.ExitBatch{Pubkeys: pubkeys})
 		if !client.IsType(err, client.TypeNotFound) {
 			return found, err
@@ -44,8 +43,7 @@ func (r *exitRun) lookUpOne(pubkey string) (wire.ExitPreview, error) {
 	if err != nil {
 		return wire.ExitPreview{}, fmt.Errorf("%w: %w", client.ErrAnswer, err)
 	}
-	ctx, cancel := r.Limit(r.cmd.Context())
-	defer cancel()
+	ctx := r.cmd.Context()
 	return r.client.PreviewExit(ctx, key)
 }
 
@@ -92,8 +90,7 @@ func missingValidators(found wire.ExitPreviews) (missing []error) {
 }
 
 func (r *exitRun) poolKeys() (keys []wire.Key, _ error) {
-	ctx, cancel := r.Limit(r.cmd.Context())
-	defer cancel()
+	ctx := r.cmd.Context()
 	for key, err := range r.client.Pool(r.pool).Keys(ctx, "") {
 		if err != nil {
 			return nil, err

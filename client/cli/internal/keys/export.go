@@ -66,6 +66,7 @@ The default is --offered for a --pool whose payer is external, and otherwise --p
 	kit.WithoutVariable(cmd, "paid")
 	kit.WithoutVariable(cmd, "offered")
 	kit.RenameToOut(cmd, "output-file")
+	kit.AllowStdout(cmd, "")
 	kit.Complete(cmd, "network", validator.NetworkNames()...)
 	return cmd
 }

@@ -119,8 +119,7 @@ func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []v
 	if f.yes {
 		return nil
 	}
-	ctx, cancel := f.Limit(cmd.Context())
-	defer cancel()
+	ctx := cmd.Context()
 	g := kit.NewGrid(cmd.ErrOrStderr())
 	g.Header("PUBLIC KEY", "STATE", "HOLDER", "VALIDATOR")
 	var pauses []wire.Pause
@@ -152,8 +151,7 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 	if err != nil {
 		return err
 	}
-	ctx, cancel := f.Limit(cmd.Context())
-	defer cancel()
+	ctx := cmd.Context()
 	set, err := c.ExportKeys(ctx, keys, client.ExportOptions{ID: folder.PodUID, Force: f.force, Again: f.again})
 	refusals := []string{client.TypeKeyInUse, client.TypeWrongState, client.TypeNotFound, client.TypeNoKeystores}
 	if slices.ContainsFunc(refusals, func(refusal string) bool { return client.IsType(err, refusal) }) {

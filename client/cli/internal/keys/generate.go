@@ -96,7 +96,7 @@ func (f *generateFlags) wantedBatch(cmd *cobra.Command) (b batch, err error) {
 	switch {
 	case f.count < 1 || f.count > client.MaxOffer:
 		return b, kit.Usagef("--count %d: must be 1 to %d", f.count, client.MaxOffer)
-	case f.out == "" || f.out == "-":
+	case f.out == "":
 		return b, kit.Usagef("--out is required: name a new file for the deposit data")
 	case f.noEarlier && len(f.earlier) > 0:
 		return b, kit.Usagef("give either --earlier or --no-earlier-files")

@@ -80,8 +80,6 @@ func decodeHistory(found keystore.History) (*signinghistory.File, error) {
 }
 
 func (r *importRun) postHistory(ctx context.Context, root [32]byte, keys []signinghistory.Key) ([]wire.ImportedHistory, error) {
-	ctx, cancel := r.flags.Limit(ctx)
-	defer cancel()
 	return r.client.ImportHistory(ctx, &signinghistory.File{GenesisValidatorsRoot: root, Keys: keys}, r.now(), nil)
 }
 

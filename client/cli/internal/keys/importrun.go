@@ -32,8 +32,6 @@ type importRun struct {
 // knownKeys returns all keys of the cluster. It first checks that the leader accepts keys from this caller, so that a
 // refusal comes before the slow decryption.
 func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]knownKey, error) {
-	ctx, cancel := r.flags.Limit(ctx)
-	defer cancel()
 	if _, err := r.client.Seed(ctx); err != nil {
 		return nil, err
 	}
@@ -62,8 +60,6 @@ func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]know
 
 // clusterPays reports whether the leader has a funding account and makes deposits. It is false if that is unknown.
 func (r *importRun) clusterPays(ctx context.Context) bool {
-	ctx, cancel := r.flags.Limit(ctx)
-	defer cancel()
 	page, err := r.client.DepositPage(ctx, wire.DepositStatePlanned, "")
 	return err == nil && page.Funds.Account != "" && !page.Pace.Off
 }
@@ -145,8 +141,6 @@ func (r *importRun) previewDeposits(ctx context.Context, keys []batchKey) {
 	if len(keys) == 0 {
 		return
 	}
-	ctx, cancel := r.flags.Limit(ctx)
-	defer cancel()
 	pubkeys := make([]string, len(keys))
 	for i, key := range keys {
 		pubkeys[i] = key.public.String()
@@ -161,8 +155,6 @@ func (r *importRun) previewDeposits(ctx context.Context, keys []batchKey) {
 }
 
 func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
-	ctx, cancel := r.flags.Limit(ctx)
-	defer cancel()
 	secrets := make([]*validator.SecretKey, len(keys))
 	for i, key := range keys {
 		secrets[i] = key.secret

@@ -79,7 +79,7 @@ func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	defer c.Close()
-	status, err := f.status(cmd.Context(), c)
+	status, err := c.Seed(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -93,12 +93,6 @@ func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
 	}
 	defer seed.Zero()
 	return f.install(cmd, c, status, seed)
-}
-
-func (f *initFlags) status(ctx context.Context, c *client.Client) (wire.SeedStatus, error) {
-	ctx, cancel := f.Limit(ctx)
-	defer cancel()
-	return c.Seed(ctx)
 }
 
 // seed reads the mnemonic, or generates one and ensures that the user has a copy.
@@ -146,8 +140,7 @@ const maxSubmissions = 5
 
 // install submits the seed, encrypted for the current leader.
 func (f *initFlags) install(cmd *cobra.Command, c *client.Client, status wire.SeedStatus, seed *validator.Seed) error {
-	ctx, cancel := f.Limit(cmd.Context())
-	defer cancel()
+	ctx := cmd.Context()
 	fingerprint := seed.Fingerprint()
 	for try := 1; ; try++ {
 		if status.Installed {

@@ -196,8 +196,7 @@ type keyLookup struct {
 	app         *kit.App
 	abbreviated bool
 
-	connection *kit.Connection
-	client     *client.Client
+	client *client.Client
 	// keys contains all keys of the cluster, sorted by public key.
 	keys []wire.Key
 	// byIndex maps a validator index to positions in keys.
@@ -249,14 +248,12 @@ func (l *keyLookup) one(name keyName) (_ string, err error) {
 		return key.String(), nil
 	}
 	if l.client == nil {
-		l.connection = kit.ConnectionOf(l.cmd)
-		l.client, err = l.connection.Open(l.cmd, l.app)
+		l.client, err = kit.ConnectionOf(l.cmd).Open(l.cmd, l.app)
 		if err != nil {
 			return "", err
 		}
 	}
-	ctx, cancel := l.connection.Limit(l.cmd.Context())
-	defer cancel()
+	ctx := l.cmd.Context()
 	if name.isIndex() {
 		key, err := l.ofIndex(ctx, name.text)
 		if !errors.Is(err, errNoIndex) || !l.abbreviated || !shortKey.MatchString(name.text) || len(l.beginningWith(name.text)) == 0 {

@@ -62,8 +62,7 @@ func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
 	if err := f.confirm(cmd, a, c, keys); err != nil {
 		return fmt.Errorf("0 of %s moved: %w", format.Plural(len(keys), "key"), err)
 	}
-	ctx, cancel := f.Limit(cmd.Context())
-	defer cancel()
+	ctx := cmd.Context()
 	moved := 0
 	for batch := range slices.Chunk(keys, client.MaxMovedKeys) {
 		if err := c.Pool(f.pool).MoveKeys(ctx, batch); err != nil {
@@ -94,8 +93,7 @@ func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, ke
 }
 
 func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, keys []string) ([]string, error) {
-	ctx, cancel := f.Limit(cmd.Context())
-	defer cancel()
+	ctx := cmd.Context()
 	losses := make(map[string]int)
 	count := func(subject string, byName map[string]int) {
 		for name, n := range byName {

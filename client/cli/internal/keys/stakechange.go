@@ -165,6 +165,8 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		}
 		select {
 		case <-ctx.Done():
+			state := strings.TrimSuffix(string(s.State)+": "+s.Reason, ": ")
+			return fmt.Errorf("%w: still %s: %w; %s continues: see keysteward deposits changes", client.ErrOutcomeUnknown, state, ctx.Err(), id)
 		case <-time.After(stakePoll):
 		}
 		s, err = c.StakeChange(ctx, id)

@@ -95,6 +95,8 @@ func parseForkVersion(text string) (version [4]byte, err error) {
 }
 
 func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
 	cfg, err := f.config(c)
 	if err != nil {
 		return err

@@ -38,6 +38,6 @@ func (a *App) ReadsTerminal(in io.Reader) bool {
 }
 
 func IsTerminal(w io.Writer) bool {
-	file, ok := w.(*os.File)
+	file, ok := underlying(w).(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
 }

@@ -49,7 +49,7 @@ type Connection struct {
 	Saved     contexts.Context
 	NoRetries bool
 	// onRetry, if set, receives the messages about failed attempts, which are then not printed.
-	onRetry func(line string)
+	onRetry func(line string, repeated bool)
 }
 
 // AddTo adds the connection flags to cmd. The timeout is the default of --timeout; 0 means no limit.
@@ -60,7 +60,7 @@ func (n *Connection) AddTo(cmd *cobra.Command, timeout time.Duration) {
 	flags.StringVar(&n.CAFile, "ca-file", "", "PEM file with the CAs of the servers' certificates (default: the system's)")
 	flags.StringVar(&n.Cert, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
 	flags.StringVar(&n.Key, "client-key", "", "PEM file with the private key of --client-cert")
-	flags.DurationVar(&n.Timeout, "timeout", timeout, "time after which the command gives up; 0: never")
+	flags.DurationVar(&n.Timeout, "timeout", timeout, "longest wait for an answer or a result; 0: no limit")
 	flags.BoolVarP(&n.Quiet, "quiet", "q", false, "print errors only")
 	flags.BoolVarP(&n.Verbose, "verbose", "v", false, "log every attempt")
 	_ = cmd.MarkFlagFilename("token-file")
@@ -90,14 +90,14 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 			return nil, err
 		}
 	}
-	// A negative duration makes the client retry until --timeout ends the context.
+	// A negative duration makes the client retry until --timeout ends the wait.
 	retryFor := time.Duration(-1)
 	if n.NoRetries {
 		retryFor = time.Nanosecond
 	}
 	config := client.Config{
 		Servers: n.Servers, TokenFile: n.TokenFile, CAFile: n.CAFile, CertFile: n.Cert, KeyFile: n.Key,
-		Token: n.Token, RetryFor: retryFor, Dial: a.Dial,
+		Token: n.Token, RetryFor: retryFor, WaitTimeout: n.Timeout, Dial: a.Dial,
 		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd),
 	}
 	if n.Saved.Kubernetes.IsSet() {
@@ -125,7 +125,7 @@ func (n *Connection) throughKubernetes(ctx context.Context, config *client.Confi
 
 func (n *Connection) Trouble(cmd *cobra.Command) func(error) {
 	if n.onRetry != nil {
-		return n.RetryReport(n.onRetry)
+		return n.describeRetries(n.onRetry)
 	}
 	if n.Quiet {
 		return nil
@@ -144,6 +144,7 @@ func (n *Connection) Logger(cmd *cobra.Command) *slog.Logger {
 	return slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
+// Limit applies --timeout to a wait that the client does not limit itself, such as a loop that polls.
 func (n *Connection) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	if n.Timeout == 0 {
 		return context.WithCancel(ctx)
@@ -156,7 +157,8 @@ const DefaultTimeout = 30 * time.Second
 
 type clientFunc = func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error
 
-// With returns the RunE function of a command that needs a client and a context limited by --timeout.
+// With returns the RunE function of a command that needs a client. --timeout limits each wait of that client, so
+// reading a file, answering a prompt and sending many requests do not use it up. With --wait or --watch it limits the whole command.
 func (n *Connection) With(a *App, work clientFunc) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := n.Open(cmd, a)
@@ -164,8 +166,15 @@ func (n *Connection) With(a *App, work clientFunc) func(*cobra.Command, []string
 			return err
 		}
 		defer c.Close()
+		if !isSwitchedOn(cmd, "wait") && !isSwitchedOn(cmd, "watch") {
+			return work(cmd.Context(), cmd, c, args)
+		}
 		ctx, cancel := n.Limit(cmd.Context())
 		defer cancel()
 		return work(ctx, cmd, c, args)
 	}
+}
+
+func isSwitchedOn(cmd *cobra.Command, flag string) bool {
+	return cmd.Flags().Changed(flag) && FlagText(cmd, flag) == "true"
 }

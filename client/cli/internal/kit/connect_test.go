@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-func TestRetryReportRepeatsItself(t *testing.T) {
+func TestRetryReportRepeatsNoReason(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var lines []string
@@ -22,13 +22,11 @@ func TestRetryReportRepeatsItself(t *testing.T) {
 		}
 		report(&client.Problem{Type: client.TypeNoLeader, Detail: "y"})
 		<-time.After(2 * time.Minute)
-		report(errors.New("z"))
+		report(errors.New("x"))
 		require.Equal(t, []string{
 			"no server could answer: x; trying again",
-			"no server could answer for 5s: x; trying again",
-			"no server could answer for 10s: x; trying again",
 			"no leader for 12s: y (0 no-leader); trying again",
-			"no server could answer: z; trying again",
+			"no server could answer: x; trying again",
 		}, lines)
 	})
 }

@@ -105,11 +105,11 @@ func (l *Listing) newWatcher(a *App, cmd *cobra.Command) *watcher {
 	if l.Form == OutputTable && !l.Appends && a.Controls(w.out) {
 		w.screen = &screen{w: w.out}
 	}
-	l.onRetry = func(line string) {
+	l.onRetry = func(line string, repeated bool) {
 		w.stale.Store(true)
 		if w.screen != nil {
 			w.screen.warn(line)
-		} else if !l.Quiet {
+		} else if !l.Quiet && !repeated {
 			fmt.Fprintln(cmd.ErrOrStderr(), line)
 		}
 	}

@@ -1,0 +1,44 @@
+package kit
+
+import (
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+)
+
+// checkedOutput is a standard output that remembers its first error, so that commands need not check each line that they print.
+type checkedOutput struct {
+	out     io.Writer
+	failure atomic.Pointer[error]
+}
+
+// Write implements io.Writer.
+func (o *checkedOutput) Write(p []byte) (int, error) {
+	n, err := o.out.Write(p)
+	if err != nil {
+		o.failure.CompareAndSwap(nil, &err)
+	}
+	return n, err
+}
+
+// CheckOutput makes [OutputError] work for a command.
+func CheckOutput(cmd *cobra.Command) { cmd.SetOut(&checkedOutput{out: underlying(cmd.OutOrStdout())}) }
+
+// OutputError returns an error if something that the command printed to standard output was lost.
+func OutputError(cmd *cobra.Command) error {
+	o, checked := cmd.OutOrStdout().(*checkedOutput)
+	if !checked || o.failure.Load() == nil {
+		return nil
+	}
+	return fmt.Errorf("the command has done its work, but its output is incomplete: %w", *o.failure.Load())
+}
+
+// underlying returns the file or terminal behind a command's standard output.
+func underlying(w io.Writer) io.Writer {
+	if o, checked := w.(*checkedOutput); checked {
+		return o.out
+	}
+	return w
+}
