@@ -246,7 +246,7 @@ func (o *options) addAPI(
 	}
 	if c.signer != nil {
 		c.signerAPI = signerapi.New(signerapi.Config{
-			Signer: c.signer, Holders: holders, Network: c.signerNetwork, MaxConnections: o.listen.maxConnections, Logger: c.log,
+			Signer: c.signer, Holders: holders, Network: c.signerNetwork, MaxConnections: cfg.HTTP.MaxConnections, Logger: c.log,
 			ExitDomain: o.signer.exitDomain(cfg.Validators),
 		})
 	}
@@ -257,7 +257,7 @@ func (o *options) addAPI(
 func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 	return api.Config{
 		HTTP: httpserver.Config{
-			Node: c.node, MaxConnections: o.listen.connections(c.log), Shares: c.signer.Shares(),
+			Node: c.node, MaxConnections: o.listen.connections(c.signer != nil, c.log), Shares: c.signer.Shares(),
 			Members: c.link.StreamTransport(), ForwardToLeader: o.listen.forwardToLeader,
 			Logger: c.log, RequestLevel: c.requestLevel, Tracer: c.tracing.Tracer(), Registry: c.metrics,
 		},

@@ -38,7 +38,8 @@ func (o *listenOptions) bind(f *pflag.FlagSet) {
 	f.BoolVar(&o.forwardToLeader, "forward-to-leader", false,
 		"make a follower forward API requests to the leader instead of redirecting them, for use behind a load balancer")
 	f.IntVar(&o.maxConnections, "max-connections", httpserver.DefaultMaxConnections,
-		"maximum open API connections; the longest idle one is closed first; if none is idle, new ones are rejected")
+		"maximum open connections of the API, and again of the signer; "+
+			"the longest idle one is closed first; if none is idle, new ones are rejected")
 }
 
 func (o *listenOptions) check() error {
@@ -133,31 +134,40 @@ func isLoopback(address string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// reservedFiles is the number of file descriptors that API connections must leave free. They are needed for up to 1,024
-// connections between members, for the log, and for the connections to the chain and the signer.
+// reservedFiles is the number of file descriptors that the connections of clients must leave free. They are needed for up to
+// 1,024 connections between members, for the log, and for the connections to the chain and to Kubernetes.
 const reservedFiles = 1536
 
-// connections returns the maximum number of API connections. That is --max-connections, unless the process's limit on open
-// files requires a lower number. If API connections used all file descriptors, other members could not connect.
-func (o *listenOptions) connections(log *slog.Logger) int {
+// connections returns the maximum number of connections on each port for clients: the API's and the signer's. That is
+// --max-connections, unless the process's limit on open files requires a lower number. If clients used all file descriptors,
+// other members could not connect. The ports get equal parts, so that a crowd at the API cannot close validators' connections.
+func (o *listenOptions) connections(withSigner bool, log *slog.Logger) int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return o.maxConnections
 	}
-	allowed := allowedConnections(limit.Cur)
-	if o.maxConnections <= allowed {
-		return o.maxConnections
+	allowed := allowedConnections(limit.Cur, withSigner)
+	wanted := o.maxConnections
+	if wanted <= 0 {
+		wanted = httpserver.DefaultMaxConnections
+	}
+	if wanted <= allowed {
+		return wanted
 	}
 	log.Warn("open-file limit below --max-connections: raise ulimit -n",
 		"maxConnections", o.maxConnections, "files", limit.Cur, "used", allowed)
 	return allowed
 }
 
-// allowedConnections returns how many API connections are allowed if the process may open the given number of files. It
-// leaves reservedFiles descriptors for other uses. With a low limit, API connections still get half of the descriptors, and
-// never fewer than 16.
-func allowedConnections(files uint64) int {
+// allowedConnections returns how many connections each port for clients may have if the process may open the given number of
+// files. It leaves reservedFiles descriptors for other uses. With a low limit, the ports together still get half of the
+// descriptors, and never fewer than 16.
+func allowedConnections(files uint64, withSigner bool) int {
 	const enough = 1 << 30
 	files = min(files, enough)
-	return int(max(16, files/2, files-min(files, reservedFiles)))
+	budget := int(max(16, files/2, files-min(files, reservedFiles)))
+	if withSigner {
+		return budget / 2
+	}
+	return budget
 }

@@ -69,7 +69,8 @@ func (o *options) subjects() []subject {
 		}},
 		{"Logs, traces and profiles", o.observability.bind},
 		{"Audit", func(f *pflag.FlagSet) {
-			f.StringVar(&o.auditFile, "audit-file", "", "file to which every audit record is appended as a JSON line; one per node")
+			f.StringVar(&o.auditFile, "audit-file", "",
+				"file to which every audit record is appended as a JSON line; one per node; -: standard output")
 		}},
 		{"Scheduled backups", o.backup.bind},
 	}

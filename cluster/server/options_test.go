@@ -276,7 +276,8 @@ func TestServerRejectsUnusableCertificates(t *testing.T) {
 func TestAllowedConnections(t *testing.T) {
 	t.Parallel()
 	for files, want := range map[uint64]int{0: 16, 256: 128, 1024: 512, 20_000: 20_000 - reservedFiles, ^uint64(0): 1<<30 - reservedFiles} {
-		require.Equal(t, want, allowedConnections(files), files)
+		require.Equal(t, want, allowedConnections(files, false), files)
+		require.Equal(t, want, 2*allowedConnections(files, true), "the API and the signer together, with %d files", files)
 	}
 }
 

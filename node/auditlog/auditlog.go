@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -34,6 +35,8 @@ const batchRecords = 4000
 type Config struct {
 	// Path is the path of the audit file, which is created with mode 0600.
 	Path string
+	// Stream, if set, receives the records in place of a file. Path then only names it in messages.
+	Stream io.Writer
 	// StateFile is the path of a file that stores the position of the last written record. With that position, no record is
 	// skipped or repeated when the audit file is rotated. StateFile belongs in the node's data folder.
 	StateFile string
@@ -52,6 +55,7 @@ type Shipper struct {
 	cfg     Config
 	log     *slog.Logger
 	out     *output
+	stream  *stream // stream is nil unless Config.Stream is set.
 	metrics *metrics
 
 	// last is the position of the last record that was written to disk.
@@ -76,7 +80,9 @@ func Open(cfg Config) (*Shipper, error) {
 	}
 	s.restores = restores
 	s.last.Store(&remembered)
-	if err := s.reopen(); err != nil {
+	if cfg.Stream != nil {
+		s.stream = &stream{out: cfg.Stream}
+	} else if err := s.reopen(); err != nil {
 		return nil, err
 	}
 	if cfg.Metrics != nil {
@@ -101,6 +107,9 @@ func (s *Shipper) Close() error {
 
 // Run appends records until the context ends; it then returns nil. It may be called once.
 func (s *Shipper) Run(ctx context.Context) error {
+	if s.stream != nil {
+		s.stream.stopping = ctx.Done()
+	}
 	retry := firstRetry
 	for ctx.Err() == nil {
 		view := s.cfg.View()
@@ -143,6 +152,9 @@ func (s *Shipper) ship(view *fsm.View) (more bool, err error) {
 	if len(batch) == 0 {
 		return false, nil
 	}
+	if s.stream != nil {
+		return more, s.shipToStream(view, batch)
+	}
 	reopened, err := s.reopenIfMoved()
 	if err != nil {
 		return false, err
@@ -159,8 +171,7 @@ func (s *Shipper) ship(view *fsm.View) (more bool, err error) {
 		s.closeOutput()
 		return false, err
 	}
-	s.restores = max(s.restores, view.Meta().GetRestore().GetNumber())
-	return more, s.recordWritten(batch)
+	return more, s.recordWritten(view, batch)
 }
 
 // next returns the next batch of lines. After a restore, the batch begins with a line that marks a gap, followed by the
@@ -223,7 +234,8 @@ func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 }
 
 // recordWritten updates the position, the metrics and the state file after a batch was written.
-func (s *Shipper) recordWritten(batch []audit.Line) error {
+func (s *Shipper) recordWritten(view *fsm.View, batch []audit.Line) error {
+	s.restores = max(s.restores, view.Meta().GetRestore().GetNumber())
 	last := headOf(batch[len(batch)-1])
 	s.last.Store(&last)
 	for _, l := range batch {

@@ -21,4 +21,5 @@
 //     the node or make it unready. Only a failure at startup stops the node, so that a wrong path is noticed. A write
 //     that hangs counts as a failure after 10 seconds.
 //   - The file is locked, so that two nodes on one machine cannot share it.
+//   - A stream, such as standard output, continues at the stored position. After a crash it can repeat the last batch.
 package auditlog

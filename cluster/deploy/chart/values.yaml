@@ -273,7 +273,7 @@ log:
 # OpenTelemetry variables (such as OTEL_TRACES_SAMPLER) in extraEnv.
 tracing:
   endpoint: ""
-# File in the data volume to which audit records are appended, such as /var/lib/keysteward/audit.jsonl.
+# Where audit records are appended: /dev/stdout for the log collector, or a file in a volume. Nothing rotates such a file.
 auditFile: ""
 
 # Scheduled backups. Default: none.
