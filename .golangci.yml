@@ -278,6 +278,8 @@ linters:
         text: always receives
       # One request and its answer are one line of this script.
       - {linters: [lll], path: ^api/servertest/emco_test\.go$, source: '^\t\t\d{3} [A-Z]+ '}
+      # These functions take the body of a test, like synctest.Test.
+      - {linters: [thelper], source: '(rafttest\.Run|InVirtualTime|OnEachFork)\(t, func'}
       # A terminal that went away is of no concern.
       - linters: [errcheck]
         source: fmt\.Fprint(|f|ln)\(
