@@ -29,7 +29,8 @@ func throughTunnel(t *testing.T, leader string, forwards bool) (*Client, *atomic
 			w.WriteHeader(http.StatusNoContent)
 		default:
 			redirects.Add(1)
-			http.Redirect(w, r, leader+r.URL.Path, http.StatusTemporaryRedirect)
+			w.Header().Set("Location", leader+r.URL.Path)
+			w.WriteHeader(http.StatusTemporaryRedirect)
 		}
 	}))
 	t.Cleanup(follower.Close)

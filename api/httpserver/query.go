@@ -43,7 +43,8 @@ func (c *Call) Wait() (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(c.Query.Get(waitParam))
 	if err != nil || d < 0 || d > MaxWait {
-		return 0, problem.BadField(waitParam, "%s is not a duration between 0s and %s, such as 30s", problem.Quote(c.Query.Get(waitParam)), MaxWait)
+		return 0, problem.BadField(waitParam, "%s is not a duration between 0s and %s, such as 30s",
+			problem.Quote(c.Query.Get(waitParam)), MaxWait)
 	}
 	return d, nil
 }

@@ -131,7 +131,7 @@ func TestWaitingPodsLeaveRoomToForward(t *testing.T) {
 		defer cancel()
 		crowd := func() {
 			for range 10 {
-				pods.Go(func() { f.ask("?wait=30s", bearing(podToken("a")), within(ctx)) })
+				pods.Go(func() { f.ask("?wait=30s", bearing(podToken("a")), within(ctx)) }) //nolint:contextcheck // within passes it
 				synctest.Wait()
 			}
 		}
