@@ -12,6 +12,9 @@ info:
     `X-Keysteward-Applied-Index` and the milliseconds since the last contact with the leader
     in `X-Keysteward-Age-Ms` (-1 if there was none).
 
+    With the header `X-Keysteward-Forward: true`, or on servers with `--forward-to-leader`, a
+    follower passes the request to the leader and returns its answer. `false` asks for the 307.
+
     Errors are problems (RFC 9457) with a stable `type`. Every answer has `X-Request-Id`.
     Answers with secrets have `Cache-Control: no-store`. Unknown body fields and query
     parameters are rejected. HEAD works wherever GET does. For the kubeconfig of one cluster

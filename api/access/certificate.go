@@ -87,7 +87,8 @@ func parseCertificateRoles(data []byte) ([]certificateEntry, error) {
 // connections can outlast the certificate.
 func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, error) {
 	if now.After(c.NotAfter) {
-		return Caller{}, fmt.Errorf("the client certificate of %s expired at %s", subject(c), c.NotAfter.UTC().Format(time.RFC3339))
+		return Caller{}, fmt.Errorf("the client certificate of %s expired at %s: issue a new one with %s",
+			subject(c), c.NotAfter.UTC().Format(time.RFC3339), RenewCertificate)
 	}
 	caller := Caller{Name: c.Subject.CommonName, Method: byCertificate, Credential: c.SerialNumber.Text(16)}
 	if r == nil {

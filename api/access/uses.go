@@ -14,11 +14,15 @@ import (
 // certificates.
 const maxSharedUses = 300
 
+// maxSharedCallers is the same limit for the certificates of callers, whose records are longer.
+const maxSharedCallers = 100
+
 // Uses lists the recently used credentials that may need an expiry warning. Members of different versions exchange this list,
 // so its JSON must stay compatible.
 type Uses struct {
-	Tokens       []TokenUse       `json:"tokens,omitempty"`
-	Certificates []CertificateUse `json:"certificates,omitempty"`
+	Tokens       []TokenUse          `json:"tokens,omitempty"`
+	Certificates []CertificateUse    `json:"certificates,omitempty"`
+	Callers      []CallerCertificate `json:"callers,omitempty"`
 }
 
 // TokenUse says when an access token was last sent to any member, whether it was accepted or had expired.
@@ -45,6 +49,7 @@ type useTable struct {
 	mu           sync.Mutex
 	tokens       map[string]TokenUse
 	certificates map[string]CertificateUse
+	callers      callerCertificates
 }
 
 func newUseTable() *useTable {
@@ -89,7 +94,11 @@ func (u *useTable) noteToken(t accessToken, rule Rule, now time.Time) {
 }
 
 func (u *useTable) noteCertificate(c *x509.Certificate, caller Caller, rule Rule, now time.Time) {
-	if !rule.isForValidator(caller) || c.NotAfter.Sub(now) > c.NotAfter.Sub(c.NotBefore)/noticeShare {
+	if !rule.isForValidator(caller) {
+		u.callers.note(c, caller, now)
+		return
+	}
+	if c.NotAfter.Sub(now) > c.NotAfter.Sub(c.NotBefore)/noticeShare {
 		return
 	}
 	u.mu.Lock()
@@ -113,6 +122,8 @@ func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	slices.SortFunc(uses.Certificates, func(a, b CertificateUse) int { return a.Expires.Compare(b.Expires) })
 	uses.Tokens = uses.Tokens[:min(len(uses.Tokens), maxSharedUses)]
 	uses.Certificates = uses.Certificates[:min(len(uses.Certificates), maxSharedUses)]
+	uses.Callers = g.uses.callers.inUse(now)
+	uses.Callers = uses.Callers[:min(len(uses.Callers), maxSharedCallers)]
 	return uses
 }
 
@@ -127,9 +138,12 @@ func (u *useTable) forget(obsolete map[string]TokenUse, now time.Time) []Certifi
 	return slices.Collect(maps.Values(u.certificates))
 }
 
-// LearnUses adds the uses of tokens that another member has reported.
-func (g *Gate) LearnUses(uses []TokenUse) {
-	for _, use := range uses {
+// LearnUses adds the uses of tokens and of callers' certificates that another member has reported.
+func (g *Gate) LearnUses(uses Uses) {
+	for _, c := range uses.Callers {
+		g.uses.callers.add(c)
+	}
+	for _, use := range uses.Tokens {
 		g.uses.add(use)
 	}
 }

@@ -38,6 +38,7 @@ var kinds = map[string]kind{
 	"member-check":            {warning, wire.AreaCluster},
 	"certificate-expiring":    {warning, wire.AreaCluster},
 	"client-certificate":      {warning, wire.AreaKeys},
+	"caller-certificate":      {warning, wire.AreaCluster},
 	"token-expiring":          {warning, wire.AreaCluster},
 	"token-expired":           {critical, wire.AreaKeys},
 	"backup-failing":          {warning, wire.AreaCluster},

@@ -39,7 +39,7 @@ func (s *snapshot) leaderItems(status node.Status) []item {
 	}
 	var unreachable []string
 	for _, m := range s.cluster.Members {
-		if m.State == wire.MemberStateUnreachable {
+		if m.State == wire.MemberStateUnreachable && !s.reports[m.ID].lostDisk {
 			unreachable = append(unreachable, m.Name)
 		}
 	}
@@ -51,6 +51,7 @@ func (s *snapshot) leaderItems(status node.Status) []item {
 	} else {
 		it.action = "Check that all nodes run and are unsealed: /readyz of each says what it waits for."
 	}
+	s.blameDisks(&it)
 	return []item{it}
 }
 
@@ -86,6 +87,9 @@ func (s *snapshot) memberItems() (items []item) {
 }
 
 func (s *snapshot) unreachableItem(m wire.MemberFigures) item {
+	if s.reports[m.ID].lostDisk {
+		return lostDiskItem(m)
+	}
 	it := item{
 		code: "member-unreachable", object: m.ID, title: m.Name + " is unreachable", since: m.Heard, grace: electionGrace,
 		text: "The cluster stops if another node fails.", command: clusterStatus,

@@ -85,7 +85,7 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 	if cfg.Reports != nil {
 		cfg.Reports.collected = func() {
 			for _, r := range cfg.Reports.all() {
-				cfg.Gate.LearnUses(r.Uses.Tokens)
+				cfg.Gate.LearnUses(r.Uses)
 				if cfg.LearnBackup != nil {
 					cfg.LearnBackup(r.Backups.Last)
 				}
@@ -134,7 +134,8 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.depositItems(view), next.conflictItems(), next.refusalItems(view, s.cfg.Epoch), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view, s.cfg.Epoch), slashedItems(view), next.beaconItems(),
 		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
-		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(), next.clientCertificateItems(),
+		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(),
+		next.certificateItems(s.cfg.Gate.ExpiringCertificates(now)),
 		next.mispaidItems(), next.confirmationItems(), next.proposalItems(view), next.outlookItems(s.cfg.Epoch), next.outdatedItems(view),
 	))
 	s.last = next

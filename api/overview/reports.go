@@ -117,6 +117,8 @@ type received struct {
 	Report
 	at          time.Time
 	unreachable bool
+	// lostDisk means that the member is unreachable because its node runs with an empty data folder.
+	lostDisk bool
 }
 
 // NewReports creates an empty collection. It sends no requests until [Reports.Run] is called.
@@ -169,6 +171,7 @@ func (r *Reports) collect(ctx context.Context, status node.Status) {
 			} else {
 				answers[i] = r.all()[p.ID]
 				answers[i].unreachable = true
+				answers[i].lostDisk = hasLostDisk(p.ID, report.ID)
 			}
 		})
 	}

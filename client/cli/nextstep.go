@@ -72,6 +72,8 @@ func credentialStep(value func(flag string) string, err error) string {
 	case rejected, op != nil && op.Op == "remote error" && cert != "":
 		// A "remote error" is a TLS alert from the server.
 		return clientCertificateStep(cert, value("client-key"))
+	case op != nil && op.Op == "remote error" && strings.Contains(op.Error(), "expired certificate"):
+		return "the client certificate has expired: " + renewCertificate
 	case client.IsType(err, client.TypeForbidden):
 		return "use credentials with another role, namespace or project: see keysteward tokens create --help"
 	}
@@ -110,12 +112,14 @@ func serverStep(value func(flag string) string, err error) string {
 	return ""
 }
 
+const renewCertificate = "create a new one, for example with keysteward tls client; for the chart's administrator, " +
+	"delete the Secret RELEASE-admin and repeat the Job as under Certificates in docs/kubernetes.md"
+
 // clientCertificateStep explains why servers may reject a client certificate.
 func clientCertificateStep(certificate, key string) string {
 	pair, err := textfile.ReadKeyPair(certificate, key)
 	if err == nil && time.Now().After(pair.Leaf.NotAfter) {
-		return fmt.Sprintf("--client-cert %s expired at %s: create a new one, for example with keysteward tls client",
-			certificate, kit.TimeText(pair.Leaf.NotAfter))
+		return fmt.Sprintf("--client-cert %s expired at %s: %s", certificate, kit.TimeText(pair.Leaf.NotAfter), renewCertificate)
 	}
 	return fmt.Sprintf("check --client-cert %s: it must be issued by the CA that the servers accept (--tls-client-ca)", certificate)
 }

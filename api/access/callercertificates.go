@@ -1,0 +1,87 @@
+package access
+
+import (
+	"cmp"
+	"crypto/x509"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// RenewCertificate says how to replace a client certificate.
+const RenewCertificate = "keysteward tls client, in the folder that has the CA's key; for the chart's administrator, " +
+	"delete the Secret RELEASE-admin and repeat the Job as under Certificates in docs/kubernetes.md"
+
+// CallerCertificate says when a client certificate was last used at the API of any member.
+type CallerCertificate struct {
+	CertificateUse
+	Role   Role      `json:"role"`
+	Issued time.Time `json:"issued"`
+}
+
+// IsOf reports whether the caller has authenticated with this certificate.
+func (c CallerCertificate) IsOf(caller *Caller) bool {
+	return caller.Method == byCertificate && caller.Credential == c.Serial && caller.Name == c.Name
+}
+
+func (c CallerCertificate) life() time.Duration { return c.Expires.Sub(c.Issued) }
+
+// Notice returns when the warnings about the expiry begin.
+func (c CallerCertificate) Notice() time.Time { return c.Expires.Add(-c.life() / noticeShare) }
+
+// isDue reports whether the expiry is announced. A short-lived certificate is usually renewed by a program, so it counts only if
+// it is still used shortly before its end.
+func (c CallerCertificate) isDue(now time.Time) bool {
+	if c.life() <= shortLife {
+		return !c.Last.Before(c.Notice()) && now.Before(c.Expires)
+	}
+	return !now.Before(c.Notice())
+}
+
+// callerCertificates has the certificate that each caller has used last. A certificate cannot be extended or revoked, so the use
+// of its successor is what ends a warning.
+type callerCertificates struct {
+	mu   sync.Mutex
+	last map[certificateOwner]CallerCertificate
+}
+
+type certificateOwner struct {
+	name string
+	role Role
+}
+
+func (t *callerCertificates) note(c *x509.Certificate, caller Caller, now time.Time) {
+	if c.NotBefore.IsZero() { // The sessions of older versions lack it.
+		return
+	}
+	use := CertificateUse{Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now}
+	t.add(CallerCertificate{CertificateUse: use, Role: caller.Role, Issued: c.NotBefore})
+}
+
+func (t *callerCertificates) add(c CallerCertificate) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.last == nil {
+		t.last = make(map[certificateOwner]CallerCertificate)
+	}
+	owner := certificateOwner{c.Name, c.Role}
+	if !c.Last.Before(t.last[owner].Last) {
+		t.last[owner] = c
+	}
+}
+
+// inUse forgets the certificates that are no longer used, and returns the others, the most recently used first.
+func (t *callerCertificates) inUse(now time.Time) []CallerCertificate {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.last, func(_ certificateOwner, c CallerCertificate) bool { return now.Sub(c.Last) >= c.life()/inUseShare })
+	return slices.SortedFunc(maps.Values(t.last), func(a, b CallerCertificate) int {
+		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Name, b.Name))
+	})
+}
+
+// ExpiringCertificates returns the client certificates that callers of the API need to replace.
+func (g *Gate) ExpiringCertificates(now time.Time) []CallerCertificate {
+	return slices.DeleteFunc(g.uses.callers.inUse(now), func(c CallerCertificate) bool { return !c.isDue(now) })
+}

@@ -1,0 +1,29 @@
+package overview
+
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/api/access"
+)
+
+// certificateItems returns the items about the client certificates of validators, and of the API's other callers.
+func (s *snapshot) certificateItems(callers []access.CallerCertificate) []item {
+	ofValidators := s.clientCertificateItems()
+	var items []item
+	for _, c := range callers {
+		if slices.ContainsFunc(ofValidators, func(it item) bool { return it.object == c.Serial }) {
+			continue
+		}
+		state := " expires soon"
+		if s.at.After(c.Expires) {
+			state = " has expired"
+		}
+		items = append(items, item{
+			code: "caller-certificate", object: c.Serial, since: c.Notice(), concerns: c.IsOf,
+			title:  "Certificate of " + string(c.Role) + " " + c.Name + state,
+			text:   "Its holder has no access after " + timeText(c.Expires) + ". It was last used at " + timeText(c.Last) + ".",
+			action: "Issue a new one with " + access.RenewCertificate + ".",
+		})
+	}
+	return append(items, ofValidators...)
+}

@@ -1,0 +1,53 @@
+package overview
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node"
+)
+
+const quorumRunbook = `follow "The quorum is lost" in docs/runbook.md.`
+
+// hasLostDisk reports whether the node that answers at a member's address is that member with an empty data folder. The folder
+// holds the ID, so such a node has the same name but a new ID.
+func hasLostDisk(member, answering string) bool {
+	name := node.NameOf(member)
+	return name != "" && answering != member && node.NameOf(answering) == name
+}
+
+// blameDisks rewrites the item about a missing leader if starting nodes or repairing the network cannot help.
+func (s *snapshot) blameDisks(it *item) {
+	if len(s.cluster.Members) == 0 {
+		it.text += " This node has no data: it is new, or has lost its disk."
+		it.action += " If a majority of the nodes lost their disks, " + quorumRunbook
+		return
+	}
+	voters := 0
+	var lost []string
+	for _, m := range s.cluster.Members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if s.reports[m.ID].lostDisk {
+			lost = append(lost, m.Name)
+		}
+	}
+	if voters-len(lost) > voters/2 {
+		return
+	}
+	it.text = fmt.Sprintf("%d of %d voters lost their disks, and with them the quorum: %s. "+
+		"Nothing can be changed, and the remote signer signs no blocks or attestations.", len(lost), voters, strings.Join(lost, ", "))
+	it.action = "Bring the disks back. If they are permanently lost, " + quorumRunbook
+	it.command = "keysteward cluster recover --help"
+}
+
+func lostDiskItem(m wire.MemberFigures) item {
+	return item{
+		code: "member-unreachable", object: m.ID, title: m.Name + " has lost its disk", since: m.Heard, grace: electionGrace,
+		text:   "It runs with an empty data folder, and cannot vote until a leader has added it again.",
+		action: `If its volume is only unmounted, put it back. Otherwise see "A disk is lost" in docs/runbook.md.`, command: clusterStatus,
+	}
+}

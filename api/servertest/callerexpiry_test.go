@@ -1,0 +1,62 @@
+package servertest
+
+import (
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/json"
+	"math/big"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/overview"
+)
+
+// adminCertificate returns a function that sends a request with a new certificate.
+func (h *harness) adminCertificate(life time.Duration) func() *httptest.ResponseRecorder {
+	as := withCertificate(&x509.Certificate{
+		SerialNumber: big.NewInt(time.Now().Unix()), Subject: pkix.Name{CommonName: "ada", Organization: []string{"keysteward:admin"}},
+		NotBefore: time.Now(), NotAfter: time.Now().Add(life),
+	})
+	return func() *httptest.ResponseRecorder { return h.do("", http.MethodGet, "/v1/cluster", "", as) }
+}
+
+func TestCertificateOfAnAdminIsAnnouncedUntilItIsReplaced(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		reports, _ := h.withReports(overview.Report{}, http.NotFound)
+		use := h.adminCertificate(90 * oneDay)
+		h.pass(74 * oneDay)
+		use()
+		h.needs("")
+
+		// After a restart, the node learns of the certificate from another member.
+		w := httptest.NewRecorder()
+		reports.ServeHTTP(w, nil)
+		other := read[overview.Report](h.T, w)
+		_, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
+			_ = json.NewEncoder(w).Encode(overview.Report{ID: "node-" + r.Host[:1], Uses: other.Uses})
+		})
+		exchange()
+		h.pass(2 * oneDay)
+		require.Equal(h, "Certificate of admin ada expires soon", h.needs("caller-certificate")[0].Title)
+		h.needs("", h.limited(access.RoleViewer, []string{"team"}, nil))
+		h.pass(15 * oneDay)
+		require.Contains(h, h.needs("caller-certificate")[0].Title, "has expired")
+		require.Contains(h, use().Body.String(), "keysteward tls client")
+
+		use = h.adminCertificate(time.Hour)
+		h.pass(45 * time.Minute)
+		use()
+		exchange()
+		h.pass(10 * time.Minute)
+		h.needs("")
+		use()
+		h.pass(time.Minute)
+		h.needs("caller-certificate")
+	})
+}
