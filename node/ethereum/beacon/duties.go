@@ -99,9 +99,9 @@ func (t *tally) heldSince(k *fsmpb.Key) (wallMs int64, settled bool) {
 	return wallMs, wallMs <= t.clock.startOf(t.epoch).UnixMilli()
 }
 
-func (t *tally) podOf(k *fsmpb.Key) *podTally {
+func (t *tally) podOf(k *fsmpb.Key, slot uint64) *podTally {
 	h := HolderOf(t.view, k)
-	h.Pool = t.past.poolAt(t.view, k, t.clock.startOf(t.epoch+1))
+	h.Pool = t.past.poolAt(t.view, k, t.clock.timeOf(slot))
 	if _, settled := t.heldSince(k); !settled {
 		h = Holder{Pool: h.Pool}
 	}
@@ -111,8 +111,8 @@ func (t *tally) podOf(k *fsmpb.Key) *podTally {
 	return t.pods[h]
 }
 
-// count adds counts to the totals of the key and of its pod. It returns the pod's tally.
-func (t *tally) count(k *fsmpb.Key, counts Counts) *podTally {
+// count adds the counts of a slot to the totals of the key and of its pod. It returns the pod's tally.
+func (t *tally) count(k *fsmpb.Key, slot uint64, counts Counts) *podTally {
 	index := k.GetValidatorIndex()
 	d, known := t.keys[index]
 	if !known {
@@ -121,7 +121,7 @@ func (t *tally) count(k *fsmpb.Key, counts Counts) *podTally {
 	}
 	d.Counts = d.Plus(counts)
 	t.keys[index] = d
-	pod := t.podOf(k)
+	pod := t.podOf(k, slot)
 	pod.Counts = pod.Plus(counts)
 	return pod
 }
@@ -133,11 +133,11 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 		return
 	}
 	if t.included.has(index) {
-		t.count(k, Counts{Attested: 1})
+		t.count(k, slot, Counts{Attested: 1})
 		return
 	}
-	pod := t.count(k, Counts{MissedAttestations: 1})
-	if _, settled := t.heldSince(k); !settled {
+	pod := t.count(k, slot, Counts{MissedAttestations: 1})
+	if _, settled := t.heldSince(k); !settled || t.movedSince(k, slot) {
 		return
 	}
 	before := t.before[index]
@@ -153,7 +153,9 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 		return
 	}
 	pod.unexcused++
-	if d.Attested > 0 || len(t.view.SigningHistory(k.GetPubkey()).GetAttestation().GetSigningRoot()) > 0 {
+	// The history of a key without a pod can be an imported one. Such a key is idle, but has not stopped.
+	hasSigned := d.Why != WhyUnassigned && len(t.view.SigningHistory(k.GetPubkey()).GetAttestation().GetSigningRoot()) > 0
+	if d.Attested > 0 || hasSigned {
 		pod.stopped++
 	}
 	// A quarantined key does not count as failing, because it is meant to miss epochs.
@@ -182,8 +184,8 @@ func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 			if !b.syncBits.has(seat) {
 				counts = Counts{MissedSyncMessages: 1}
 			}
-			t.count(k, counts)
-			if !lacksAll && t.excuse(k, b.slot-1) == "" {
+			t.count(k, b.slot-1, counts)
+			if !lacksAll && !t.movedSince(k, b.slot-1) && t.excuse(k, b.slot-1) == "" {
 				unexcused[k] = unexcused[k].Plus(counts)
 			}
 		}
@@ -192,7 +194,7 @@ func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 		_, settled := t.heldSince(k)
 		served := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && settled
 		if served && n.MissedSyncMessages > max(fewDuties, n.SyncMessages) {
-			t.podOf(k).FailingSync++
+			t.podOf(k, t.committees.firstSlot).FailingSync++
 		}
 	}
 }

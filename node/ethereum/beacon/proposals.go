@@ -34,7 +34,7 @@ func (t *tally) addProposals(ctx context.Context, c *client, keys map[uint64]*fs
 	for _, d := range t.missedBlocks {
 		slot := uint64(d.Slot)
 		if k := keys[uint64(d.Index)]; k != nil && !t.wasOutside(k, slot) {
-			pod := t.count(k, Counts{MissedProposals: 1})
+			pod := t.count(k, slot, Counts{MissedProposals: 1})
 			missed := t.w.proposal(k, pod.Holder, slot)
 			missed.Why = t.whyNoBlock(k, slot)
 			t.missed = append(t.missed, missed)
@@ -43,10 +43,10 @@ func (t *tally) addProposals(ctx context.Context, c *client, keys map[uint64]*fs
 }
 
 func (t *tally) addBlock(ctx context.Context, c *client, k *fsmpb.Key, b *block) {
-	pod := t.count(k, Counts{Proposed: 1})
+	pod := t.count(k, b.slot, Counts{Proposed: 1})
 	p := t.w.proposal(k, pod.Holder, b.slot)
 	if t.w.chain.lostPayload(b) {
-		t.count(k, Counts{LostPayloads: 1})
+		t.count(k, b.slot, Counts{LostPayloads: 1})
 		if b.bid.Builder != selfBuilt {
 			p.Why = WhyBuilder
 		}
@@ -58,9 +58,9 @@ func (t *tally) addBlock(ctx context.Context, c *client, k *fsmpb.Key, b *block)
 	switch result, paidTo := t.w.paymentOf(ctx, c, b, owed); result {
 	case paidAsOwed:
 	case paymentUnknown:
-		t.count(k, Counts{PaymentUnknown: 1})
+		t.count(k, b.slot, Counts{PaymentUnknown: 1})
 	case paidElsewhere:
-		t.count(k, Counts{PaidElsewhere: 1})
+		t.count(k, b.slot, Counts{PaidElsewhere: 1})
 		p.PaidTo = paidTo.String()
 		p.OwedTo = owed.accepted[0].String()
 		t.mispaid = append(t.mispaid, p)

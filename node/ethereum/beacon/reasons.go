@@ -84,6 +84,11 @@ func (c *circumstances) wasStarting(k *fsmpb.Key, at time.Time) bool {
 	return justMoved || c.past.freed[string(k.GetPubkey())].After(settled)
 }
 
+// movedSince reports whether the key has changed its pool after a slot. Who had to serve it then is unknown.
+func (c *circumstances) movedSince(k *fsmpb.Key, slot uint64) bool {
+	return c.past.poolAt(c.view, k, c.clock.timeOf(slot)) != c.view.PoolOf(k)
+}
+
 // wasOutside reports whether the key was still in the quarantine of its import in a slot. Such a duty is not the cluster's.
 func (c *circumstances) wasOutside(k *fsmpb.Key, slot uint64) bool {
 	importedSinceRestore := fsm.IsFromOutside(k) && k.GetProvenWallMs() > c.view.Meta().GetRestore().GetConfirmedWallMs()
@@ -164,7 +169,7 @@ func (c *circumstances) whyNoBlock(k *fsmpb.Key, slot uint64) string {
 		return excuse
 	case last.GetSlot() == slot && len(last.GetSigningRoot()) > 0:
 		return WhyLate
-	case changedHolder, c.hasKeystore(k):
+	case changedHolder, c.movedSince(k, slot), c.hasKeystore(k):
 		return ""
 	case !c.view.IsWithSigner(k):
 		return WhyUnassigned

@@ -350,3 +350,26 @@ func TestPaymentIsUnknownIfTheAddressOfItsTimeIs(t *testing.T) {
 	total, _ := w.total()
 	require.Equal(t, []int64{0, 1}, []int64{total.PaidElsewhere, total.PaymentUnknown})
 }
+
+func TestIdleImportsNeitherStopTheirPoolNorBlameTheNext(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 4)
+	for i := range uint64(4) {
+		signed := &fsmpb.SignedAttestation{Source: 8, Target: 9, SigningRoot: keyAt(1)[16:]}
+		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportHistory{ImportHistory: &fsmpb.ImportHistory{
+			Histories: []*fsmpb.SigningHistory{{Pubkey: keyAt(i), Attestation: signed}},
+		}}})
+	}
+	w.confirm(false)
+	w.until(16)
+	require.False(t, w.watcher.Summary().Pools[0].Stopped)
+	require.EqualValues(t, 4, w.watcher.Summary().Pools[0].Failing)
+	for range watchedSlots - 1 {
+		w.nextSlot()
+	}
+	w.movePool(&fsmpb.PoolSettings{Copies: 1}, 0, 1, 2, 3)
+	w.until(18)
+	for _, pool := range w.watcher.Summary().Pools {
+		require.Zero(t, pool.Failing, pool.Pool)
+	}
+}
