@@ -45,6 +45,7 @@ spec: {namespaces: [default], payer: external, withdrawalAddress: "0x%s", feeRec
 	execution, err := ethclient.DialContext(t.Context(), w.ExecutionRPC)
 	require.NoError(t, err)
 	defer execution.Close()
+	w.alarms.Must("deposits-stopped") // The customer's ETH comes from the cluster's funding account.
 	customer := w.newAccount(t, execution)
 	w.keysteward(t, "keys", "generate", "--pool", "acme", "--count", strconv.Itoa(p.count), "--out", w.Path("deposit_data.json"))
 	paid := w.pay(t, execution, customer, w.Path("deposit_data.json"))

@@ -18,7 +18,7 @@ const addedKeys = 4
 //nolint:paralleltest // TestLife needs the same folder, and the whole machine
 func TestShared(t *testing.T) {
 	s, all := newSharedPool(t, 1)
-	s.alarms.Must("keys-idle") // Some keys are added late.
+	s.alarms.May("keys-idle") // It depends on how long the keys that are added late have to wait.
 	s.add(all[addedKeys:])
 	a := s.start("a")
 	b := s.startWith("b", podOptions{released: true})

@@ -80,6 +80,9 @@ func (w *world) judgeAlarms(t *testing.T) {
 	})
 	t.Cleanup(func() {
 		watching.Wait()
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), w.Slot)
+		defer cancel()
+		look(ctx) // A test can end as soon as it has seen its last item.
 		assert.NoError(t, w.alarms.Verdict())
 	})
 }
