@@ -35,7 +35,7 @@ var validatorClients = map[string]struct {
 		beaconNodes: []string{"--beacon-node-api-endpoint=http://a,http://b"},
 	},
 	"prysm": {
-		repository: "gcr.io/offchainlabs/prysm/validator", builder: "--enable-builder",
+		repository: "offchainlabs/prysm-validator", builder: "--enable-builder",
 		beaconNodes: []string{"--beacon-rest-api-provider=http://a,http://b"}, ran: true,
 	},
 	"nimbus": {
@@ -43,7 +43,7 @@ var validatorClients = map[string]struct {
 		beaconNodes: []string{"--beacon-node=http://a", "--beacon-node=http://b"}, ran: true,
 	},
 	"vero": {
-		repository: "ghcr.io/serenita-org/vero", builder: "--use-external-builder",
+		repository: "vero", builder: "--use-external-builder",
 		beaconNodes: []string{"--beacon-node-urls=http://a,http://b"}, ran: true,
 	},
 	"lodestar": {
@@ -62,7 +62,8 @@ const (
 // validatorsHelm runs a helm command for the validators' chart, with the required values and the given ones.
 func validatorsHelm(t *testing.T, values []string, command ...string) (string, error) {
 	t.Helper()
-	args := slices.Concat(command, []string{"lido", "validators/chart", "--set", requiredValues})
+	const veroImage = "clients.vero.image=vero:v1.3.3" // The chart has none.
+	args := slices.Concat(command, []string{"lido", "validators/chart", "--set", requiredValues, "--set", veroImage})
 	for _, value := range values {
 		args = append(args, "--set", value)
 	}

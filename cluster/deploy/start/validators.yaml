@@ -2,8 +2,8 @@
 pool: main
 replicas: 3
 client: prysm # For other clients, see docs/shared-pools.md.
-# The default image is Prysm 7.1.6, which loses every block on a network with the Gloas fork, such as Hoodi.
-image: "" # EDIT on such a network: a later gcr.io/offchainlabs/prysm/validator that signs Gloas blocks remotely
+# Prysm 7.1.6 loses every block on a network with the Gloas fork, such as Hoodi. The default image is later, but was not run.
+image: "" # EDIT if the release notes of the default image do not say that it signs Gloas blocks remotely
 network: hoodi # EDIT: as in keysteward.yaml
 beaconNode: http://beacon.ethereum.svc:3500 # EDIT: the REST API of your beacon node
 feeRecipient: "0x…" # EDIT: as in pool.yaml

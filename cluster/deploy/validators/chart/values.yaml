@@ -6,7 +6,7 @@ replicas: 3
 
 # One of `clients` below. To mix clients, install one release for each with the same pool.
 client: lighthouse
-# Replaces the image that `clients` has for the client. Like keysteward.image, it can end in @sha256:….
+# Replaces the image that `clients` has for the client. Required for Vero. Like keysteward.image, it can end in @sha256:….
 image: ""
 imagePullSecrets: []
 network: hoodi
@@ -112,8 +112,8 @@ clients:
       - --log-destination=CONSOLE
     builderArgs: [--validators-builder-registration-default-enabled=true]
   prysm:
-    # From the Gloas fork on, this version cannot sign blocks remotely.
-    image: gcr.io/offchainlabs/prysm/validator:v7.1.6
+    # Only 7.1.6 was run, which cannot sign blocks remotely from the Gloas fork on.
+    image: offchainlabs/prysm-validator:v7.3.1
     tokenFile: /data/keymanager/token
     args:
       - --{{ .Values.network }}
@@ -158,7 +158,7 @@ clients:
       - --keymanager.tokenFile=/data/token
     builderArgs: [--builder]
   vero:
-    image: ghcr.io/serenita-org/vero:v1.3.3
+    # Set `image` to the one that Vero's documentation names. Version 1.3.3 was run.
     tokenFile: /data/token
     args:
       - --network={{ .Values.network }}

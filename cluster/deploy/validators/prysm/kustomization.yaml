@@ -8,4 +8,4 @@ resources:
 patches:
   - path: prysm.yaml
 images:
-  - {name: prysm-validator, newName: gcr.io/offchainlabs/prysm/validator, newTag: v7.1.6}
+  - {name: prysm-validator, newName: offchainlabs/prysm-validator, newTag: v7.3.1}
