@@ -95,7 +95,7 @@ func TestRestoreNamesDiscardedSecretsBeforeItAsks(t *testing.T) {
 	sh := at(cluster)
 	sh.terminal = true
 	sh.stdin = strings.NewReader("restore\n")
-	require.Regexp(t, "(?s)imported key 0xab.*keysteward backup first.*Type restore.*imported key 0xab", sh.run(t, "restore", path).err)
+	require.Regexp(t, "(?s)imported key 0xab.*save them: keysteward backup.*Type restore.*imported key 0xab", sh.run(t, "restore", path).err)
 }
 
 func TestRestoreErrors(t *testing.T) {

@@ -119,7 +119,7 @@ func (f *restoreFlags) preview(ctx context.Context, cmd *cobra.Command, a *kit.A
 		fmt.Fprintf(cmd.ErrOrStderr(), "Lost: %s.\n", secret)
 	}
 	if len(secrets) > 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), "Unless you have other copies of these secrets, stop here and run keysteward backup first.")
+		fmt.Fprintln(cmd.ErrOrStderr(), "Unless you have other copies of these secrets, stop here and save them: keysteward backup")
 	}
 	return nil
 }
