@@ -90,8 +90,9 @@ func TestRestoreNamesTheKeysThatItDiscardsOrPauses(t *testing.T) {
 	require.Equal(t, &discarded, read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true")).DiscardedImports)
 	status := read[wire.Restore](t, h.get("/v1/restore"))
 	require.Equal(t, discarded, status.DiscardedImports)
-	require.Len(t, status.PausedKeys, 1)
-	require.Equal(t, retired, status.PausedKeys[0].Name)
+	require.Len(t, status.PausedKeys, 2)
+	require.Equal(t, discarded[0], status.PausedKeys[0].Name, "nobody has confirmed that its former validator has stopped")
+	require.Equal(t, retired, status.PausedKeys[1].Name)
 	require.Equal(t, 1, status.ListedPods)
 
 	h.propose(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a"}}})

@@ -54,9 +54,13 @@ func TestWatching(t *testing.T) {
 	w.logf(t, "the client was named %d slots after its stop", w.Now()-stopped)
 	assert.LessOrEqual(t, w.Now()-stopped, w.FirstSlot(3))
 	w.awaitItem(t, "key-runs-elsewhere", "key "+free[0], 1)
-	status, _ := w.Nodes.Keysteward(t.Context(), "status", "-o", "wide") // fails because something needs attention
+	var status string
+	// The command may ask another node, which learns of the item only with the leader's next report.
+	w.await(t, "the stopped client in the output of status", 1, func() bool {
+		status, _ = w.Nodes.Keysteward(t.Context(), "status", "-o", "wide") // fails because something needs attention
+		return strings.Contains(status, "default/remote misses duties")
+	})
 	w.logf(t, "%s%s", status, w.keysteward(t, "keys", "show", p.keys[0]))
-	assert.Contains(t, status, "default/remote misses duties")
 	assert.Contains(t, strings.Join(strings.Fields(status), " "), "The remote signer was not asked.")
 	assert.Equal(t, 1, strings.Count(w.keysteward(t, "pause", "--list"), "\n"), "only the returned key is paused")
 
