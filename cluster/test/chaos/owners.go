@@ -56,6 +56,8 @@ type owners struct {
 	seed    *validator.Seed // with which a thief signs
 	// restores counts the confirmed ones.
 	restores atomic.Int64
+	// maxBatches limits the batches of offered keys, unless it is zero.
+	maxBatches atomic.Int64
 
 	mu    sync.Mutex
 	files []wire.DepositData
@@ -132,7 +134,9 @@ func (o *owners) pay(ctx context.Context, r *rand.Rand) {
 	for batch, next := 0, time.Now(); sleep.For(ctx, operatorGap) == nil; {
 		var page wire.DepositDataPage
 		offer := wire.OfferRequest{ID: fmt.Sprint("batch-", batch), Count: fates}
-		if time.Now().After(next) && o.toLeader(ctx, http.MethodPost, "/v1/pools/"+ledger.External+"/offers", offer, &page) == nil {
+		limit := o.maxBatches.Load()
+		due := time.Now().After(next) && (limit == 0 || int64(batch) < limit)
+		if due && o.toLeader(ctx, http.MethodPost, "/v1/pools/"+ledger.External+"/offers", offer, &page) == nil {
 			batch++
 			next = time.Now().Add(batchGap)
 			for fate, d := range page.Deposits {

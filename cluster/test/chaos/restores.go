@@ -96,6 +96,7 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 }
 
 func (x *restoreRound) run(ctx context.Context) error {
+	x.clients.owners.maxBatches.Store(batchesPerStep)
 	if err := x.clients.awaitSignatures(ctx); err != nil {
 		return fmt.Errorf("before the backup: %w", err)
 	}
@@ -144,9 +145,14 @@ func (x *restoreRound) survive(ctx context.Context, how incident) error {
 	return errors.Join(x.custody.takeAll(ctx), x.awaitOffer(ctx))
 }
 
-// awaitOffer waits for one more batch of offered keys.
+// batchesPerStep bounds the offered keys, which each repair handles one by one. Otherwise, the slower a machine is, the more of
+// them it would get.
+const batchesPerStep = 4
+
+// awaitOffer allows more batches of offered keys, and waits for one.
 func (x *restoreRound) awaitOffer(ctx context.Context) error {
 	before := len(x.clients.owners.offered())
+	x.clients.owners.maxBatches.Add(batchesPerStep)
 	return await.For(ctx, restoreStepTime, errNoOffers, func() bool { return len(x.clients.owners.offered()) > before })
 }
 
