@@ -27,7 +27,9 @@ func TestLevelIsRaisedDuringARestore(t *testing.T) {
 			require.NoError(t, c.nodes.Signal(i, syscall.SIGKILL))
 			require.NoError(t, c.nodes.AwaitEnd(t.Context(), i))
 		}
-		c.start()
+		c.nodes.Env = nil
+		require.NoError(t, c.nodes.Restart(t.Context()))
+		require.NoError(t, c.nodes.AwaitReady(t.Context()))
 		c.await("the level is raised", func() bool {
 			now, err := c.client.Cluster(t.Context())
 			return err == nil && now.FeatureLevel == fsm.FeatureLevel
