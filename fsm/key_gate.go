@@ -7,13 +7,13 @@ import (
 )
 
 // This file has the gate, which says whether a key may be used now, and why not. Every signature for a pod, every keystore and
-// every export asks it. It makes these checks:
+// every export asks it. It makes the checks that have a plus:
 //
 //	                                     message  duty  keystore  export
-//	The key's pool allows keystores.     -        -     yes       yes
-//	The key is with this user.           yes      yes   yes       yes
-//	No pause covers it.                  -        yes   yes       -
-//	The wait for other users is over.    -        -     yes       yes
+//	The key's pool allows keystores.     -        -     +         +
+//	The key is with this user.           +        +     +         +
+//	No pause covers it.                  -        +     +         -
+//	The wait for other users is over.    -        -     +         +
 //
 // While a restore is unconfirmed, no key is with any user. The remote signer never waits, because its watermark covers the
 // other users (signing.go). An admin may export a paused key, so that a pause cannot keep a key from its owner, unless a restore

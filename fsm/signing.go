@@ -296,7 +296,7 @@ func (v *View) RefuseSigner(p *fsmpb.Pod, pubkey []byte) *Refusal {
 func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest) (refusal *Refusal, final bool) {
 	h := v.SigningHistory(pubkey)
 	if h == nil || v.RefuseUse(pubkey, Use{Purpose: ForDuty, Pod: p}) != nil {
-		return nil, false
+		return nil, false //nolint:nilerr // only the command makes the refusal final
 	}
 	next, refusal := decideMessage(h, r)
 	if refusal == nil {

@@ -229,9 +229,8 @@ func (w *world) needsKey(v *View, pool string) bool {
 		}
 	}
 	for k := range v.Keys(nil) {
-		key := string(k.GetPubkey())
-		inPool := v.PoolOf(k) == pool || (IsUnplaced(k) && w.paidFor[key] == pool)
-		available := k.GetState() == stateFree || k.GetState() == stateShared || w.idle[key]
+		inPool := v.PoolOf(k) == pool || (IsUnplaced(k) && w.paidFor[string(k.GetPubkey())] == pool)
+		available := k.GetState() == stateFree || k.GetState() == stateShared || w.idle[string(k.GetPubkey())]
 		if inPool && available {
 			lacking--
 		}

@@ -91,7 +91,7 @@ func (l *launcher) runUntilSignal(ctx context.Context, count int, signals <-chan
 		err = fmt.Errorf("%w: nodes stopped unexpectedly", ErrNode)
 	}
 	interrupted := errors.Is(context.Cause(ctx), errInterrupted)
-	down := l.down() //nolint:contextcheck // stopping must not be canceled
+	down := l.down()
 	close(finished)
 	listening.Wait()
 

@@ -81,7 +81,8 @@ func callerOf(r *http.Request) string { return r.TLS.PeerCertificates[0].Subject
 
 func (k *simulatedCluster) answer(w http.ResponseWriter, value any) {
 	text, err := json.Marshal(value)
-	if !assert.NoError(k.t, err) {
+	if err != nil {
+		k.t.Error(err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

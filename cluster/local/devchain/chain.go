@@ -33,8 +33,7 @@ type Chain struct {
 	done chan struct{}
 	// failure is the reason why sealing failed. It may only be read after done is closed.
 	failure   error
-	closeOnce sync.Once
-	closeErr  error
+	closeOnce func() error
 }
 
 // Start creates or continues a chain and serves it. The context only limits the start. Errors wrap ErrForeignDir,
@@ -74,6 +73,7 @@ func open(ctx context.Context, config Config, first *core.Genesis, listener net.
 		stop:   make(chan struct{}),
 		done:   make(chan struct{}),
 	}
+	c.closeOnce = sync.OnceValue(func() error { return c.shutDown(context.WithoutCancel(ctx)) })
 	apis, err := c.openEthereum(first)
 	if err != nil {
 		return nil, err
@@ -105,13 +105,12 @@ func (c *Chain) DepositContract() common.Address { return depositContract() }
 func (c *Chain) Done() <-chan struct{} { return c.done }
 
 // Close stops the chain. It can be called more than once.
-func (c *Chain) Close() error {
-	c.closeOnce.Do(func() {
-		close(c.stop)
-		<-c.done
-		c.closeErr = errors.Join(c.failure, c.server.close(context.Background()), c.beacon.Stop(), c.stack.Close())
-	})
-	return c.closeErr
+func (c *Chain) Close() error { return c.closeOnce() }
+
+func (c *Chain) shutDown(ctx context.Context) error {
+	close(c.stop)
+	<-c.done
+	return errors.Join(c.failure, c.server.close(ctx), c.beacon.Stop(), c.stack.Close())
 }
 
 // awaitIndex waits until go-ethereum's transaction index is complete, so that transactions can be read by hash. Until then,

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-//nolint:paralleltest // it needs the ports of TestReleasedBackupIsRestored
+//nolint:paralleltest,tparallel // it needs the ports of TestReleasedBackupIsRestored
 func TestLevelIsRaisedDuringARestore(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, from release) {
 		t.Helper()
