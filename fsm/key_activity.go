@@ -140,8 +140,12 @@ func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning)
 
 // quarantineAfterOtherSigner starts the quarantine of a key that no pod holds. The caller stores the key.
 func (w *entryTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, checkChain bool) {
+	// A key that is still in the quarantine of a restore keeps its fence. With a newer one it would no longer count for
+	// [View.AwaitedSinceRestore], and the cluster would pay for another key.
+	if k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
+		k.Fence = w.nextFence()
+	}
 	k.State = fsmpb.KeyState_KEY_STATE_RESTING
-	k.Fence = w.nextFence()
 	k.ProofFence = 0
 	k.FreeAtMs = untilMS
 	k.Proof = &fsmpb.Proof{

@@ -44,6 +44,20 @@ func TestRestoresInAnyHistory(t *testing.T) {
 	}
 }
 
+// A key that lacks its pool is paused by one restore, and resumed after another. Random histories reach that too rarely.
+func TestResumedKeyStillPreventsADeposit(t *testing.T) {
+	t.Parallel()
+	const history = "ask-a lead mine backup total-loss lead confirm-stopped backup restore-any restore-last confirm resume ask-a lead"
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		var steps []step
+		for name := range strings.FieldsSeq(history) {
+			steps = append(steps, step{name, random.Uint64()})
+		}
+		require.Nil(t, play(t, FeatureLevel, seed, steps).fault, "seed %d", seed)
+	}
+}
+
 // The entries of level 6 are decided as ever, so its restores show that the model can find each kind of harm.
 func TestModelFindsTheFaultsOfLevel6(t *testing.T) {
 	t.Parallel()
