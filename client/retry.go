@@ -244,7 +244,7 @@ func (c *Client) backoff(ctx context.Context, t *callState) error {
 // RetryFor has passed.
 func (t *callState) timeout(cause error) error {
 	what := ErrUnavailable
-	why := t.mostTelling()
+	why := t.failureToReport()
 	if t.beacon != nil {
 		what = unavailableError("no beacon node of the servers could answer")
 		why = t.beacon
@@ -268,9 +268,9 @@ func (t *callState) timeout(cause error) error {
 	}
 }
 
-// mostTelling returns the failure to report. A server that answered says more than one that the client cannot reach, and behind
-// a tunnel or a load balancer that is true of all members that the client has learned.
-func (t *callState) mostTelling() error {
+// failureToReport chooses among the failures of a call. A server that answered says more than one that the client cannot
+// reach, and behind a tunnel or a load balancer that is true of all members that the client has learned.
+func (t *callState) failureToReport() error {
 	answered := func(err error) bool {
 		_, isProblem := errors.AsType[*Problem](err)
 		return isProblem || errors.Is(err, ErrLeaderUnreachable)

@@ -13,7 +13,7 @@ import (
 //	The key's pool allows keystores.     -        -     +         +
 //	The key is with this user.           +        +     +         +
 //	No pause covers it.                  -        +     +         -
-//	The wait for other users is over.    -        -     +         +
+//	The wait for other users has ended.  -        -     +         +
 //
 // While a restore is unconfirmed, no key is with any user. The remote signer never waits, because its watermark covers the
 // other users (signing.go). An admin may export a paused key, so that a pause cannot keep a key from its owner, unless a restore

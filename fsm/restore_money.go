@@ -137,7 +137,7 @@ func UnexplainedNonces(r *fsmpb.Restore) uint64 {
 // UnexplainedStop begins the reason for stopping an account after such transactions.
 const UnexplainedStop = "the restore found no key"
 
-// stopForUnexplainedNonces stops new deposits until an operator has looked at those transactions. Signing does not wait for that.
+// stopForUnexplainedNonces stops new deposits until an operator has checked those transactions. Signing does not wait for that.
 func (w *entryTxn) stopForUnexplainedNonces() {
 	n := UnexplainedNonces(w.meta.GetRestore())
 	if n == 0 {

@@ -27,7 +27,7 @@ func (s *snapshot) lostBlockItems(view *fsm.View) (items []item) {
 		if s.at.Sub(missed.At) > blockMemory {
 			continue
 		}
-		for _, m := range s.losersOf(view, missed.Slot) {
+		for _, m := range s.unpausedSignersOf(view, missed.Slot) {
 			if lost[m] == nil {
 				pods = append(pods, m)
 			}
@@ -40,8 +40,8 @@ func (s *snapshot) lostBlockItems(view *fsm.View) (items []item) {
 	return items
 }
 
-// losersOf returns the pods that got the signature of a missed block, and are not paused.
-func (s *snapshot) losersOf(view *fsm.View, slot uint64) []*fsmpb.PoolPod {
+// unpausedSignersOf returns the pods that got the signature of a missed block, and are not paused.
+func (s *snapshot) unpausedSignersOf(view *fsm.View, slot uint64) []*fsmpb.PoolPod {
 	return slices.DeleteFunc(s.signersOf(view, slot), func(m *fsmpb.PoolPod) bool {
 		return view.FirstPause(fsm.TargetsOfPod(m.GetPod(), view.PoolName(m.GetPool()))) != nil
 	})

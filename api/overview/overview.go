@@ -68,8 +68,8 @@ type snapshot struct {
 	reports map[string]received
 	chain   *beacon.Summary // chain is nil if no leader has read the duties from the chain.
 	outlook beacon.Outlook
-	// readdressed says when each pool last changed its fee recipient.
-	readdressed map[string]time.Time
+	// recipientChanged says when each pool last changed its fee recipient.
+	recipientChanged map[string]time.Time
 	// silent counts the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
 	// chain is missing or outdated.
 	silent int
@@ -124,7 +124,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.census = takeCensus(view, s.shares, now)
 	}
 	s.history.read(view, now)
-	next.readdressed = s.recipients.Latest(view, now)
+	next.recipientChanged = s.recipients.Latest(view, now)
 	watched := s.watchChain(next, view)
 	next.cluster = clusterFigures(view, status, next.reports)
 	next.cluster.Leaders = s.history.namedLeaders(view)

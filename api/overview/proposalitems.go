@@ -129,7 +129,7 @@ func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
 			if p.IsFaultOfPod() {
 				inHour[p.Pool]++
 			}
-			if lacks == noPayload || len(s.losersOf(view, p.Slot)) == 0 { // Otherwise the item block-lost names the pod.
+			if lacks == noPayload || len(s.unpausedSignersOf(view, p.Slot)) == 0 { // Otherwise the item block-lost names the pod.
 				items = append(items, proposalItem(p.Holder, s.explain(view, p, lacks), lacks))
 			}
 		}

@@ -69,11 +69,11 @@ func (s *snapshot) isOver(view *fsm.View, r wire.SigningRefusals, epoch time.Dur
 	return cured
 }
 
-// followsReaddressing reports whether all refusals in r came so soon after a change of the pool's fee recipient that a working
+// followsRecipientChange reports whether all refusals in r came so soon after a change of the pool's fee recipient that a working
 // client can still have had the old one.
-func (s *snapshot) followsReaddressing(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
+func (s *snapshot) followsRecipientChange(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
 	pool, _ := poolOfPod(view, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
-	changed := s.readdressed[pool]
+	changed := s.recipientChanged[pool]
 	return !r.First.Before(changed) && r.Last.Sub(changed) < beacon.SettlingEpochs*epoch
 }
 
@@ -92,7 +92,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		if strings.HasPrefix(r.Reason, "too-") {
 			it.action = "Its credential exceeds a limit. Check that the validator client works, and that nobody else has the credential."
 		}
-		if r.Reason == "fee-recipient" && s.followsReaddressing(view, r, epoch) {
+		if r.Reason == "fee-recipient" && s.followsRecipientChange(view, r, epoch) {
 			it.action = "The pool's fee recipient has just changed. Check that the validator client gets the new one."
 		} else if r.Reason == "fee-recipient" {
 			it.code = r.Reason

@@ -91,7 +91,7 @@ func TestRestoreNamesTheKeysThatItDiscardsOrPauses(t *testing.T) {
 	status := read[wire.Restore](t, h.get("/v1/restore"))
 	require.Equal(t, discarded, status.DiscardedImports)
 	require.Len(t, status.PausedKeys, 2)
-	require.Equal(t, discarded[0], status.PausedKeys[0].Name, "nobody has confirmed that its former validator has stopped")
+	require.Equal(t, discarded[0], status.PausedKeys[0].Name, "its former validator is not confirmed to have stopped")
 	require.Equal(t, retired, status.PausedKeys[1].Name)
 	require.Equal(t, 1, status.ListedPods)
 

@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -172,9 +173,8 @@ func endOfQuarantine(view *fsm.View, r *fsmpb.Request) string {
 		return "an operator confirms or retires the keys that have been in quarantine since the restore (" +
 			strings.Join(named, ", ") + "): see keysteward restore status"
 	}
-	due := view.DueFor(r)
-	left := time.Duration(httpserver.Int(due-min(due, view.Meta().GetClusterTimeMs()))) * time.Millisecond
-	return "about " + time.Now().Add(left).UTC().Format("2006-01-02 15:04:05 UTC")
+	end := cmp.Or(httpserver.EndOfWait(view, view.DueFor(r)), time.Now())
+	return "about " + end.UTC().Format("2006-01-02 15:04:05 UTC")
 }
 
 func whyUnpaid(pool *fsmpb.Pool) string {

@@ -112,9 +112,7 @@ func (s clusterState) table(g *kit.Grid) {
 	}
 	if s.Restore.Open {
 		restoreNotes(g, s.Restore)
-		if s.Restore.Open || s.Restore.AdoptedKeys+s.Restore.SuspendedTokens > 0 {
-			g.Note("next: keysteward restore status")
-		}
+		g.Note("next: keysteward restore status")
 	}
 	indexNotes(g, s.Cluster)
 	settingsNotes(g, s.Cluster)
