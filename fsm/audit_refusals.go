@@ -29,32 +29,27 @@ func (w *entryTxn) recordRefusal(refusal *Refusal) {
 	about := subjectOf(w.cmd)
 	a := &fsmpb.Audit{
 		Version: audit.Version, Term: w.term, Caller: w.auditCaller(), Action: about.action, Object: truncate(about.object),
-		Outcome: audit.Refused(string(refusal.Code)), Detail: truncate(w.recordedDetail(refusal)),
+		Outcome: audit.Refused(string(refusal.Code)),
 	}
 	if w.isRepeatedRefusal(a) || !w.mayRecordRefusal() {
 		w.meta.AuditLeftOut++
 		return
 	}
-	if n := w.meta.GetAuditLeftOut(); n > 0 {
-		before := plural(int(n), "earlier refusal") + " left out; " //nolint:gosec // counted one by one
-		if w.recordsReasons() {
-			before = "left-out=" + valueText(n) + " "
-		}
-		a.Detail = truncate(before + a.GetDetail())
+	leftOut, detail := w.describeRefusal(refusal)
+	a.Detail = truncate(detail)
+	if w.meta.GetAuditLeftOut() > 0 {
+		a.Detail = truncate(leftOut + a.GetDetail())
 		w.meta.AuditLeftOut = 0
 	}
 	w.append(a)
 }
 
-// recordsReasons reports whether audit records store a refusal in its structured form (reason and arguments) and not as a
-// sentence.
-func (w *entryTxn) recordsReasons() bool { return w.atLevel(RefusalCodeLevel) }
-
-func (w *entryTxn) recordedDetail(refusal *Refusal) string {
-	if w.recordsReasons() {
-		return refusal.Detail
+// describeRefusal returns the two parts of a record's detail: how many refusals were not recorded, and this refusal.
+func (w *entryTxn) describeRefusal(refusal *Refusal) (leftOut, detail string) {
+	if !w.follows(refusalsAreCodes) {
+		return describeInSentences(refusal, w.meta.GetAuditLeftOut())
 	}
-	return refusal.text
+	return "left-out=" + valueText(w.meta.GetAuditLeftOut()) + " ", refusal.Detail
 }
 
 // isInternal reports whether a member or a controller proposed the command.

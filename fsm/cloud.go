@@ -205,7 +205,8 @@ func (w *entryTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 			continue
 		}
 		done = done && !isOpenCertificate(row)
-		refused = refused || isRefusedCertificate(row) && row.GetPem() == ""
+		leftWithoutCertificate := isRefusedCertificate(row) && row.GetPem() == ""
+		refused = refused || leftWithoutCertificate
 		stuck = stuck || isStuck(row)
 	}
 	switch s := c.GetState(); s {
@@ -252,7 +253,8 @@ func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 	}
 	// A cloud normally needs a permission on its own namespace. A cloud that is already up is exempt, so that an update can
 	// remove the last such permission.
-	primary := len(c.GetClusterRoles()) > 0 || IsUp(c) && LiveChanges(w.meta)
+	exempt := IsUp(c) && LiveChanges(w.meta)
+	primary := len(c.GetClusterRoles()) > 0 || exempt
 	for o := range objectsUnder(w.txn, kindPermission, project, name) {
 		p.Permissions = append(p.Permissions, o.GetPermission())
 		primary = primary || o.GetPermission().GetNamespace() == c.GetNamespace()
@@ -329,26 +331,7 @@ func planWithSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudPlan {
 
 // LiveChanges reports whether the feature level allows changing the users, labels and references of a live cloud, and
 // recording the health of Kubernetes clusters.
-func LiveChanges(m *fsmpb.Meta) bool { return m.GetFeatureLevel() >= ExportLevel }
-
-// cloudFieldsLevel returns the feature level that a command needs, based on which fields for logical clouds it sets.
-func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
-	o := cmd.GetPutObject().GetObject()
-	c := o.GetCloud()
-	p := o.GetPermission()
-	if len(c.GetDefaultRequests())+len(c.GetDefaultLimits()) > 0 {
-		return PoolLevel
-	}
-	set := len(c.GetUsers()) + len(c.GetGroups()) + len(c.GetClusterRoles()) +
-		len(p.GetResourceNames()) + len(p.GetUsers()) + len(p.GetGroups()) + len(o.GetCluster().GetUserEndpoint())
-	if set > 0 || isForEMCO(cmd) || slices.ContainsFunc(cmd.GetObserveCertificates().GetObservations(),
-		func(o *fsmpb.CertificateObservation) bool {
-			return o.GetKind() == fsmpb.CertificateObservation_KIND_REJECTED || o.GetRenewWallMs() != 0 || len(o.GetRemarks()) > 0
-		}) {
-		return ExportLevel
-	}
-	return baseLevel
-}
+func LiveChanges(m *fsmpb.Meta) bool { return liveCloudsChange.holdsIn(m) }
 
 // isForEMCO reports whether a command uses a kind, field or action that exists for compatibility with EMCO.
 func isForEMCO(cmd *fsmpb.Command) bool {

@@ -225,7 +225,7 @@ func (w *entryTxn) observeRemoval(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 			w.record("cloud.remove", certificatePath(row), fmt.Sprintf("generation %d", row.GetGeneration()))
 		}
 		row.Removed = true
-		if w.atLevel(PoolLevel) {
+		if w.follows(removalsKeepRemarks) {
 			row.Remarks = remarksOf(o)
 		}
 	case o.GetKind() != fsmpb.CertificateObservation_KIND_STUCK:

@@ -135,8 +135,7 @@ func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location
 // cloud is new in the Kubernetes cluster.
 //
 // If the cluster reference now points to a different cluster, the cloud must be removed from the old one. The old row is
-// therefore marked for removal, and renamed to REFERENCE@PROVIDER+CLUSTER, which cannot collide with a real reference. Below
-// the feature level [PoolLevel], the leader's check for drift has to remove the old objects instead.
+// therefore marked for removal, and renamed to REFERENCE@PROVIDER+CLUSTER, which cannot collide with a real reference.
 func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at location, generation uint64) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
 		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
@@ -146,7 +145,7 @@ func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at locat
 	if old != nil && !old.GetRemoving() && sameLocation(old, at) {
 		return proto.CloneOf(old)
 	}
-	if old != nil && !old.GetUserOnly() && !old.GetRemoved() && !sameLocation(old, at) && w.atLevel(PoolLevel) {
+	if old != nil && !old.GetUserOnly() && !old.GetRemoved() && !sameLocation(old, at) && w.follows(cloudsLeaveFormerClusters) {
 		former := proto.CloneOf(old)
 		former.Reference += "@" + old.GetProvider() + "+" + old.GetCluster()
 		w.removeRow(former)

@@ -21,7 +21,7 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	if c.GetFirstIndex() != w.meta.GetNextIndex() {
 		return Result{Refusal: refuseIndexOutdated(c.GetFirstIndex(), w.meta.GetNextIndex())}
 	}
-	if w.atLevel(PoolLevel) && c.GetFirstIndex()+uint64(len(c.GetPubkeys())) > FirstOfferedIndex {
+	if w.follows(offersHaveOwnIndexes) && c.GetFirstIndex()+uint64(len(c.GetPubkeys())) > FirstOfferedIndex {
 		return Result{Refusal: refuseSeedExhausted(c.GetFirstIndex())}
 	}
 	seen := make(map[string]bool, len(c.GetPubkeys()))
@@ -29,7 +29,9 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 		if len(pubkey) != PubkeyLength {
 			return Result{Refusal: refusePubkeyInvalid(i, len(pubkey))}
 		}
-		if known := w.key(pubkey); seen[string(pubkey)] || known != nil && !known.GetImported() {
+		known := w.key(pubkey)
+		derivedBefore := known != nil && !known.GetImported()
+		if seen[string(pubkey)] || derivedBefore {
 			return Result{Refusal: refuseKeyKnown(pubkey)}
 		}
 		seen[string(pubkey)] = true
@@ -79,8 +81,12 @@ func isUnpaid(d *fsmpb.Deposit) bool { return isPlanned(d) && len(d.GetLosses())
 // still needs its key.
 func (w *entryTxn) isWanted(d *fsmpb.Deposit) bool {
 	k := w.key(d.GetPubkey())
-	return isPlanned(d) && !k.GetRestored() && (isUnpaid(d) || k.GetReservedBy() != "" ||
-		isUnreservedDepositing(k) && PoolID(k) != 0 && lackingShared(poolByID(w.txn, PoolID(k))) >= 0)
+	if !isPlanned(d) || k.GetRestored() {
+		return false
+	}
+	requestNeedsKey := k.GetReservedBy() != ""
+	poolNeedsKey := isUnreservedDepositing(k) && PoolID(k) != 0 && lackingShared(poolByID(w.txn, PoolID(k))) >= 0
+	return isUnpaid(d) || requestNeedsKey || poolNeedsKey
 }
 
 // firstUnpaidDeposit returns the pool's oldest deposit that was never signed and whose key is reserved by a request. It
@@ -274,7 +280,7 @@ func lastDay[T any](v *View, table, index string) iter.Seq[T] {
 // recordStepTime stores in d the time at which the deposit reached its current state. If the deposit has gone back to an
 // earlier state, as after a reorg, the times of the undone steps are cleared. The argument old is nil for a new deposit.
 func (w *entryTxn) recordStepTime(old, d *fsmpb.Deposit) {
-	if !w.atLevel(ExportLevel) {
+	if !w.follows(depositStepsAreTimed) {
 		return
 	}
 	now := w.cmd.GetWallMs()

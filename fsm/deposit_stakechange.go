@@ -29,7 +29,7 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		return Result{Refusal: refuseKeyUnknown(hexName(op.GetPubkey()))}
 	case awaitsDeposit(w.key(op.GetPubkey())):
 		return Result{Refusal: refuseKeyOffered(hexName(op.GetPubkey()))}
-	case w.atLevel(PoolLevel) && op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && wasFrontRun(w.key(op.GetPubkey())):
+	case w.follows(frontRunKeysAreRetired) && op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP && wasFrontRun(w.key(op.GetPubkey())):
 		return Result{Refusal: refuseKeyRetired(hexName(op.GetPubkey()), RetiredForeign)}
 	}
 	for other := range rows[*fsmpb.StakeChange](w.txn, tableStakeChanges, indexChangesOfKey, op.GetPubkey()...) {
@@ -40,7 +40,7 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	if _, refusal := w.signingAccount(c.GetChainId(), c.GetAccount()); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if w.atLevel(SafeguardLevel) && EndsValidator(op) {
+	if w.follows(exitsAreLimited) && EndsValidator(op) {
 		if refusal := w.countExits([][]byte{op.GetPubkey()}, c.GetMaxExitsPerDay()); refusal != nil {
 			return Result{Refusal: refusal}
 		}
@@ -49,7 +49,7 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		Id: c.GetId(), Operation: op, State: fsmpb.StakeChange_STATE_PLANNED, ChainId: c.GetChainId(), Account: c.GetAccount(),
 		Credentials: c.GetCredentials(), PlannedAtMs: w.meta.GetClusterTimeMs(), PlannedWallMs: w.cmd.GetWallMs(),
 	}
-	if w.atLevel(PoolLevel) {
+	if w.follows(stakeChangesHaveVerdicts) {
 		s.Earlier = c.GetEarlier()
 	}
 	w.putStakeChange(s, "stake.plan", fmt.Sprintf("%v gwei=%d target=%x", op.GetKind(), op.GetAmountGwei(), op.GetTarget()))
@@ -59,7 +59,8 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 // CanPlanAgain reports whether a stake change's ID may be used for a new plan. It may if s is nil, or if s failed before any
 // transaction was signed.
 func CanPlanAgain(s *fsmpb.StakeChange) bool {
-	return s == nil || s.GetState() == fsmpb.StakeChange_STATE_FAILED && len(s.GetAttempts()) == 0 && len(s.GetTxHash()) == 0
+	failedUnsigned := s.GetState() == fsmpb.StakeChange_STATE_FAILED && len(s.GetAttempts()) == 0 && len(s.GetTxHash()) == 0
+	return s == nil || failedUnsigned
 }
 
 // isValidOperation reports whether the amount and the target fit the kind of operation. A withdrawal of 0 gwei is invalid,
@@ -135,7 +136,7 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	s.State = c.GetTo()
 	s.TxHash = c.GetTxHash()
 	s.BlockNumber = c.GetBlockNumber()
-	if w.atLevel(PoolLevel) && c.GetTo() == fsmpb.StakeChange_STATE_FINAL &&
+	if w.follows(stakeChangesHaveVerdicts) && c.GetTo() == fsmpb.StakeChange_STATE_FINAL &&
 		c.GetVerdict() == fsmpb.Verdict_VERDICT_AWAITED {
 		s.Verdict = fsmpb.Verdict_VERDICT_AWAITED
 	}
@@ -175,7 +176,8 @@ func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
 	case fsmpb.StakeChange_STATE_FINAL:
 		return included
 	case fsmpb.StakeChange_STATE_FAILED:
-		return included || !signed && len(c.GetTxHash()) == 0
+		neverSigned := !signed && len(c.GetTxHash()) == 0
+		return included || neverSigned
 	case fsmpb.StakeChange_STATE_UNKNOWN:
 		return signed && c.GetReason() != ""
 	default:

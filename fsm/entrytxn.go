@@ -22,14 +22,8 @@ type entryTxn struct {
 	// mayBeTooLong is set if the entry is long enough to contain a command that exceeds [maxCommand].
 	mayBeTooLong bool
 	recorded     recorded
-	// dueChanged is set if the command may have changed how many keys are expected to become free (see [dueKeys]).
-	dueChanged bool
-	// changedPools has the IDs of the pools that the command has changed, apart from the default pool. [entryTxn.assignKeys]
-	// uses it to skip the unchanged pools.
-	changedPools []uint32
-	// storedGeneratedKey is set when the command stores a key whose state is "generated". Any pool that lacks keys can take
-	// such a key.
-	storedGeneratedKey bool
+	// supply has the changes after which keys must be assigned again.
+	supply supplyChanges
 	// auditLog is nil until the entry adds an audit record.
 	auditLog *auditLog
 	// unreadable is set if this node cannot read a backup that the entry restores. The node must then stop.
@@ -73,10 +67,6 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 		w.meta.KeyCounts[old.GetState()]--
 	}
 	k.Paused = w.hasOwnPause(k)
-	w.dueChanged = w.dueChanged || quarantineEnds(k) || k.GetPaused() || old.GetPaused()
-	if w.atLevel(GateLevel) && (awaitsOperator(k) || awaitsOperator(old)) {
-		w.dueChanged = true
-	}
 	w.countCiphertext(old.GetSealed(), k.GetSealed())
 	// Grow KeyCounts on demand, instead of sizing it for all key states that this version knows. The slice is part of the hash
 	// that members compare, so its length must be the same in every version of the program.
@@ -84,9 +74,7 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 		w.meta.KeyCounts = append(w.meta.KeyCounts, 0)
 	}
 	w.meta.KeyCounts[k.GetState()]++
-	w.storedGeneratedKey = w.storedGeneratedKey || isGenerated(k)
-	w.markPoolChanged(PoolID(old))
-	w.markPoolChanged(PoolID(k))
+	w.markKeyChanged(old, k)
 	mustInsert(w.txn, tableKeys, k)
 }
 

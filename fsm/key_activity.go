@@ -33,7 +33,8 @@ func freeAt(k *fsmpb.Key) uint64 {
 // replacesProof reports whether an operator may confirm a second time that a key's validator is stopped. That is allowed if
 // the key has signed since the first confirmation, or if the command c waives the pending check on the beacon chain.
 func replacesProof(c *fsmpb.ConfirmStopped, k *fsmpb.Key) bool {
-	return IsContradicted(k) || WaitsForChain(k) && !c.GetCheckChain()
+	waivesChainCheck := WaitsForChain(k) && !c.GetCheckChain()
+	return IsContradicted(k) || waivesChainCheck
 }
 
 func withCheck(p *fsmpb.Proof, check fsmpb.Proof_Check, activeEpoch uint64) *fsmpb.Proof {
@@ -46,8 +47,8 @@ func withCheck(p *fsmpb.Proof, check fsmpb.Proof_Check, activeEpoch uint64) *fsm
 // IsWithSigner reports whether pods use the key through the remote signer.
 func (v *View) IsWithSigner(k *fsmpb.Key) bool {
 	h := k.GetHolder()
-	return k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED ||
-		k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && v.Allocation(h.GetNamespace(), h.GetName()).GetRemote()
+	heldRemotely := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && v.Allocation(h.GetNamespace(), h.GetName()).GetRemote()
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || heldRemotely
 }
 
 // SignedElsewhere reports whether a message that the chain shows for the key must have been signed outside the cluster. The
@@ -107,13 +108,13 @@ func (w *entryTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch
 // That validator may have signed until now, so the time of the key's proof of termination is moved to now.
 //
 // The remote signer can use the key at once: the key's signing history is marked unknown, so the signer refuses anything that
-// could conflict. A pod that signs with its own keystore has no such protection. From [SafeguardLevel] on, pods therefore get
+// could conflict. A pod that signs with its own keystore has no such protection. Pods therefore get
 // the keystore only after the usual quarantine period.
 func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
 	k.ProvenSecond = w.clusterSecond()
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 	w.markHistoryUnknown(k.GetPubkey())
-	if !w.atLevel(SafeguardLevel) {
+	if !w.follows(useElsewhereIsWaitedOut) {
 		w.putKey(k)
 		return
 	}
@@ -122,7 +123,7 @@ func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning)
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_FREE:
 		w.takeFromRequest(k)
 		w.quarantineAfterOtherSigner(k, until, c.GetCheckChain())
-	case w.atLevel(GateLevel) && k.GetRestored() && IsQuarantinedWithoutPod(k):
+	case w.follows(restoresCarryBlocks) && k.GetRestored() && IsQuarantinedWithoutPod(k):
 		k.Restored = false
 		w.quarantineAfterOtherSigner(k, until, c.GetCheckChain())
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:

@@ -67,7 +67,7 @@ func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 		return Result{Refusal: refusal}
 	}
 	for _, f := range found {
-		if w.atLevel(PoolLevel) && f.GetIndex() >= FirstOfferedIndex {
+		if w.follows(offersHaveOwnIndexes) && f.GetIndex() >= FirstOfferedIndex {
 			// Keys that other parties pay for have their own range of high seed indexes. Do not advance NextIndex for such a
 			// key, or the cluster would generate its own keys in that range.
 			w.adoptOffered(f)
@@ -177,7 +177,7 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	switch {
 	case k == nil:
 		k = &fsmpb.Key{Pubkey: f.GetPubkey(), Ordinal: w.nextOrdinal(), Index: f.GetIndex()}
-	case k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && w.atLevel(GateLevel) && w.wasPaidAfterBackup(d, f):
+	case k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && w.follows(restoresCountNonces) && w.wasPaidAfterBackup(d, f):
 		w.adoptRetired(k, d, f)
 		return false
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_GENERATED && k.GetState() != fsmpb.KeyState_KEY_STATE_DEPOSITING:

@@ -49,8 +49,7 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 	w.markPoolChanged(c.pool)
 	held := w.allocation(p)
 	if held.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
-		w.dueChanged = true
-		w.markPoolChanged(held.GetPool())
+		w.markQuarantineChanged(held)
 	}
 	switch {
 	case held == nil:
@@ -71,7 +70,7 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 	if !c.GetDisclose() || answer.Request != nil {
 		return Result{Value: answer}
 	}
-	if w.atLevel(SafeguardLevel) {
+	if w.follows(keystoresPassTheGate) {
 		answer.Withheld = w.gate().refuseKeystores(answer.Allocation)
 	}
 	if answer.Withheld == nil {
@@ -87,7 +86,8 @@ func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
 	keys := c.GetKeys()
 	old := w.request(p)
 	reservesPaused := old.GetRemote() && !c.remote && w.anyPaused(old.GetReserved())
-	if old.GetBlocked() || old != nil && old.GetPool() != c.pool || reservesPaused {
+	ofOtherPool := old != nil && old.GetPool() != c.pool
+	if old.GetBlocked() || ofOtherPool || reservesPaused {
 		w.withdraw(old)
 		old = nil
 	}
@@ -214,8 +214,7 @@ func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return a
 	}
-	w.dueChanged = true
-	w.markPoolChanged(a.GetPool())
+	w.markQuarantineChanged(a)
 	a = copyAllocation(a)
 	a.State = fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	a.Proof = nil

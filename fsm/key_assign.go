@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// This file decides which request gets which key, and when a deposit is planned.
+// This file decides which request gets which key, and when a deposit is planned. key_supply.go decides when it runs.
 //
 // # States of a key
 //
@@ -86,15 +86,10 @@ import (
 // Pools affect each other only through generated keys, which any pool can take. Dropping a deposit returns its key to the
 // "generated" state. Another pool may need that key, so the loop then runs again.
 func (w *entryTxn) assignKeys() {
-	for again := true; again; again = w.storedGeneratedKey {
+	for again := true; again; again = w.supply.generated {
 		w.fillRequests(0)
 		w.planSpareKeys()
-		if w.storedGeneratedKey {
-			w.storedGeneratedKey = false
-			for _, pool := range poolsNeedingKeys(w.txn) {
-				w.markPoolChanged(pool)
-			}
-		}
+		w.markPoolsForGeneratedKeys()
 		for _, pool := range w.poolsToVisit() {
 			w.dropExcess(pool)
 			w.fillRequests(pool)
@@ -104,41 +99,8 @@ func (w *entryTxn) assignKeys() {
 			// waiting requests can now take them.
 			w.fillRequests(pool)
 		}
-		w.changedPools = nil
+		w.supply.pools = nil
 	}
-}
-
-// markPoolChanged notes that the next [entryTxn.assignKeys] must visit a named pool. The default pool is always visited.
-func (w *entryTxn) markPoolChanged(pool uint32) {
-	if n := len(w.changedPools); pool != 0 && (n == 0 || w.changedPools[n-1] != pool) {
-		w.changedPools = append(w.changedPools, pool)
-	}
-}
-
-// poolsToVisit returns the IDs of the pools that assignKeys must process, in ascending order. Normally these are the pools
-// that have changed. However, a key that has no pool yet (see [IsUnplaced]) blocks deposits in every named pool. So if such a
-// key has changed, the result has all named pools.
-func (w *entryTxn) poolsToVisit() (pools []uint32) {
-	if !slices.Contains(w.changedPools, unplaced) {
-		return slices.Compact(slices.Sorted(slices.Values(w.changedPools)))
-	}
-	for p := range lowerBound[*fsmpb.Pool](w.txn, tablePools, nil) {
-		pools = append(pools, p.GetId())
-	}
-	return pools
-}
-
-// poolsNeedingKeys returns the pools in which a request still lacks keys, and the shared pools that have fewer keys than
-// configured.
-func poolsNeedingKeys(txn *memdb.Txn) (pools []uint32) {
-	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled) {
-		pools = append(pools, r.GetPool())
-	}
-	for p := range rows[*fsmpb.Pool](txn, tablePools, indexShortOfKeys) {
-		pools = append(pools, p.GetId())
-	}
-	slices.Sort(pools)
-	return slices.Compact(pools)
 }
 
 // dropExcess drops planned deposits, newest first, until the pool is within its limit.
@@ -368,17 +330,6 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 		w.grantIfReady(r)
 	}
 	w.assignKeys()
-}
-
-// reassignAfterCommand runs after every command, and calls assignKeys if the supply of keys may have changed. There are three
-// triggers: a named pool has changed, the number of keys that are expected to become free ([dueKeys]) has changed, or a key
-// was stored in the "generated" state, where a named pool can take it.
-func (w *entryTxn) reassignAfterCommand() {
-	if w.dueChanged && w.atLevel(PoolLevel) && !isRestoreOpen(w.meta) || len(w.changedPools) > 0 || w.storedGeneratedKey && hasPools(w.txn) {
-		w.assignKeys()
-	}
-	w.dueChanged = false
-	w.storedGeneratedKey = false
 }
 
 // dropCoveredDeposits makes requests wait for keys that are expected to become free, instead of paying for new keys. It drops

@@ -13,14 +13,14 @@ import (
 // dueKeys counts the keys of a pool that are already paid for and are expected to become available. Requests wait for these
 // keys, so the cluster does not pay for new ones in their place.
 //
-// From the feature level [PoolLevel] on, a quarantined key counts if its quarantine will end automatically. That requires a
+// A quarantined key counts if its quarantine will end automatically. That requires a
 // proof of termination, or a lease that will expire. The key does not count if its holder's successor, a newer pod with the
 // same name, has reserved it.
 //
-// From [SafeguardLevel] on, free keys that are paused count too, because a pause can end but a deposit cannot be taken back.
+// Free keys that are paused count too, because a pause can end but a deposit cannot be taken back.
 // For the same reason, so do the keys of [View.AwaitedSinceRestore].
 func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
-	if meta.GetFeatureLevel() < PoolLevel {
+	if !requestsAwaitDueKeys.holdsIn(meta) {
 		return 0
 	}
 	due, err := txn.Len(tableKeys, indexKeyFreeAt)

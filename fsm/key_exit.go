@@ -38,19 +38,13 @@ func exitsToday(txn *memdb.Txn, pool uint32) int {
 // ExitCommands returns the commands that must be applied before exits are signed. Normally that is one AllowExits command,
 // which enforces the daily limit of exits and writes the audit records.
 //
-// A cluster below the feature level [SafeguardLevel] does not support AllowExits. Without a daily limit, ExitCommands falls
-// back on commands that only write audit records. With a limit, it returns AllowExits anyway, so that the exits are refused
-// instead of bypassing the limit.
+// With a daily limit it is that command even in a cluster that is too old for it, so that the exits are refused instead of
+// bypassing the limit.
 func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
-	if v.Meta().GetFeatureLevel() >= SafeguardLevel || c.GetMaxPerDay() > 0 {
+	if exitsAreLimited.holdsIn(v.Meta()) || c.GetMaxPerDay() > 0 {
 		return []*fsmpb.Command{{Body: &fsmpb.Command_AllowExits{AllowExits: c}}}
 	}
-	var commands []*fsmpb.Command
-	for _, exit := range c.GetExits() {
-		record := &fsmpb.RecordAct{Action: ExitAction, Object: hexName(exit.GetPubkey()), Detail: exit.GetDetail()}
-		commands = append(commands, &fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: record}})
-	}
-	return commands
+	return recordsOfExits(c)
 }
 
 // allowExits counts voluntary exits toward the daily limit and writes their audit records, before the caller receives or

@@ -56,7 +56,7 @@ func (w *entryTxn) canReturn(k *fsmpb.Key) bool {
 		return true
 	case RetiredOperator:
 		// After a restore, an operator retires the exported keys that the cluster has forgotten.
-		paid := w.atLevel(GateLevel) && !isOpen(w.deposit(k.GetPubkey()))
+		paid := w.follows(paidKeysReturn) && !isOpen(w.deposit(k.GetPubkey()))
 		return paid || IsFromOutside(k)
 	}
 	return false
@@ -66,13 +66,14 @@ func (w *entryTxn) canReturn(k *fsmpb.Key) bool {
 // imported one.
 func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck) bool {
 	d := w.deposit(old.GetPubkey())
-	if w.atLevel(GateLevel) && isExported(old) && isPlanned(d) {
+	if w.follows(paidKeysReturn) && isExported(old) && isPlanned(d) {
 		// Only a paid key is exported. Its deposit looks lost because a restore forgot the transaction that replaced it.
 		w.giveUpNonces(d)
 		w.deleteDeposit(d)
 		d = nil
 	}
-	if !w.atLevel(ExportLevel) || !w.canReturn(old) || d != nil && isOpen(d) {
+	depositIsOpen := d != nil && isOpen(d)
+	if !w.follows(retiredKeysReturn) || !w.canReturn(old) || depositIsOpen {
 		// Keep the key retired. In particular, bringing back a key whose deposit is not final could get that deposit signed
 		// again.
 		return false

@@ -173,7 +173,7 @@ func (g *gate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 // isCleared reports whether a quarantined key's last user is known to have stopped long enough ago. Such a key only waits for
 // its deposit or its pool.
 func (g *gate) isCleared(k *fsmpb.Key) bool {
-	mayRunElsewhere := g.meta.GetFeatureLevel() >= SafeguardLevel && WaitsForChain(k)
+	mayRunElsewhere := useElsewhereIsWaitedOut.holdsIn(g.meta) && WaitsForChain(k)
 	return k.GetProof() != nil && !mayRunElsewhere && k.GetFreeAtMs() <= g.meta.GetClusterTimeMs()
 }
 
@@ -202,7 +202,7 @@ func (g *gate) refuseWait(k *fsmpb.Key, use Use) *Refusal {
 		return nil
 	case use.Purpose == ForKeystore:
 		return refuseKeystoreWaits(hexName(k.GetPubkey()))
-	case repeatsExport(k, use.Export), g.meta.GetFeatureLevel() < GateLevel:
+	case repeatsExport(k, use.Export), !exportsWait.holdsIn(g.meta):
 		return nil
 	}
 	return refuseExportWaits(hexName(k.GetPubkey()))

@@ -37,7 +37,7 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 		}
 	}
 	check := w.firstDepositCheck()
-	if c.GetReadsChain() && w.atLevel(GateLevel) {
+	if c.GetReadsChain() && w.follows(allImportsNeedADeposit) {
 		check = fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 	}
 	fresh := make(Imported, len(c.GetKeys()))
@@ -101,6 +101,7 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 		return Result{Refusal: refuseKeyProofInvalid(c.GetProof().GetKind())}
 	}
 	old := w.key(c.GetPubkey())
+	alreadyConfirmed := old.GetProof() != nil && !replacesProof(c, old)
 	switch {
 	case !IsFromOutside(old):
 		return Result{Refusal: refuseKeyNotImported(hexName(c.GetPubkey()))}
@@ -110,13 +111,13 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 		return Result{Refusal: refuseKeyAllocated(hexName(c.GetPubkey()), podName(old.GetHolder()))}
 	case old.GetRestored() && old.GetProof() == nil:
 		return Result{Refusal: refuseKeyRestored(hexName(c.GetPubkey()))}
-	case !IsQuarantinedSinceImport(old) || old.GetProof() != nil && !replacesProof(c, old):
+	case !IsQuarantinedSinceImport(old) || alreadyConfirmed:
 		return Result{}
 	}
 	k := copyKey(old)
 	k.Proof = c.GetProof()
 	k.FreeAtMs = w.meta.GetClusterTimeMs() + min(c.GetWaitMs(), maxWaitMS)
-	if w.atLevel(PoolLevel) {
+	if w.follows(proofsAreDated) {
 		k.ProvenSecond = w.clusterSecond()
 		k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 		if c.GetCheckChain() {
@@ -184,7 +185,7 @@ func WaitsForDeposit(k *fsmpb.Key) bool {
 // member has deposit settings, because such a member reads the chain.
 func (w *entryTxn) firstDepositCheck() fsmpb.DepositCheck {
 	for m := range lowerBound[*fsmpb.Member](w.txn, tableMembers, nil) {
-		if m.GetDepositSettings() != "" && w.atLevel(ExportLevel) {
+		if m.GetDepositSettings() != "" && w.follows(importsNeedADeposit) {
 			return fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 		}
 	}

@@ -112,8 +112,7 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	if held {
 		w.quarantineKeys(a)
 	}
-	w.dueChanged = true
-	w.markPoolChanged(a.GetPool())
+	w.markQuarantineChanged(a)
 	mustInsert(w.txn, tableAllocations, a)
 }
 
@@ -156,13 +155,13 @@ func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	if !r.GetBlocked() || r.GetWant() != n || size(r.GetReserved()) != n {
 		return false
 	}
-	return r.GetRemote() || r.GetSlashingProtection() && !w.anyPaused(a.GetKeys())
+	getsKeystoresSafely := r.GetSlashingProtection() && !w.anyPaused(a.GetKeys())
+	return r.GetRemote() || getsKeystoresSafely
 }
 
-// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 while the cluster's feature level is
-// below [PoolLevel].
+// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 before [proofsAreDated].
 func (w *entryTxn) clusterSecond() uint32 {
-	if !w.atLevel(PoolLevel) {
+	if !w.follows(proofsAreDated) {
 		return 0
 	}
 	return uint32(min(w.meta.GetClusterTimeMs()/1000+1, math.MaxUint32))
@@ -184,12 +183,12 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 		k.ProofFence = k.GetFence()
 		k.ProvenWallMs = max(k.GetProvenWallMs(), a.GetProof().GetWallMs())
 		// The key has a later proof of its own if it ran elsewhere, and was confirmed as stopped during this quarantine.
-		hasLaterProof := w.atLevel(SafeguardLevel) && k.GetProvenSecond() > a.GetProof().GetSecond()
+		hasLaterProof := w.follows(useElsewhereIsWaitedOut) && k.GetProvenSecond() > a.GetProof().GetSecond()
 		if !a.GetRemote() && !hasLaterProof {
 			k.ProvenSecond = a.GetProof().GetSecond()
 		}
 		k.FreeAtMs = 0
-		if w.atLevel(PoolLevel) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
+		if w.follows(keysKeepTheirWait) && a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 			// The quarantine is being cut short for a new pod with the same name. All other pods must still wait for its
 			// regular end, so store that time in the key.
 			k.FreeAtMs = a.GetFreeAtMs()
@@ -353,7 +352,8 @@ func (w *entryTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 		why.proof = o.GetProof()
 		why.waitMS = o.GetWaitMs()
 	}
-	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN || why.proof == nil && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+	stillUnproven := why.proof == nil && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING
+	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN || stillUnproven {
 		return w.updateHolder(a, old, o)
 	}
 	w.quarantine(a, why)
@@ -364,9 +364,9 @@ func (w *entryTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 // Kubernetes node on which the pod was recorded. Comparing the node's name is not enough. Another Kubernetes cluster may
 // have a node with that name, and a new machine may have reused the name with a different UID.
 func proofApplies(o *fsmpb.PodObservation, a *fsmpb.Allocation, kubernetes string) bool {
-	return o.GetProof().GetKind() != fsmpb.Proof_KIND_OUT_OF_SERVICE ||
-		a.GetNode() != "" && a.GetNode() == o.GetNode() && a.GetKubernetesUid() == kubernetes &&
-			a.GetNodeUid() != "" && a.GetNodeUid() == o.GetNodeUid()
+	onHoldersNode := a.GetNode() != "" && a.GetNode() == o.GetNode() && a.GetKubernetesUid() == kubernetes &&
+		a.GetNodeUid() != "" && a.GetNodeUid() == o.GetNodeUid()
+	return o.GetProof().GetKind() != fsmpb.Proof_KIND_OUT_OF_SERVICE || onHoldersNode
 }
 
 // updateHolder stores details about an allocation's pod, such as its Kubernetes node, without starting or ending a

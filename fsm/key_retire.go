@@ -49,7 +49,7 @@ func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 // checkRetirement refuses unknown reasons and unknown keys. It also refuses an operator's retirement of a key in use, unless
 // the command is forced.
 func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
-	frontRun := c.GetReason() == RetiredForeign && w.atLevel(PoolLevel)
+	frontRun := c.GetReason() == RetiredForeign && w.follows(frontRunKeysAreRetired)
 	if !frontRun && !slices.Contains([]string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}, c.GetReason()) {
 		return refuseRetireReasonInvalid(truncate(c.GetReason()))
 	}
@@ -179,7 +179,7 @@ func (w *entryTxn) dropReserved(p *fsmpb.Pod, removed map[string]bool) {
 // that the pod still gets as many as it asked for.
 func (w *entryTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
 	a := copyAllocation(w.allocation(p))
-	if w.atLevel(SafeguardLevel) {
+	if w.follows(retiringRefillsThePod) {
 		// Storing the removed keys marks only their pool. That is not the pod's pool if a restore has moved them.
 		w.markPoolChanged(a.GetPool())
 	}
@@ -205,12 +205,11 @@ func (w *entryTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
 // before it.
 const FrontRun = "front-run: "
 
-// RetireFrontRun returns the command that retires a key whose deposit was front-run. The state machine accepts the reason
-// [RetiredForeign] only from feature level [PoolLevel] on. At a lower level, the command uses [RetiredOperator] with Force
-// instead.
+// RetireFrontRun returns the command that retires a key whose deposit was front-run. A cluster that is too old for the reason
+// [RetiredForeign] gets a forced [RetiredOperator] instead.
 func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	c := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: RetiredForeign, Detail: FrontRun + detail}
-	if v.Meta().GetFeatureLevel() < PoolLevel {
+	if !frontRunKeysAreRetired.holdsIn(v.Meta()) {
 		c.Reason = RetiredOperator
 		c.Force = true
 	}

@@ -203,7 +203,8 @@ func (l *cloudLedger) accepted(t rapid.TB, before *View, c *fsmpb.Command) {
 		kind, names := objectNames(c.GetDeleteObject().GetObject())
 		if kind == kindReference {
 			cloud := before.Cloud(names[0], names[1])
-			require.False(t, IsUp(cloud) && !LiveChanges(before.Meta()) || cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATING)
+			frozen := IsUp(cloud) && !LiveChanges(before.Meta())
+			require.False(t, frozen || cloud.GetState() == fsmpb.CloudState_CLOUD_STATE_TERMINATING)
 		}
 	}
 }

@@ -47,7 +47,9 @@ func (l *ledger) importKeys(t rapid.TB, c *fsmpb.ImportKeys, res Result, before 
 
 // returns reports whether an import brings a retired key back.
 func (l *ledger) returns(pubkey string) bool {
-	return l.retired[pubkey] == RetiredOperator && l.imports[pubkey] != nil || l.retired[pubkey] == RetiredForeign && l.deposits[pubkey] == nil
+	takenBack := l.retired[pubkey] == RetiredOperator && l.imports[pubkey] != nil
+	unpaidForeign := l.retired[pubkey] == RetiredForeign && l.deposits[pubkey] == nil
+	return takenBack || unpaidForeign
 }
 
 func (l *ledger) confirmStopped(t rapid.TB, c *fsmpb.ConfirmStopped, before *stateCopy) {
@@ -57,7 +59,8 @@ func (l *ledger) confirmStopped(t rapid.TB, c *fsmpb.ConfirmStopped, before *sta
 	require.Equal(t, fsmpb.Proof_KIND_OPERATOR, c.GetProof().GetKind(), "only an operator can know")
 	require.Equal(t, before.keys[string(c.GetPubkey())].GetFence(), c.GetFence(), "confirmed for a key that has moved on")
 	require.Empty(t, before.holders(t)[string(c.GetPubkey())], "confirmed while a pod has the key")
-	if !k.confirmed || k.active || k.unchecked && !c.GetCheckChain() {
+	waivesCheck := k.unchecked && !c.GetCheckChain()
+	if !k.confirmed || k.active || waivesCheck {
 		k.unchecked = c.GetCheckChain() && before.meta.GetFeatureLevel() >= PoolLevel
 		k.active = false
 		k.confirmed = true
@@ -78,7 +81,9 @@ func (l *ledger) checkImports(t rapid.TB, before, after *stateCopy) {
 		}
 		require.Equal(t, known.sealed, string(k.GetSealed()), "the secret of key %x changed", pubkey)
 		require.NotContains(t, after.deposits, pubkey, "a stake for a key that has one")
-		if old := before.keys[pubkey]; old == nil || known.adopted && old.GetAdopted() == nil {
+		old := before.keys[pubkey]
+		justAdopted := known.adopted && old.GetAdopted() == nil
+		if old == nil || justAdopted {
 			require.Greater(t, k.GetFence(), before.meta.GetFence(), "a new key at an old fence")
 		}
 		resting := k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() == nil

@@ -75,7 +75,8 @@ func (l *ledger) observe(o *fsmpb.Observation, before *stateCopy) {
 	p := l.deposits[string(o.GetPubkey())]
 	if o.GetKind() == fsmpb.Observation_KIND_FOREIGN {
 		planned := p == nil && before.deposits[string(o.GetPubkey())] != nil
-		if planned || p != nil && p.state == fsmpb.DepositState_DEPOSIT_STATE_PLANNED {
+		plannedAgain := p != nil && p.state == fsmpb.DepositState_DEPOSIT_STATE_PLANNED
+		if planned || plannedAgain {
 			l.end(string(o.GetPubkey()), RetiredForeign)
 		}
 		return

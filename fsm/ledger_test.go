@@ -96,7 +96,8 @@ func (w *stateCopy) due(without string) (n int) {
 	}
 	for _, k := range w.keys {
 		a := w.allocations[podName(k.GetHolder())]
-		ends := k.GetProof() != nil && !WaitsForDeposit(k) || a.GetProof() != nil || a.GetLeaseUntilMs() > 0
+		confirmed := k.GetProof() != nil && !WaitsForDeposit(k)
+		ends := confirmed || a.GetProof() != nil || a.GetLeaseUntilMs() > 0
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetReservedBy() == "" && ends && (a == nil || podName(a.GetPod()) != without) {
 			n++
 		}

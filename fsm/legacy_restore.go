@@ -10,9 +10,9 @@ import (
 
 const pausedForExport = "was exported before a backup without it was restored"
 
-// keepSomeBlocks carries over pauses and exports, and from [SafeguardLevel] on some uses outside the cluster.
+// keepSomeBlocks carries over pauses and exports, and with [restoresKeepSafeguards] some uses outside the cluster.
 func (w *entryTxn) keepSomeBlocks(old *entryTxn) {
-	if w.atLevel(SafeguardLevel) {
+	if w.follows(restoresKeepSafeguards) {
 		w.keepUseElsewhere(old)
 	}
 	w.keepPauses(old)
@@ -57,12 +57,12 @@ func (w *entryTxn) keepExports(old *entryTxn) {
 
 // confirmWithoutBarrier ends a restore by writing its wait into every key and allocation.
 func (w *entryTxn) confirmWithoutBarrier(c *fsmpb.ConfirmRestore, waitMS uint64) {
-	if w.atLevel(SafeguardLevel) {
+	if w.follows(restoresDelayKeystores) {
 		w.restartWaits(waitMS)
 		w.withholdRestoredKeystores(waitMS)
 	}
 	for _, pubkey := range w.resumeRemote() {
-		if k := copyKey(w.key(pubkey)); w.atLevel(PoolLevel) {
+		if k := copyKey(w.key(pubkey)); w.follows(keysKeepTheirWait) {
 			k.FreeAtMs = w.meta.GetClusterTimeMs() + waitMS
 			k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 			w.putKey(k)
@@ -70,7 +70,7 @@ func (w *entryTxn) confirmWithoutBarrier(c *fsmpb.ConfirmRestore, waitMS uint64)
 	}
 	w.endRestored(c, func(k *fsmpb.Key) {
 		k.FreeAtMs = w.meta.GetClusterTimeMs() + waitMS
-		if w.atLevel(SafeguardLevel) && w.signedInSharedPool(k) {
+		if w.follows(restoresDelayKeystores) && w.signedInSharedPool(k) {
 			w.resumeShared(k)
 		}
 		w.putKey(k)

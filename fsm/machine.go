@@ -163,13 +163,5 @@ func (w *entryTxn) admit(c *fsmpb.Command, row commandRow) *Refusal {
 	case !row.duringRestore && isRestoreOpen(w.meta):
 		return refuseRestoreUnconfirmed(w.meta.GetRestore().GetNumber())
 	}
-	// If the cluster's feature level is too low, the refusal names a level that is missing. That text enters a hash on which
-	// all members must agree, even those that run older versions. So the order of the checks must not change: RestoreLevel,
-	// then SignerLevel, then the command's own, higher level. ObserveCluster skips the first two checks.
-	for _, level := range [...]uint32{RestoreLevel, SignerLevel} {
-		if level < row.level && !w.atLevel(level) && c.GetObserveCluster() == nil {
-			return w.requireLevel(level)
-		}
-	}
-	return w.requireLevel(max(row.level, safeguardFieldsLevel(c)))
+	return w.requireLevelOf(c, row)
 }

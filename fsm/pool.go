@@ -141,7 +141,7 @@ func (v *View) UnplacedKeys() iter.Seq[*fsmpb.Key] {
 
 // requirePool returns the pool that a command names, or refuses an unknown name. It returns nil for the default pool.
 func (w *entryTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
-	if name == "" || name == DefaultPool || !w.atLevel(PoolLevel) {
+	if name == "" || name == DefaultPool || !w.follows(poolsExist) {
 		return nil, nil
 	}
 	if p := poolByName(w.txn, name); p != nil && !p.GetDeleted() {
@@ -210,10 +210,11 @@ func (w *entryTxn) storePool(name string, s *fsmpb.PoolSettings) *Refusal {
 }
 
 func isValidPool(name string, s *fsmpb.PoolSettings) bool {
+	paysForSharedKeys := s.GetCopies() > 0 && !s.GetExternal()
 	return name != "" && name != DefaultPool && name != NoPool && len(name) <= maxName && !strings.Contains(name, "\x00") &&
 		len(s.GetNamespaces()) <= MaxTokenLimits && len(s.GetWithdrawalAddress()) == addressLength && s.GetAmountGwei() > 0 &&
 		(len(s.GetFeeRecipient()) == 0 || len(s.GetFeeRecipient()) == addressLength) && s.GetCopies() <= MaxCopies &&
-		(s.GetSharedKeys() == 0 || s.GetCopies() > 0 && !s.GetExternal()) &&
+		(s.GetSharedKeys() == 0 || paysForSharedKeys) &&
 		len(s.GetGroups()) <= MaxGroups && len(s.GetGraffiti()) <= MaxGraffiti
 }
 
@@ -334,11 +335,12 @@ func (c *checker) checkPools() {
 		if !retired {
 			have[id]++
 		}
+		inOfferedRange := IsOfferedIndex(k) && k.GetIndex() >= c.meta.GetNextIndex()
 		switch {
 		case !retired && id != 0 && !IsUnplaced(k) && (p == nil || p.GetDeleted()), k.GetOrigin()&maxTerms != 0 && t == nil,
 			k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED && k.GetOrigin() != 0:
 			c.failf("key %x is %v with the origin %x", k.GetPubkey(), k.GetState(), k.GetOrigin())
-		case d != nil && (t.GetExternal() || IsOfferedIndex(k) && k.GetIndex() >= c.meta.GetNextIndex()):
+		case d != nil && (t.GetExternal() || inOfferedRange):
 			c.failf("key %x was offered, and has a deposit of the cluster", k.GetPubkey())
 		case t != nil && len(d.GetAttempts()) > 0 && !hasTerms(t, d.GetCredentials(), d.GetAmountGwei()):
 			c.failf("key %x was paid for with %d gwei to %x, against its record", k.GetPubkey(), d.GetAmountGwei(), d.GetCredentials())

@@ -30,7 +30,8 @@ func (w *entryTxn) checkMoves(c *fsmpb.MoveKeys) ([]*fsmpb.Key, *fsmpb.Pool, *Re
 	seen := make(map[string]bool)
 	for _, pubkey := range c.GetPubkeys() {
 		k := w.key(pubkey)
-		if k != nil && PoolID(k) == pool.GetId() || seen[string(pubkey)] {
+		alreadyThere := k != nil && PoolID(k) == pool.GetId()
+		if alreadyThere || seen[string(pubkey)] {
 			continue
 		}
 		if refusal := cmp.Or(w.checkMove(k, pubkey), w.checkNewPool(k, pool)); refusal != nil {
@@ -144,7 +145,7 @@ func holdersOf(keys []*fsmpb.Key) []*fsmpb.Pod {
 
 // noteMove records that a key has changed its pool.
 func (w *entryTxn) noteMove(k *fsmpb.Key) {
-	if w.atLevel(SafeguardLevel) {
+	if w.follows(movesAreOrdered) {
 		mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: w.nextFence()})
 	}
 }
@@ -156,7 +157,7 @@ func (w *entryTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
 // checkNewPool refuses a move from a pool that bans keystores to one that allows them. It also refuses to move a key that
 // awaits another party's deposit, if the key's deposit data has different withdrawal credentials than the new pool.
 func (w *entryTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
-	if !w.atLevel(SafeguardLevel) {
+	if !w.follows(poolsKeepTheirPromises) {
 		return nil
 	}
 	name := cmp.Or(pool.GetName(), DefaultPool)

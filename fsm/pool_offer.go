@@ -153,14 +153,15 @@ func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 
 func (w *entryTxn) checkOffer(c *fsmpb.OfferKeys, pool *fsmpb.Pool, o *fsmpb.Offer) *Refusal {
 	offers := w.meta.GetOffers()
+	amountDiffers := c.GetAmountGwei() != 0 && c.GetAmountGwei() != termsOf(w.txn, o.GetTerms()).GetAmountGwei()
+	seedWasUsed := w.meta.GetSeedSearch().GetFound() > 0 && !offers.GetConfirmed()
 	switch {
 	case w.secret(SecretSeed) == nil:
 		return refuseSeedMissing()
 	case c.GetId() == "" || len(c.GetId()) > maxName || c.GetCount() == 0 || c.GetCount() > MaxOffer || !arePubkeys(c.GetPubkeys()) ||
 		uint64(c.GetFrom())+uint64(len(c.GetPubkeys())) > uint64(c.GetCount()):
 		return refuseOfferInvalid(truncate(c.GetId()))
-	case o != nil && (o.GetCount() != c.GetCount() ||
-		c.GetAmountGwei() != 0 && c.GetAmountGwei() != termsOf(w.txn, o.GetTerms()).GetAmountGwei()):
+	case o != nil && (o.GetCount() != c.GetCount() || amountDiffers):
 		return refuseOfferDiffers(c.GetId(), o.GetCount(), termsOf(w.txn, o.GetTerms()).GetAmountGwei())
 	case c.GetFirstIndex() != cmp.Or(o.GetFirstIndex(), nextOffer(w.meta)):
 		return refuseIndexOutdated(c.GetFirstIndex(), cmp.Or(o.GetFirstIndex(), nextOffer(w.meta)))
@@ -168,7 +169,7 @@ func (w *entryTxn) checkOffer(c *fsmpb.OfferKeys, pool *fsmpb.Pool, o *fsmpb.Off
 		return nil
 	case !pool.GetSettings().GetExternal():
 		return refusePoolNotExternal(cmp.Or(pool.GetName(), DefaultPool))
-	case offers.GetUnknown() || w.meta.GetSeedSearch().GetFound() > 0 && !offers.GetConfirmed():
+	case offers.GetUnknown() || seedWasUsed:
 		return refuseOffersUnknown()
 	case c.GetFirstIndex()+uint64(c.GetCount()) > maxIndex || w.meta.GetNextIndex() > FirstOfferedIndex:
 		return refuseSeedExhausted(c.GetFirstIndex())
@@ -295,7 +296,8 @@ func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key 
 	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
 	retired := k.GetRetiredReason() != ""
 	search := w.meta.GetSeedSearch()
-	if !retired && (isRestoreOpen(w.meta) || search.GetDone() && stake.GetBlockNumber() > search.GetBlockNumber()) {
+	newerThanSearch := search.GetDone() && stake.GetBlockNumber() > search.GetBlockNumber()
+	if !retired && (isRestoreOpen(w.meta) || newerThanSearch) {
 		k.ProvenSecond = w.clusterSecond()
 		k.ProvenWallMs = w.cmd.GetWallMs()
 		k.State = fsmpb.KeyState_KEY_STATE_FREE
@@ -329,8 +331,9 @@ func (w *entryTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	k := w.key(c.GetPubkey())
 	t := termsOf(w.txn, k.GetOrigin())
 	unsearchable := w.firstDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
+	searchedInVain := lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 	undeposited := k.GetImported() && k.GetValidatorStatus() == "" && k.GetRetiredReason() == "" &&
-		(unsearchable || lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING)
+		(unsearchable || searchedInVain)
 	switch {
 	case k == nil:
 		return Result{Refusal: refuseKeyUnknown(hexName(c.GetPubkey()))}
@@ -338,7 +341,7 @@ func (w *entryTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 		return Result{Refusal: refuseKeyNotOffered(hexName(c.GetPubkey()))}
 	case t != nil && !bytes.Equal(t.GetCredentials(), c.GetCredentials()):
 		return Result{Refusal: refuseCredentialsDiffer(hexName(c.GetPubkey()), t.GetCredentials(), c.GetCredentials())}
-	case w.atLevel(SafeguardLevel) && w.view().OfferDiffers(k, w.view().PoolByID(PoolID(k))):
+	case w.follows(poolsKeepTheirPromises) && w.view().OfferDiffers(k, w.view().PoolByID(PoolID(k))):
 		return Result{Refusal: refuseOfferedToOther(hexName(c.GetPubkey()), t.GetCredentials(), w.view().PoolOf(k))}
 	case t == nil:
 		terms, refusal := w.termsOfPool(PoolID(k), c.GetCredentials(), c.GetAmountGwei())
@@ -355,8 +358,9 @@ func (w *entryTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 
 func (c *checker) checkOffered(k *fsmpb.Key) {
 	offered := k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED
-	if offered && (!IsOfferedIndex(k) || !c.view.TermsOf(k).GetExternal() || k.GetAdopted() != nil || k.GetReservedBy() != "") ||
-		IsOfferedIndex(k) && k.GetIndex() >= max(nextOffer(c.meta), c.meta.GetNextIndex()) {
+	invalidOffer := offered && (!IsOfferedIndex(k) || !c.view.TermsOf(k).GetExternal() || k.GetAdopted() != nil || k.GetReservedBy() != "")
+	indexNotHandedOut := IsOfferedIndex(k) && k.GetIndex() >= max(nextOffer(c.meta), c.meta.GetNextIndex())
+	if invalidOffer || indexNotHandedOut {
 		c.failf("key %x is %v at index %d, the next offered one is %d", k.GetPubkey(), k.GetState(), k.GetIndex(), nextOffer(c.meta))
 	}
 }

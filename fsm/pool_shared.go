@@ -50,7 +50,7 @@ func (v *View) PoolsOfPod(namespace, name string) (pools []string) {
 	return pools
 }
 
-// PoolPodsNamed iterates over the pods with this name in all shared pools. From [SafeguardLevel] on, a pod cannot join while
+// PoolPodsNamed iterates over the pods with this name in all shared pools. A pod cannot join while
 // another pod with its name is in a pool.
 func (v *View) PoolPodsNamed(namespace, name string) iter.Seq[*fsmpb.PoolPod] {
 	return rows[*fsmpb.PoolPod](v.txn, tablePoolPods, indexName, []byte(namespace+"/"+name+"\x00")...)
@@ -116,7 +116,7 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		if refusal := w.checkJoin(p, pool); refusal != nil || asked.GetState() != fsmpb.PoolPod_STATE_READY {
 			return Result{Refusal: refusal}
 		}
-		if refusal := w.view().RefuseTakenName(p); refusal != nil && w.atLevel(SafeguardLevel) {
+		if refusal := w.view().RefuseTakenName(p); refusal != nil && w.follows(podNamesAreExclusive) {
 			return Result{Refusal: refusal}
 		}
 	}
@@ -131,7 +131,7 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	if old.GetState() == m.GetState() {
 		m.SinceWallMs = old.GetSinceWallMs()
 	}
-	if w.atLevel(SafeguardLevel) {
+	if w.follows(poolPodsHaveGroups) {
 		m.Work = asked.GetWork()
 		m.Group = truncate(asked.GetGroup())
 	}
@@ -265,8 +265,9 @@ func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningReques
 	}
 	pool := PoolID(first[*fsmpb.Key](txn, tableKeys, h.GetPubkey()))
 	a := r.GetAttestation()
-	sameDuty := a == nil && r.GetBlock().GetSlot() == h.GetBlock().GetSlot() ||
-		a != nil && a.GetTarget() == h.GetAttestation().GetTarget() && a.GetSource() <= a.GetTarget()
+	sameBlock := a == nil && r.GetBlock().GetSlot() == h.GetBlock().GetSlot()
+	sameVote := a != nil && a.GetTarget() == h.GetAttestation().GetTarget() && a.GetSource() <= a.GetTarget()
+	sameDuty := sameBlock || sameVote
 	if sameDuty && pool != 0 && firstWith[*fsmpb.PoolPod](txn, tablePoolPods, indexOfPool, poolKey(pool)) != nil {
 		return refuseLostRace(h.GetPubkey())
 	}
@@ -275,8 +276,10 @@ func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningReques
 
 func (c *checker) checkShared(k *fsmpb.Key, p *fsmpb.Pool) {
 	shared := p.GetSettings().GetCopies() > 0
-	if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED && (!shared || c.view.SigningHistory(k.GetPubkey()) == nil ||
-		k.GetProofFence() != k.GetFence() || k.GetReservedBy() != "") || shared && isUnreservedFree(k) {
+	wronglyShared := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED && (!shared || c.view.SigningHistory(k.GetPubkey()) == nil ||
+		k.GetProofFence() != k.GetFence() || k.GetReservedBy() != "")
+	leftOut := shared && isUnreservedFree(k)
+	if wronglyShared || leftOut {
 		c.failf("key %x is %v in a pool with %d copies", k.GetPubkey(), k.GetState(), p.GetSettings().GetCopies())
 	}
 }

@@ -61,7 +61,7 @@ const maxTermsOfPool = 1000
 func (w *entryTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
 	pool := poolByID(w.txn, id)
 	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})
-	counts := w.atLevel(SafeguardLevel) && pool != nil && firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, key) == nil
+	counts := w.follows(termsOfPoolsAreLimited) && pool != nil && firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, key) == nil
 	if counts && pool.GetAddedTerms() >= maxTermsOfPool {
 		return 0, refuseTooManyPoolTerms(pool.GetName(), maxTermsOfPool)
 	}

@@ -27,19 +27,6 @@ type Missing struct {
 	Account *fsmpb.Account
 }
 
-// recordText describes m for an audit record, while the cluster's feature level is below [RefusalCodeLevel]. The text must
-// never change, because it enters a hash that must be the same on all members.
-func (m Missing) recordText() string {
-	switch {
-	case m.Code == MissingAccount:
-		return fmt.Sprintf("the next nonce of account %s on chain %d is not known yet: all of its transactions have to be final",
-			hexName(m.Account.GetAddress()), m.Account.GetChainId())
-	case m.NextIndex > 0:
-		return fmt.Sprintf("deposits of the seed's keys have to be looked for on the chain again: it has come to index %d", m.NextIndex)
-	}
-	return "deposits of the seed's keys have to be looked for on the chain again"
-}
-
 func isRestoreOpen(m *fsmpb.Meta) bool { return m.GetRestore().GetOpen() }
 
 func refuseDuringRestore(m *fsmpb.Meta) *Refusal {
@@ -115,7 +102,7 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	w.record("restore.confirm", w.meta.GetClusterId(),
 		fmt.Sprintf("restore %d: %s by %s", r.GetNumber(), c.GetProof().GetDetail(), c.GetProof().GetBy()))
 	waitMS := min(c.GetWaitMs(), maxWaitMS)
-	if !w.atLevel(GateLevel) {
+	if !w.follows(restoresEndInABarrier) {
 		w.confirmWithoutBarrier(c, waitMS)
 		return Result{}
 	}

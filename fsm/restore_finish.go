@@ -242,11 +242,12 @@ func (w *entryTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 // beginRestore records the restore, which is unconfirmed from now on.
 func (w *entryTxn) beginRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	was := w.meta.GetRestore()
+	depositedBefore := was.GetOpen() && was.GetDeposited()
 	w.meta.Restore = &fsmpb.Restore{
 		Number: max(was.GetNumber(), old.meta.GetRestore().GetNumber()) + 1, Open: true, Id: c.GetRestoreId(),
 		MadeWallMs: c.GetMadeWallMs(), Index: c.GetIndex(), ClusterTimeMs: w.meta.GetClusterTimeMs(),
 		By: truncate(w.cmd.GetCaller().GetName()), WallMs: w.cmd.GetWallMs(),
-		Deposited:       w.hasDeposited() || was.GetOpen() && was.GetDeposited(),
+		Deposited:       w.hasDeposited() || depositedBefore,
 		ReplacedCluster: old.meta.GetClusterId(), ReplacedIndex: w.index - 1,
 	}
 }
@@ -304,7 +305,9 @@ func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 		}
 	case s == fsmpb.KeyState_KEY_STATE_DEPOSITING:
 		planned := isPlanned(c.view.Deposit(k.GetPubkey()))
-		if open && !k.GetRestored() || !open && k.GetRestored() && planned {
+		lacksMark := open && !k.GetRestored()
+		staleMark := !open && k.GetRestored() && planned
+		if lacksMark || staleMark {
 			c.failf("key %x with a deposit on its way, restored: %t, while a restore is open: %t", k.GetPubkey(), k.GetRestored(), open)
 		}
 	case IsQuarantinedWithoutPod(k):
@@ -318,7 +321,9 @@ func (c *checker) checkRestoredMark(open bool, k *fsmpb.Key) {
 // validator client outside the cluster may have the key, or a restore has set the key's Restored flag. In the second case,
 // the key must have no proof of termination while the restore is unconfirmed (open), and must have one afterwards.
 func (c *checker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
-	if !k.GetRestored() && !IsFromOutside(k) || k.GetRestored() && open == (k.GetProof() != nil) {
+	withoutCause := !k.GetRestored() && !IsFromOutside(k)
+	proofMisfits := k.GetRestored() && open == (k.GetProof() != nil)
+	if withoutCause || proofMisfits {
 		c.failf("key %x rests in no allocation, restored: %t, by the proof %v, while a restore is open: %t",
 			k.GetPubkey(), k.GetRestored(), k.GetProof(), open)
 	}

@@ -32,7 +32,7 @@ func (w *entryTxn) allowReplacements(c *fsmpb.AllowReplacements) Result {
 func (v *View) MayReplace() bool { return refuseRehearsal(v.Meta()) == nil }
 
 func refuseRehearsal(m *fsmpb.Meta) *Refusal {
-	if m.GetFeatureLevel() < GateLevel || m.GetRestore().GetReplacementsAllowed() {
+	if !rehearsalsPayNothing.holdsIn(m) || m.GetRestore().GetReplacementsAllowed() {
 		return nil
 	}
 	return refuseDuringRestore(m)
@@ -118,7 +118,9 @@ func indexGaps(v *View) (gaps []*fsmpb.IndexRange) {
 }
 
 // countsNonces reports whether the nonces of the lost history are being compared with the keys that are found.
-func (w *entryTxn) countsNonces() bool { return w.atLevel(GateLevel) && isRestoreOpen(w.meta) }
+func (w *entryTxn) countsNonces() bool {
+	return w.follows(restoresCountNonces) && isRestoreOpen(w.meta)
+}
 
 // explainNonce notes that an adopted key accounts for a skipped nonce. It does not if another party paid for the key, or if the
 // backup already has the nonce in the key's deposit d.

@@ -22,19 +22,19 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 	for _, m := range gather(lowerBound[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
 	}
-	if !w.atLevel(PoolLevel) {
+	if !w.follows(poolsExist) {
 		return
 	}
 	w.meta.Offers = &fsmpb.Offers{Used: w.meta.GetOffers().GetUsed(), Unknown: true}
 	seed := w.secret(SecretSeed)
 	sameSeed := seed != nil && seed.GetFingerprint() == old.secret(SecretSeed).GetFingerprint()
-	if !sameSeed && (!sameCluster || !w.atLevel(SafeguardLevel)) {
+	if !sameSeed && (!sameCluster || !w.follows(restoresKeepSafeguards)) {
 		return
 	}
 	var deleted []string
 	for p := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
 		kept := poolByName(w.txn, p.GetName())
-		recreated := w.atLevel(SafeguardLevel) && kept.GetDeleted() && !p.GetDeleted()
+		recreated := w.follows(restoresKeepSafeguards) && kept.GetDeleted() && !p.GetDeleted()
 		if kept != nil && !recreated {
 			continue
 		}
@@ -131,7 +131,7 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		if movedLater {
 			mustInsert(w.txn, tableLastMoves, lastMove)
 		}
-		// Below the feature level SafeguardLevel, moves recorded no fencing token, so they cannot be ordered that way. Take
+		// Before the rule movesAreOrdered, moves recorded no fencing token, so they cannot be ordered that way. Take
 		// the pool from old only if old is certainly newer than the backup, which is so if no other restore lies between
 		// them.
 		movedUnnoted := noRestoreSince && lastMove == nil && w.lastMove(k) == nil

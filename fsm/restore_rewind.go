@@ -44,12 +44,12 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *
 	w.recordRestore(c, old)
 	w.rewindHistories(old)
 	w.keepPools(old, sameCluster)
-	if sameCluster && w.atLevel(SafeguardLevel) {
+	if sameCluster && w.follows(restoresKeepSafeguards) {
 		w.keepKeystoreBans(old)
 		w.keepMoves(old, noRestoreSince)
 		w.keepCountedExits(old)
 	}
-	if w.atLevel(GateLevel) {
+	if w.follows(restoresCarryBlocks) {
 		w.carryBlocks(backup, old)
 		w.keepPauses(old)
 		w.keepRemotePods(old)

@@ -58,7 +58,8 @@ func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
 // abandonRestore discards the upload with the command's restore ID. If the command has no ID, it discards any upload.
 func (w *entryTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
 	s := w.meta.GetStaging()
-	if s == nil || c.GetRestoreId() != "" && c.GetRestoreId() != s.GetRestoreId() {
+	namesAnother := c.GetRestoreId() != "" && c.GetRestoreId() != s.GetRestoreId()
+	if s == nil || namesAnother {
 		return Result{}
 	}
 	w.dropStaged()

@@ -48,7 +48,8 @@ func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
 	version := DataKeyVersion(sealed)
 	s := w.meta.GetSeal()
 	oldest := max(s.GetOldestVersion(), s.GetNewestRemoval())
-	if w.secret(SecretKeyring) == nil || version >= oldest && version <= s.GetCurrentVersion() {
+	keyIsKept := version >= oldest && version <= s.GetCurrentVersion()
+	if w.secret(SecretKeyring) == nil || keyIsKept {
 		return nil
 	}
 	return refuseCiphertextVersionOutdated(version, oldest, s.GetCurrentVersion())

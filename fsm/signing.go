@@ -140,11 +140,11 @@ func (w *entryTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRe
 	switch {
 	case next == nil && refusal == nil:
 		// The key has signed this very message before.
-	case h.GetUnknown() && w.atLevel(PoolLevel):
+	case h.GetUnknown() && w.follows(watermarksFollowProofs):
 		next, refusal = w.decideAfterOthers(h, r, c)
 	case h.GetUnknown():
 		next, refusal = decideUnknown(h, r, c.GetPresentSlot(), c.GetSlotsPerEpoch())
-	case w.atLevel(PoolLevel):
+	case w.follows(conflictsAreExplained):
 		refusal = explainRace(w.txn, h, r, explainWatermark(h, r, refusal))
 	}
 	if next != nil {
@@ -182,7 +182,7 @@ func (w *entryTxn) decideAfterOthers(
 	if c.GetSlotMs() > 0 {
 		last -= min(last, w.sinceOthersStopped(w.key(h.GetPubkey()))/c.GetSlotMs())
 	}
-	if w.atLevel(GateLevel) {
+	if w.follows(restoresEndInABarrier) {
 		now := ChainTime{Slot: max(slot, present), SlotsPerEpoch: length, SlotMS: c.GetSlotMs(), WallMS: w.cmd.GetWallMs()}
 		last = max(last, restoreWatermark(w.meta, now))
 	}
@@ -221,24 +221,6 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal 
 			h.GetPubkey(), asked.GetSource(), asked.GetTarget(), last.GetSource(), last.GetTarget())
 	}
 	return refusal
-}
-
-// decideUnknown refuses a message for a key whose signing history is unknown. If the message is an attestation, it also
-// returns a history with a low watermark at the end of the current epoch, so that the key can sign after that epoch. From
-// [PoolLevel] on, decideAfterOthers is used instead.
-//
-// The current slot is the request's slot or the leader's slot, whichever is later, plus a margin. If those two slots differ
-// by more than an epoch, one clock is wrong, and nothing is stored.
-func decideUnknown(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) (*fsmpb.SigningHistory, *Refusal) {
-	slot := r.GetAttestationSlot()
-	switch {
-	case r.GetAttestation() == nil:
-		return nil, refuseSigningHistoryUnknown(h.GetPubkey())
-	case max(slot, present)-min(slot, present) > slotsPerEpoch:
-		return nil, refuseSigningClocksDiffer(slot, present)
-	}
-	epoch := (max(slot, present) + unknownMarginSlots) / slotsPerEpoch
-	return endUnknownHistory(h, epoch, slotsPerEpoch), refuseSigningHistoryRaised(h.GetPubkey(), epoch)
 }
 
 // signingHistory returns the history of a key. If none is stored, it returns an empty history that is marked unknown.
@@ -305,7 +287,7 @@ func (v *View) ForeseeSignature(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningReq
 	if h.GetUnknown() || refusal.Code != Slashable {
 		return refusal, false
 	}
-	if v.Meta().GetFeatureLevel() >= PoolLevel {
+	if conflictsAreExplained.holdsIn(v.Meta()) {
 		refusal = explainRace(v.txn, h, r, explainWatermark(h, r, refusal))
 	}
 	recorded := signingRefusalKey(&fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)})

@@ -14,7 +14,7 @@ type keyRequest struct {
 func (w *entryTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
 	return w.allocateKeys(keyRequest{
 		Allocate: &fsmpb.Allocate{Pod: c.GetPod(), Keys: c.GetKeys(), PoolOnly: c.GetPoolOnly(), Pool: c.GetPool()},
-		remote:   true, shrink: c.GetShrink() && w.atLevel(PoolLevel),
+		remote:   true, shrink: c.GetShrink() && w.follows(remotePodsShrink),
 	})
 }
 
@@ -30,7 +30,7 @@ func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
 	if !c.remote && first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(c.GetPod())) != nil {
 		return refuseCustodyWasRemote(podName(c.GetPod()), c.GetPod().GetUid())
 	}
-	if c.remote && w.atLevel(PoolLevel) {
+	if c.remote && w.follows(remoteUIDsAreUnique) {
 		sameNamespace := func(p *fsmpb.Pod) bool { return p.GetNamespace() == c.GetPod().GetNamespace() }
 		return w.view().RefuseSharedUID(c.GetPod(), sameNamespace)
 	}
@@ -61,7 +61,7 @@ const maxRemotePods = 100_000
 
 // rememberRemote records that a pod has used the remote signer, so that it gets no keystores even after its allocation has ended.
 func (w *entryTxn) rememberRemote(a *fsmpb.Allocation) {
-	if !a.GetRemote() || !w.atLevel(PoolLevel) || first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
+	if !a.GetRemote() || !w.follows(remotePodsAreRemembered) || first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
 		return
 	}
 	w.meta.NextRemotePod++

@@ -59,7 +59,9 @@ func (d *slashingDatabase) slashableVote(v voteRecord) *voteRecord {
 		return nil
 	}
 	for _, old := range d.votes {
-		if old.target == v.target || old.source < v.source && v.target < old.target || v.source < old.source && old.target < v.target {
+		isSurrounded := old.source < v.source && v.target < old.target
+		surrounds := v.source < old.source && old.target < v.target
+		if old.target == v.target || isSurrounded || surrounds {
 			return &old
 		}
 	}

@@ -68,8 +68,9 @@ func mergeHistory(h, other *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 }
 
 func mergeBlocks(a, b *fsmpb.SignedBlock) *fsmpb.SignedBlock {
+	firstIsLater := a != nil && a.GetSlot() > b.GetSlot()
 	switch {
-	case b == nil || a != nil && a.GetSlot() > b.GetSlot():
+	case b == nil || firstIsLater:
 		return a
 	case a == nil || b.GetSlot() > a.GetSlot():
 		return b

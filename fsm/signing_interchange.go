@@ -67,7 +67,8 @@ func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, now ChainTime) *f
 	if h == nil {
 		h = &fsmpb.SigningHistory{Pubkey: k.GetPubkey(), Unknown: !neverSigned(v.Meta(), k)}
 	}
-	if !h.GetUnknown() && (k.GetRetiredReason() == "" || k.GetRetiredReason() == RetiredExported && k.GetRetiredDetail() == exportID) {
+	leftWithThisExport := k.GetRetiredReason() == RetiredExported && k.GetRetiredDetail() == exportID
+	if !h.GetUnknown() && (k.GetRetiredReason() == "" || leftWithThisExport) {
 		return h
 	}
 	last := max(now.Slot+unknownMarginSlots, v.RestoreWatermark(now))

@@ -153,11 +153,12 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 	case fsmpb.PauseTarget_SCOPE_POD:
 		namespace, name, _ := strings.Cut(t.GetName(), "/")
 		pools := v.PoolsOfPod(namespace, name)
-		if t.GetPool() == "" && len(pools) > 0 || slices.Contains(pools, t.GetPool()) || v.Pause(t) != nil {
+		inAnyPool := t.GetPool() == "" && len(pools) > 0
+		if inAnyPool || slices.Contains(pools, t.GetPool()) || v.Pause(t) != nil {
 			return true
 		}
 		// Also accept a pod that has used the remote signer before, because it can rejoin a shared pool at any time.
-		return t.GetPool() == "" && w.atLevel(SafeguardLevel) && w.wasRemote(t.GetName())
+		return t.GetPool() == "" && w.follows(formerPodsCanBePaused) && w.wasRemote(t.GetName())
 	default:
 		return v.PausedKey(t) != nil
 	}
@@ -184,7 +185,7 @@ func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason s
 // hasOwnPause reports whether this key is paused individually, and not just through its pod or pool. [entryTxn.putKey]
 // stores the answer in the key's field Paused.
 func (w *entryTxn) hasOwnPause(k *fsmpb.Key) bool {
-	return w.atLevel(SafeguardLevel) && w.hasRows(tablePauses) && w.view().Pause(KeyTarget(k.GetPubkey())) != nil
+	return w.follows(pausedKeysAreSetAside) && w.hasRows(tablePauses) && w.view().Pause(KeyTarget(k.GetPubkey())) != nil
 }
 
 // markPausedKey updates a key's Paused field after the key's pause has begun or ended. It does nothing unless t targets a
@@ -205,7 +206,7 @@ func (w *entryTxn) markPausedKey(t *fsmpb.PauseTarget) {
 }
 
 // markPausedKeys updates the Paused field of every key that is paused individually. That is needed after a restore, and for
-// pauses that were created below [SafeguardLevel].
+// pauses that were created before [pausedKeysAreSetAside].
 func (w *entryTxn) markPausedKeys() {
 	for _, p := range gather(w.view().Pauses()) {
 		w.markPausedKey(p.GetTarget())
@@ -258,7 +259,7 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 		w.markPausedKey(t)
 		w.record("signing.resume", TargetName(t), detail)
 	}
-	if w.atLevel(SafeguardLevel) {
+	if w.follows(useElsewhereIsWaitedOut) {
 		w.endQuarantinesWithoutPod()
 	}
 	return Result{}
@@ -274,9 +275,9 @@ func (c *checker) checkPauses() {
 	for p := range c.view.Pauses() {
 		scope := p.GetTarget().GetScope()
 		cause := p.GetCause()
-		if scope == fsmpb.PauseTarget_SCOPE_UNSPECIFIED || p.GetReason() == "" ||
-			cause == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && scope != fsmpb.PauseTarget_SCOPE_KEY ||
-			cause == fsmpb.Pause_CAUSE_SLASHING && scope != fsmpb.PauseTarget_SCOPE_POOL {
+		needsKey := cause == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && scope != fsmpb.PauseTarget_SCOPE_KEY
+		needsPool := cause == fsmpb.Pause_CAUSE_SLASHING && scope != fsmpb.PauseTarget_SCOPE_POOL
+		if scope == fsmpb.PauseTarget_SCOPE_UNSPECIFIED || p.GetReason() == "" || needsKey || needsPool {
 			c.failf("the pause of %s has the cause %v and the reason %q", TargetName(p.GetTarget()), cause, p.GetReason())
 		}
 	}

@@ -341,7 +341,8 @@ func (r *recordReader) length() (uint64, error) {
 // record. It returns nil for other records, and for any record that this program would have encoded differently.
 func commonRow(record []byte) (any, error) {
 	number, kind, n := protowire.ConsumeTag(record)
-	if n < 0 || kind != protowire.BytesType || number != keyRecord && number != depositRecord {
+	uncommon := number != keyRecord && number != depositRecord
+	if n < 0 || kind != protowire.BytesType || uncommon {
 		return nil, nil
 	}
 	encoded, m := protowire.ConsumeBytes(record[n:])

@@ -91,7 +91,8 @@ func canonicalFields(message []byte, types string, visit func(field) bool) bool 
 			return false
 		}
 		want := types[number]
-		if number < last || number == last && want != '*' {
+		wronglyRepeated := number == last && want != '*'
+		if number < last || wronglyRepeated {
 			return false
 		}
 		value, b, n := canonicalField(message[tag:], want, kind)

@@ -25,7 +25,7 @@ const (
 )
 
 func isPodToken(t *fsmpb.Token, level uint32) bool {
-	return level >= PoolLevel && t.GetRole() == "pod" && len(t.GetNamespaces()) == 1 && len(t.GetProjects()) == 0 &&
+	return podsHaveTokens.holdsAt(level) && t.GetRole() == "pod" && len(t.GetNamespaces()) == 1 && len(t.GetProjects()) == 0 &&
 		t.GetPod() != "" && len(t.GetPod()) <= maxName && t.GetMaxKeys() > 0
 }
 
@@ -81,7 +81,7 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 		Sha256: asked.GetSha256(), ExpiresWallMs: asked.GetExpiresWallMs(),
 		CreatedWallMs: w.cmd.GetWallMs(), CreatedBy: truncate(w.cmd.GetCaller().GetName()),
 	}
-	if w.atLevel(PoolLevel) {
+	if w.follows(poolsExist) {
 		t.Pools = asked.GetPools()
 	}
 	if isPodToken(asked, w.meta.GetFeatureLevel()) {
@@ -264,11 +264,12 @@ func IsTokenOf(t *fsmpb.Token, project, cloud string) bool {
 }
 
 func isUserToken(t *fsmpb.Token, level uint32) bool {
-	return level >= ExportLevel && t.GetRole() == roleUser && len(t.GetProjects()) == 1 && len(t.GetNamespaces()) == 0
+	return cloudUsersHaveTokens.holdsAt(level) && t.GetRole() == roleUser && len(t.GetProjects()) == 1 && len(t.GetNamespaces()) == 0
 }
 
 func namesUser(cloud *fsmpb.LogicalCloud, user string) bool {
-	return user != "" && cloud.GetUser() == user || slices.Contains(cloud.GetUsers(), user)
+	isMainUser := user != "" && cloud.GetUser() == user
+	return isMainUser || slices.Contains(cloud.GetUsers(), user)
 }
 
 // setTokenUser binds a token to a user of a cloud. An empty user means the cloud's default user. The token stores that

@@ -39,6 +39,9 @@ func TestRestoresInAnyHistory(t *testing.T) {
 		}
 	}
 	t.Log("histories with each event after a restore:", reached)
+	if *worldHistories == 1 {
+		return // A single history is played to repeat a failure, and cannot have every event.
+	}
 	for _, event := range []string{"keystore", "remote signature", "shared signature", "export", "import", "deposit", "replacement"} {
 		require.NotZero(t, reached[event], "a cluster that refuses everything would pass: no history has a %s after a restore", event)
 	}

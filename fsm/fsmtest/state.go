@@ -122,7 +122,8 @@ func (s *Session) View() *fsm.View { return s.state.View() }
 
 // Propose applies a command, which is refused once another session has begun.
 func (s *Session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
-	if s.Before != nil && !s.Before(cmd) || ctx.Err() != nil {
+	dropped := s.Before != nil && !s.Before(cmd)
+	if dropped || ctx.Err() != nil {
 		return nil, errors.Join(ErrOutcomeUnknown, ctx.Err())
 	}
 	value, err := s.state.apply(cmd, s.term)

@@ -1,0 +1,98 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/memdb"
+)
+
+// supplyChanges says where a command may have changed the supply of keys or the demand for them. It decides whether
+// [entryTxn.assignKeys] runs after the command, and which pools it visits, so that a command does not pay for the other pools.
+//
+// Every write of a key marks itself. A write of a request, an allocation, a deposit or a pool is marked by its command, because an
+// additional mark would change when an entry of a released feature level assigns keys. A missing mark breaks an invariant of
+// key_assign.go, which the tests check after every command.
+type supplyChanges struct {
+	// pools has the IDs of the named pools that have changed.
+	pools []uint32
+	// due is set if the number of keys that are expected to become free may have changed (see [dueKeys]).
+	due bool
+	// generated is set if a key was stored in the state "generated", from which any pool can take it.
+	generated bool
+}
+
+// reassignAfterCommand runs after every command, and settles the changes that the command has not settled itself.
+func (w *entryTxn) reassignAfterCommand() {
+	poolChanged := len(w.supply.pools) > 0
+	depositsMayDiffer := w.supply.due && w.follows(requestsAwaitDueKeys) && !isRestoreOpen(w.meta)
+	poolMayTakeKey := w.supply.generated && hasPools(w.txn)
+	if poolChanged || depositsMayDiffer || poolMayTakeKey {
+		w.assignKeys()
+	}
+	w.supply = supplyChanges{}
+}
+
+// markKeyChanged notes the write of a key. The argument old is nil for a new key.
+func (w *entryTxn) markKeyChanged(old, k *fsmpb.Key) {
+	paused := k.GetPaused() || old.GetPaused()
+	awaited := w.follows(restoredKeysAreDue) && (awaitsOperator(k) || awaitsOperator(old))
+	if quarantineEnds(k) || paused || awaited {
+		w.supply.due = true
+	}
+	if isGenerated(k) {
+		w.supply.generated = true
+	}
+	w.markPoolChanged(PoolID(old))
+	w.markPoolChanged(PoolID(k))
+}
+
+// markQuarantineChanged notes that the keys of an allocation may have become due, or may have ceased to be due.
+func (w *entryTxn) markQuarantineChanged(a *fsmpb.Allocation) {
+	w.supply.due = true
+	w.markPoolChanged(a.GetPool())
+}
+
+// markPoolChanged notes that the next [entryTxn.assignKeys] must visit a named pool. The default pool is always visited.
+func (w *entryTxn) markPoolChanged(pool uint32) {
+	if n := len(w.supply.pools); pool != 0 && (n == 0 || w.supply.pools[n-1] != pool) {
+		w.supply.pools = append(w.supply.pools, pool)
+	}
+}
+
+// markPoolsForGeneratedKeys marks the pools that could take a key that was just generated or given back.
+func (w *entryTxn) markPoolsForGeneratedKeys() {
+	if !w.supply.generated {
+		return
+	}
+	w.supply.generated = false
+	for _, pool := range poolsNeedingKeys(w.txn) {
+		w.markPoolChanged(pool)
+	}
+}
+
+// poolsToVisit returns the IDs of the pools that assignKeys must process, in ascending order. Normally these are the pools
+// that have changed. However, a key that has no pool yet (see [IsUnplaced]) blocks deposits in every named pool. So if such a
+// key has changed, the result has all named pools.
+func (w *entryTxn) poolsToVisit() (pools []uint32) {
+	if !slices.Contains(w.supply.pools, unplaced) {
+		return slices.Compact(slices.Sorted(slices.Values(w.supply.pools)))
+	}
+	for p := range lowerBound[*fsmpb.Pool](w.txn, tablePools, nil) {
+		pools = append(pools, p.GetId())
+	}
+	return pools
+}
+
+// poolsNeedingKeys returns the pools in which a request still lacks keys, and the shared pools that have fewer keys than
+// configured.
+func poolsNeedingKeys(txn *memdb.Txn) (pools []uint32) {
+	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled) {
+		pools = append(pools, r.GetPool())
+	}
+	for p := range rows[*fsmpb.Pool](txn, tablePools, indexShortOfKeys) {
+		pools = append(pools, p.GetId())
+	}
+	slices.Sort(pools)
+	return slices.Compact(pools)
+}

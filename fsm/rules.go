@@ -1,0 +1,119 @@
+package fsm
+
+import "github.com/keysteward/keysteward/fsm/fsmpb"
+
+// A rule is a decision that some feature level has changed. Its value is that level.
+//
+// In a cluster that is up to date every rule holds, so read w.follows(rule) as true. The other side decides the entries that
+// were written at a lower level. It must never change, and whatever only it needs is in the files legacy_*.go.
+type rule uint32
+
+func (r rule) holdsAt(level uint32) bool { return level >= uint32(r) }
+
+func (r rule) holdsIn(m *fsmpb.Meta) bool { return r.holdsAt(m.GetFeatureLevel()) }
+
+func (w *entryTxn) follows(r rule) bool { return r.holdsIn(w.meta) }
+
+// These rules came with [RefusalCodeLevel].
+const (
+	// An audit record stores a refusal as a reason with arguments. Before, it stored a sentence.
+	refusalsAreCodes rule = RefusalCodeLevel
+)
+
+// These rules came with [ExportLevel].
+const (
+	// A cloud can be changed while it is applied.
+	liveCloudsChange rule = ExportLevel
+	// The user of a cloud can have an access token.
+	cloudUsersHaveTokens rule = ExportLevel
+	// A deposit records when it reached each state.
+	depositStepsAreTimed rule = ExportLevel
+	// A retired key can be imported again.
+	retiredKeysReturn rule = ExportLevel
+	// An imported key waits until its deposit is found, if a member makes deposits.
+	importsNeedADeposit rule = ExportLevel
+)
+
+// These rules came with [PoolLevel].
+const (
+	// Commands and tokens can name pools. Before, such a name was ignored.
+	poolsExist rule = PoolLevel
+	// A pod can have an access token.
+	podsHaveTokens rule = PoolLevel
+	// Requests wait for keys that will become free. Before, new keys were paid for.
+	requestsAwaitDueKeys rule = PoolLevel
+	// The high indexes of the seed are reserved for keys that other parties pay for.
+	offersHaveOwnIndexes rule = PoolLevel
+	// A key whose deposit was front-run is retired for that reason, and gets no top-up.
+	frontRunKeysAreRetired rule = PoolLevel
+	// A stake change records whether the beacon chain accepted it.
+	stakeChangesHaveVerdicts rule = PoolLevel
+	// A proof of termination records its cluster time, and can await a check of the chain.
+	proofsAreDated rule = PoolLevel
+	// If one pod may skip the wait of a key, the wait still applies to other pods.
+	keysKeepTheirWait rule = PoolLevel
+	// An unknown signing history gets its watermark where the last user stopped. Before, it got it at the present.
+	watermarksFollowProofs rule = PoolLevel
+	// A refused signature names a watermark or a lost race as its cause.
+	conflictsAreExplained rule = PoolLevel
+	// A pod of the remote signer can give back some of its keys.
+	remotePodsShrink rule = PoolLevel
+	// Two pods of the remote signer in one namespace cannot have the same UID.
+	remoteUIDsAreUnique rule = PoolLevel
+	// A pod that has used the remote signer gets no keystores after its allocation has ended.
+	remotePodsAreRemembered rule = PoolLevel
+	// A cloud is removed from a cluster when its reference is pointed at another. Before, the check for drift removed it.
+	cloudsLeaveFormerClusters rule = PoolLevel
+	// The removal of a cloud from a cluster records the leader's remarks.
+	removalsKeepRemarks rule = PoolLevel
+)
+
+// These rules came with [SafeguardLevel].
+const (
+	// A pause, a ban or a wait withholds keystores.
+	keystoresPassTheGate rule = SafeguardLevel
+	// A key that is paused individually is marked, and counts as due while it is free.
+	pausedKeysAreSetAside rule = SafeguardLevel
+	// A pod that has left the remote signer can still be paused.
+	formerPodsCanBePaused rule = SafeguardLevel
+	// A key that ran outside the cluster has a quarantine, which begins when that use is confirmed to have ended.
+	useElsewhereIsWaitedOut rule = SafeguardLevel
+	// Exits count towards a daily limit.
+	exitsAreLimited rule = SafeguardLevel
+	// The move of a key to another pool records a fence, so that a restore can keep the later move.
+	movesAreOrdered rule = SafeguardLevel
+	// No move evades a ban on keystores, and an offered key has its pool's withdrawal credentials.
+	poolsKeepTheirPromises rule = SafeguardLevel
+	// A pool can add only so many combinations of credentials and amount.
+	termsOfPoolsAreLimited rule = SafeguardLevel
+	// A pod cannot join a shared pool under a name that is taken.
+	podNamesAreExclusive rule = SafeguardLevel
+	// A pod of a shared pool records its group, and whether it works.
+	poolPodsHaveGroups rule = SafeguardLevel
+	// When a held key is retired, keys are assigned again in the pod's pool, and not only in the key's.
+	retiringRefillsThePod rule = SafeguardLevel
+	// A restore keeps later pools, bans, moves, counted exits and uses elsewhere.
+	restoresKeepSafeguards rule = SafeguardLevel
+	// After a restore all keystores wait, but shared keys sign at once.
+	restoresDelayKeystores rule = SafeguardLevel
+)
+
+// These rules came with [GateLevel].
+const (
+	// A restore carries over every block of a key or an account.
+	restoresCarryBlocks rule = GateLevel
+	// One barrier and one watermark follow a restore. Before, each key and allocation had its own wait.
+	restoresEndInABarrier rule = GateLevel
+	// Each nonce that was used after the backup must be explained by a key.
+	restoresCountNonces rule = GateLevel
+	// Requests wait for the keys that have awaited an operator since a restore.
+	restoredKeysAreDue rule = GateLevel
+	// An unconfirmed restore replaces no transaction unless an operator allows it.
+	rehearsalsPayNothing rule = GateLevel
+	// An export waits for the last user of the key, like a keystore.
+	exportsWait rule = GateLevel
+	// A retired key of the seed can be imported again if it was paid for.
+	paidKeysReturn rule = GateLevel
+	// An imported key waits until its deposit is found, even if the cluster only reads the chain.
+	allImportsNeedADeposit rule = GateLevel
+)
