@@ -1,6 +1,7 @@
 package clouds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,12 +20,31 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
+// csrState is how far a [csrTask] has got. The task goes through the states in this order, and ends in any of them as soon as the
+// CSR is issued, denied, failed, deleted or replaced (see [csrTask.conclude]). If an earlier attempt has recorded the approval,
+// the task skips csrApproved.
+//
+// Where EMCO reports the CSR, the task polls and needs no states: see monitor.go and rsynccsr.go.
+type csrState int
+
+const (
+	// csrRecorded means that the CSR's name is in the replicated state. The task creates and approves the CSR.
+	csrRecorded csrState = iota
+	// csrApproved means that only Kubernetes knows of the approval. After [approvedAfter], the task records it.
+	csrApproved
+	// csrAwaited means that the approval is in the replicated state. After SilentAfter, the task reports the delay.
+	csrAwaited
+	// csrOverdue means that the user has no certificate, and the signer is silent. After FailAfter, the CSR has failed.
+	csrOverdue
+	// csrRenewalOverdue replaces csrOverdue if the user still has a certificate. It has no time limit, because a failed renewal
+	// would not be tried again until an operator intervenes.
+	csrRenewalOverdue
+)
+
 const (
 	// approvedAfter is how long to wait for a certificate before recording in the replicated state that its CSR is approved.
 	// If the certificate arrives sooner, that Raft command is not needed.
 	approvedAfter = 150 * time.Millisecond
-	// priorityFor is how long other work in the cluster waits for a CSR that is being submitted or signed.
-	priorityFor = time.Second
 	// approvals is the maximum number of attempts to approve a CSR if the attempts fail with conflicts.
 	approvals = 5
 )
@@ -67,15 +87,13 @@ func (t *task) record(ctx context.Context, view *fsm.View, row *fsmpb.Certificat
 // csrTask holds the state of a task while it gets one CSR signed. The CSR's name is already in the replicated state.
 type csrTask struct {
 	*task
-	c       *connection // c is nil if the cluster is reached through rsync.
-	row     *fsmpb.Certificate
-	cloud   *fsmpb.LogicalCloud
-	wanted  certificate.Wanted
-	changed <-chan struct{}
-	// priorityTimer fires when other work in the cluster should stop waiting for this CSR.
-	priorityTimer    *time.Timer
-	approvalRecorded bool
-	silent           bool // silent is set once the task has reported that Kubernetes' certificate signer does not respond.
+	c        *connection // c is nil if the cluster is reached through rsync.
+	row      *fsmpb.Certificate
+	cloud    *fsmpb.LogicalCloud
+	wanted   certificate.Wanted
+	changed  <-chan struct{}
+	state    csrState
+	priority *csrPriority
 }
 
 // obtain submits a CSR whose name is already in the replicated state. It then waits until the certificate is issued, or
@@ -84,14 +102,13 @@ func (t *task) obtain(ctx context.Context, c *connection, view *fsm.View, row *f
 	if err := t.worker.unwatched(); err != nil {
 		return err
 	}
-	done := t.worker.prioritize()
-	defer done()
-	priorityTimer := time.AfterFunc(maxObjectDelay, done)
-	defer priorityTimer.Stop()
+	priority := t.worker.prioritize()
+	defer priority.end()
 	changed, stop := c.csrs.subscribe(row.GetRequestName())
 	defer stop()
 	r := &csrTask{
-		task: t, c: c, row: row, cloud: cloud, changed: changed, priorityTimer: priorityTimer, wanted: wantedRequest(view, row, cloud),
+		task: t, c: c, row: row, cloud: cloud, changed: changed, state: csrRecorded, priority: priority,
+		wanted: wantedRequest(view, row, cloud),
 	}
 	if failpoint.Enabled {
 		failpoint.Reach(PointRequestRecorded)
@@ -121,9 +138,7 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 		return nil, err
 	}
 	defer release()
-	// From now on, other work in the cluster waits at most priorityFor for this CSR. That time starts only here, so that the
-	// CSR does not lose its priority while it waits for the semaphore above.
-	r.priorityTimer.Reset(priorityFor)
+	r.priority.beginCountdown()
 	got, err := r.find(ctx)
 	for range approvals {
 		if err != nil {
@@ -147,10 +162,7 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 // CSR was created earlier, and find never creates it again.
 func (r *csrTask) find(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	if r.wanted.UID != "" {
-		if got := r.c.csrs.get(r.wanted.Name); got != nil {
-			return got, nil
-		}
-		return r.get(ctx)
+		return r.latest(ctx)
 	}
 	asking, span := r.startSpan(ctx, "certificate request created")
 	got, err := r.c.requests.Create(asking, certificate.Object(r.wanted), metav1.CreateOptions{FieldManager: certificate.FieldManager})
@@ -162,6 +174,14 @@ func (r *csrTask) find(ctx context.Context) (*certificates.CertificateSigningReq
 		return nil, fmt.Errorf("create CSR %s: %w", r.wanted.Name, err)
 	}
 	return got, nil
+}
+
+// latest returns the CSR from the cache of the watch, or reads it if it is not cached.
+func (r *csrTask) latest(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
+	if got := r.c.csrs.get(r.wanted.Name); got != nil {
+		return got, nil
+	}
+	return r.get(ctx)
 }
 
 // get reads the CSR, and records it as lost if it was deleted.
@@ -209,37 +229,65 @@ func (r *csrTask) approve(
 	return done, nil
 }
 
-// follow waits for the result of the CSR.
-func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigningRequest) error {
+// follow waits for the result of an approved CSR.
+func (r *csrTask) follow(ctx context.Context, got *certificates.CertificateSigningRequest) (err error) {
 	r.setReason(reason{})
-	r.approvalRecorded = r.row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
-	for began := time.Now(); ; {
+	r.state = csrApproved
+	if r.row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
+		r.state = csrAwaited
+	}
+	for began := time.Now(); err == nil; {
 		if decided, err := r.conclude(ctx, got); decided {
 			return err
 		}
-		pause := resync
-		switch {
-		case !r.approvalRecorded:
-			pause = approvedAfter - time.Since(began)
-		case !r.silent:
-			pause = r.worker.cfg.SilentAfter - time.Since(began)
-		// Give up after FailAfter only if the user has no certificate yet. A renewal waits without a limit: once marked as
-		// failed, it would not be retried until an operator intervenes.
-		case r.row.GetPem() == "":
-			pause = r.worker.cfg.FailAfter - time.Since(began)
-			if pause <= 0 {
-				return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, r.neverSigned())
-			}
+		left := r.timeLeft(time.Since(began))
+		if r.state == csrOverdue && left <= 0 {
+			return r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, r.neverSigned())
 		}
-		byTime := sleep.UnlessCalled(ctx, pause, r.changed)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		var err error
-		got, err = r.refresh(ctx, got, byTime)
-		if err != nil {
+		timedOut := sleep.UnlessCalled(ctx, left, r.changed)
+		if err := cmp.Or(ctx.Err(), r.worker.unwatched()); err != nil {
 			return err
 		}
+		if timedOut {
+			got, err = r.advance(ctx, got)
+		} else {
+			got, err = r.latest(ctx)
+		}
+	}
+	return err
+}
+
+// timeLeft returns how long the task still waits in its state, when it has waited so long since the approval.
+func (r *csrTask) timeLeft(waited time.Duration) time.Duration {
+	switch r.state {
+	case csrApproved:
+		return approvedAfter - waited
+	case csrAwaited:
+		return r.worker.cfg.SilentAfter - waited
+	case csrOverdue:
+		return r.worker.cfg.FailAfter - waited
+	default:
+		return resync
+	}
+}
+
+// advance leaves a state whose time is up. An overdue CSR is read from the API server instead, in case the watch has missed it.
+func (r *csrTask) advance(
+	ctx context.Context, got *certificates.CertificateSigningRequest,
+) (*certificates.CertificateSigningRequest, error) {
+	switch r.state {
+	case csrApproved:
+		r.state = csrAwaited
+		return got, r.report(ctx, got, fsmpb.CertificateObservation_KIND_APPROVED, reason{})
+	case csrAwaited:
+		r.state = csrOverdue
+		if r.row.GetPem() != "" {
+			r.state = csrRenewalOverdue
+		}
+		r.setReason(reason{CodeSignerSilent, "CSR " + r.wanted.Name + " is approved, but signer " + certificate.Signer + " has not responded"})
+		return got, nil
+	default:
+		return r.get(ctx)
 	}
 }
 
@@ -267,32 +315,6 @@ func (r *csrTask) neverSigned() reason {
 	return reason{CodeSignerSilent, fmt.Sprintf("signer %s issued no certificate within %s; some distributions, such as EKS, never do:"+
 		" to use tokens there, run keysteward clouds clusters check %s %s", certificate.Signer, r.worker.cfg.FailAfter, r.worker.key.provider,
 		r.worker.key.name)}
-}
-
-// refresh returns the current version of the CSR. It is called after a watch event or, if byTime is set, after a timeout.
-//
-// After a watch event, it takes the CSR from the cache, or from the API server if the CSR is not cached. After a timeout, it
-// does the first of these steps that is still needed: record the approval, report that the signer does not respond, or read
-// the CSR from the API server.
-func (r *csrTask) refresh(
-	ctx context.Context, got *certificates.CertificateSigningRequest, byTime bool,
-) (*certificates.CertificateSigningRequest, error) {
-	if err := r.worker.unwatched(); err != nil {
-		return nil, err
-	}
-	switch next := r.c.csrs.get(r.wanted.Name); {
-	case byTime && !r.approvalRecorded:
-		r.approvalRecorded = true
-		return got, r.report(ctx, got, fsmpb.CertificateObservation_KIND_APPROVED, reason{})
-	case byTime && !r.silent:
-		r.silent = true
-		r.setReason(reason{CodeSignerSilent, "CSR " + r.wanted.Name + " is approved, but signer " + certificate.Signer + " has not responded"})
-		return got, nil
-	case !byTime && next != nil:
-		return next, nil
-	default:
-		return r.get(ctx)
-	}
 }
 
 // report records the progress or the outcome of the CSR in the replicated state.

@@ -29,7 +29,7 @@ func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 			return err
 		}
 	}
-	r.priorityTimer.Reset(priorityFor)
+	r.priority.beginCountdown()
 	for began := time.Now(); sleep.UnlessCalled(ctx, pollPause(began), nil); {
 		status, err := r.c.monitor.Status(ctx, r.wanted.Name)
 		if apierrors.IsNotFound(err) {

@@ -180,25 +180,6 @@ func (w *worker) ended(t *task) {
 	w.poke()
 }
 
-// prioritize gives the caller's CSR priority over other work in the Kubernetes cluster, until done is called. In the meantime,
-// tasks put off creating other objects (see task.waitForCertificates).
-func (w *worker) prioritize() (done func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.expected++
-	if w.expected == 1 {
-		w.idle = make(chan struct{})
-	}
-	return sync.OnceFunc(func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.expected--
-		if w.expected == 0 {
-			close(w.idle)
-		}
-	})
-}
-
 // whenIdle returns a channel that is closed once no certificate is about to be issued.
 func (w *worker) whenIdle() <-chan struct{} {
 	w.mu.Lock()
