@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
@@ -64,7 +65,7 @@ type Config struct {
 
 	// Only tests set the following fields. free measures the free disk space, and diskInterval is the time between two
 	// measurements. rpcTimeout limits the wait for another member's response. wrapLog lets a test delay writes to the log.
-	free         func(folder string) (space, error)
+	free         func(folder string) (datadir.Space, error)
 	diskInterval time.Duration
 	rpcTimeout   time.Duration
 	wrapLog      func(diskLog) diskLog
@@ -114,7 +115,7 @@ func (c *Config) complete() error {
 		c.SnapshotsKept = DefaultSnapshotsKept
 	}
 	if c.free == nil {
-		c.free = statfs
+		c.free = datadir.MeasureSpace
 	}
 	if c.wrapLog == nil {
 		c.wrapLog = func(l diskLog) diskLog { return l }

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -16,9 +17,26 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/raftlog"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
+
+// These names are part of the format of a data folder.
+const (
+	idFile          = "node-id"
+	clusterFile     = "cluster"
+	formatFile      = "format"
+	snapshotsFolder = "snapshots"
+	metaFile        = "meta.json"
+	metaSumFile     = "meta.sha256"
+	stateFile       = "state.bin"
+)
+
+func put(t *testing.T, folder, name, content string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte(content), 0o600))
+}
 
 // probe is the content of a log entry that is newer than the newest snapshot of usedFolder.
 const probe = "probe-of-a-damaged-entry"
@@ -159,16 +177,11 @@ func flipHalfway(t *testing.T, path string) {
 }
 
 func verified(path string) error {
-	f := &folder{path: path}
-	var err error
-	f.nodeID, err = readID(path, "n1")
+	f, err := datadir.Open(path, "n1")
 	if err != nil {
 		return err
 	}
-	if err := f.readCluster(); err != nil {
-		return err
-	}
-	return f.verify(slog.New(slog.DiscardHandler))
+	return errors.Join(f.Verify(slog.New(slog.DiscardHandler)), f.Close())
 }
 
 // tree returns the content of all files in a folder.

@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/rafttest"
 )
 
-// Kinds of damage to the files of a stopped node, and the errors at its next start. raftlog/DESIGN.md
+// Kinds of damage to the files of a stopped node, and the errors at its next start. internal/datadir/DESIGN.md
 // has the same table.
 func TestDamageIsRefused(t *testing.T) {
 	t.Parallel()
@@ -246,5 +246,67 @@ func TestDamageIsSeenWhileReading(t *testing.T) {
 		require.ErrorIs(t, s.GetLog(index, &l), ErrDamaged)
 		require.ErrorIs(t, failed, ErrDamaged)
 		require.ErrorIs(t, s.GetLog(index+1000, &l), raft.ErrLogNotFound)
+	})
+}
+
+// A file that cannot be read is not reported as damaged: another attempt or user may read it.
+func TestUnreadableFilesAreNotDamaged(t *testing.T) {
+	t.Parallel()
+	whole := sharedFolder(t)
+	newest, older := newestOf(t, whole)
+	for _, file := range []string{
+		filepath.Join(newest, metaFile), filepath.Join(newest, stateFile), filepath.Join(newest, metaSumFile),
+		filepath.Join(older, metaFile), filepath.Join(older, stateFile), filepath.Join(whole, raftlog.Folder, "MARK"),
+	} {
+		name, err := filepath.Rel(whole, file)
+		require.NoError(t, err)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			rafttest.Run(t, func(t *testing.T) {
+				path := copyFolder(t, whole)
+				file := filepath.Join(path, name)
+				require.NoError(t, os.Remove(file))
+				require.NoError(t, os.Mkdir(file, 0o700)) // not readable for root either
+				err := openDamaged(t, path)
+				require.NotErrorIs(t, err, ErrDamaged)
+				require.ErrorContains(t, err, file)
+				require.NotContains(t, err.Error(), "empty data folder")
+			})
+		})
+	}
+}
+
+// A recovery needs only log entries that are newer than the newest snapshot.
+func TestRecoverWithDamagedEntriesBelowTheSnapshot(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		m := newMember(t, &wires{}, "n1")
+		m.cfg.DataDir = copyFolder(t, usedFolder(t))
+		snapshotIndex := m.inspect().SnapshotIndex
+		inLog(t, m.cfg.DataDir, func(db *pebble.DB) error {
+			return errors.Join(db.Set(entryKey(5), []byte("garbage"), nil), db.Set(entryKey(snapshotIndex), []byte("garbage"), nil))
+		})
+		require.ErrorIs(t, verified(m.cfg.DataDir), ErrDamaged)
+		before := m.inspect()
+		require.True(t, m.journal.Has("index=5 "))
+		require.NotNil(t, before.View.Member(probe))
+
+		worse := *m
+		worse.cfg.DataDir = copyFolder(t, m.cfg.DataDir)
+		inLog(t, worse.cfg.DataDir, func(db *pebble.DB) error {
+			return db.Set(entryKey(snapshotIndex+1), []byte("garbage"), nil)
+		})
+		_, err := worse.recover("")
+		require.ErrorIs(t, err, ErrDamaged)
+		gone := *m
+		gone.cfg.DataDir = copyFolder(t, m.cfg.DataDir)
+		inLog(t, gone.cfg.DataDir, func(db *pebble.DB) error { return db.Delete(entryKey(snapshotIndex+1), nil) })
+		_, err = gone.recover("")
+		require.ErrorIs(t, err, ErrDamaged)
+
+		_, err = m.recover("")
+		require.NoError(t, err)
+		require.NoError(t, verified(m.cfg.DataDir))
+		require.NotNil(t, m.inspect().View.Member(probe))
 	})
 }

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/internal/datadir"
 )
 
 // Configuration is the Raft configuration as this node knows it. It may not be committed
@@ -34,13 +35,7 @@ type Member struct {
 func (m Member) Name() string { return NameOf(m.ID) }
 
 // NameOf returns the name in a node ID of the form NAME-SUFFIX, or "" if the ID is invalid.
-func NameOf(id string) string {
-	i := strings.LastIndexByte(id, '-')
-	if i < 1 || len(id)-i-1 != 2*suffixBytes {
-		return ""
-	}
-	return id[:i]
-}
+func NameOf(id string) string { return datadir.NameOf(id) }
 
 // Find returns the member with this ID.
 func (c Configuration) Find(id string) (m Member, found bool) {
@@ -106,7 +101,7 @@ func (n *Node) membersIndex() uint64 {
 	if i := n.replica.members.Load(); i > 0 {
 		return i
 	}
-	list, err := n.snapshots.List() // The newest snapshot comes first.
+	list, err := n.folder.Snapshots.List() // The newest snapshot comes first.
 	if err != nil || len(list) == 0 {
 		return 0
 	}

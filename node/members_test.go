@@ -137,19 +137,19 @@ func TestClusterOfAFolder(t *testing.T) {
 		require.NoError(t, m.RecordJoined(), "nothing is known")
 		require.NoFileExists(t, filepath.Join(m.cfg.DataDir, clusterFile))
 		for _, bad := range []string{"", "x", "C0DE", "c0de\n"} {
-			require.ErrorIs(t, m.RecordJoining(bad), errClusterID)
+			require.ErrorContains(t, m.RecordJoining(bad), "invalid cluster ID")
 		}
 		require.NoError(t, m.RecordJoining("c0de"))
 		reopen()
 		require.Equal(t, "c0de", m.ClusterID())
 		require.True(t, m.Joining())
-		require.NoError(t, m.stable.SetUint64([]byte(raftlog.KeyCurrentTerm), 1), "what a member has")
+		require.NoError(t, m.folder.Stable.SetUint64([]byte(raftlog.KeyCurrentTerm), 1), "what a member has")
 		require.NoError(t, m.RecordJoined())
 		reopen()
 		require.Equal(t, "c0de", m.ClusterID())
 		require.False(t, m.Joining())
 		require.NoError(t, m.RecordJoining("beef"))
-		require.NoError(t, m.stable.SetUint64([]byte(raftlog.KeyCurrentTerm), 0))
+		require.NoError(t, m.folder.Stable.SetUint64([]byte(raftlog.KeyCurrentTerm), 0))
 		require.NoError(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
 		require.Empty(t, m.ClusterID(), "who founds joins nothing")
 		m.Start()
@@ -161,7 +161,7 @@ func TestClusterOfAFolder(t *testing.T) {
 		m.down()
 		require.NoError(t, os.WriteFile(filepath.Join(m.cfg.DataDir, clusterFile), []byte("no\n"), 0o600))
 		_, err := Open(m.cfg, m.listen())
-		require.ErrorIs(t, err, errClusterID)
+		require.ErrorContains(t, err, "invalid cluster ID")
 	})
 }
 

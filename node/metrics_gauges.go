@@ -1,9 +1,6 @@
 package node
 
 import (
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -11,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keysteward/keysteward/node/gauge"
-	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/internal/datadir"
 )
 
 var (
@@ -80,8 +77,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 }
 
 func (c collector) collectDisk(emit gauge.Tell) {
-	first, err1 := c.n.store.FirstIndex()
-	last, err2 := c.n.store.LastIndex()
+	first, err1 := c.n.folder.Log.FirstIndex()
+	last, err2 := c.n.folder.Log.LastIndex()
 	if err1 == nil && err2 == nil { // Both calls fail once the log is closed.
 		entries := 0.0
 		if last > 0 {
@@ -94,14 +91,14 @@ func (c collector) collectDisk(emit gauge.Tell) {
 	if hangs {
 		return // Reading the data folder could block the scrape.
 	}
-	if list, err := c.n.snapshots.List(); err == nil && len(list) > 0 { // The newest snapshot comes first.
+	if list, err := c.n.folder.Snapshots.List(); err == nil && len(list) > 0 { // The newest snapshot comes first.
 		emit(descSnapIndex, float64(list[0].Index))
 		emit(descSnapSize, float64(list[0].Size))
 		if at, ok := snapshotTime(list[0].ID); ok {
 			emit(descSnapTime, float64(at.UnixMilli())/1000)
 		}
 	}
-	for name, size := range dataSizes(c.n.cfg.DataDir) {
+	for name, size := range datadir.Sizes(c.n.cfg.DataDir) {
 		emit(descFiles, float64(size), name)
 	}
 }
@@ -111,7 +108,7 @@ func (n *Node) LastSnapshot() time.Time {
 	if n.DiskHangs() != nil {
 		return time.Time{}
 	}
-	if list, err := n.snapshots.List(); err == nil && len(list) > 0 {
+	if list, err := n.folder.Snapshots.List(); err == nil && len(list) > 0 {
 		if at, ok := snapshotTime(list[0].ID); ok {
 			return at.UTC()
 		}
@@ -123,40 +120,4 @@ func (n *Node) LastSnapshot() time.Time {
 func snapshotTime(id string) (at time.Time, ok bool) {
 	ms, err := strconv.ParseInt(id[strings.LastIndexByte(id, '-')+1:], 10, 64)
 	return time.UnixMilli(ms), err == nil
-}
-
-// dataSizes returns the size of the data folder in bytes, by kind of content. Files that disappear during the scan are
-// skipped.
-func dataSizes(folder string) map[string]int64 {
-	sizes := map[string]int64{"log": 0, "snapshots": 0, "deposit-events": 0, "other": 0}
-	entries, err := os.ReadDir(folder)
-	if err != nil {
-		return sizes
-	}
-	for _, e := range entries {
-		name := "other"
-		switch {
-		case e.Name() == raftlog.Folder:
-			name = "log"
-		case e.Name() == snapshotsFolder:
-			name = "snapshots"
-		case strings.HasPrefix(e.Name(), "deposit-events"):
-			name = "deposit-events"
-		}
-		sizes[name] += sizeOf(filepath.Join(folder, e.Name()))
-	}
-	return sizes
-}
-
-func sizeOf(path string) (sum int64) {
-	_ = filepath.WalkDir(path, func(_ string, e fs.DirEntry, err error) error {
-		if err != nil || !e.Type().IsRegular() {
-			return nil //nolint:nilerr // the file was deleted
-		}
-		if info, err := e.Info(); err == nil {
-			sum += info.Size()
-		}
-		return nil
-	})
-	return sum
 }

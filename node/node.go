@@ -7,40 +7,34 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/link"
-	"github.com/keysteward/keysteward/node/raftlog"
-	"github.com/keysteward/keysteward/node/stablestore"
 )
 
 // Node is one member of the cluster.
 type Node struct {
-	cfg       Config
-	log       *slog.Logger
-	folder    *folder
-	link      *link.Link
-	replica   *replica
-	raft      *raft.Raft
-	store     *raftlog.Store
-	waits     *diskWaits
-	timedLog  timedLog
-	entries   *backgroundLog
-	cache     *logCache
-	stable    *stablestore.Store
-	disk      *Disk
-	metrics   *metrics
-	trans     *transport
-	snapshots raft.SnapshotStore
+	cfg      Config
+	log      *slog.Logger
+	folder   *datadir.Folder
+	link     *link.Link
+	replica  *replica
+	raft     *raft.Raft
+	waits    *diskWaits
+	timedLog timedLog
+	entries  *backgroundLog
+	cache    *logCache
+	disk     *Disk
+	metrics  *metrics
+	trans    *transport
 
 	session atomic.Pointer[Session]
 	leader  leaderSignal
@@ -92,7 +86,7 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	defer func() {
 		if err != nil {
 			n.stop()
-			err = errors.Join(withNextStep(err), n.closeStores())
+			err = errors.Join(datadir.WithNextStep(err), n.closeStores())
 		}
 	}()
 	if err := cfg.complete(); err != nil {
@@ -100,28 +94,17 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	}
 	n.cfg = cfg
 	n.log = cfg.Logger
-	n.folder, err = openFolder(cfg.DataDir, cfg.Name)
+	n.folder, err = datadir.Open(cfg.DataDir, cfg.Name)
 	if err != nil {
 		return nil, err
 	}
-	n.disk = newDisk(cfg)
-	if err := n.folder.verify(n.log); err != nil {
+	n.disk = datadir.NewDisk(cfg.DataDir, cfg.MinFreeDisk, cfg.free)
+	logger := raftLogger(n.log, n.leaving.Load)
+	stores := datadir.StoreConfig{Logger: n.log, RaftLogger: logger, SnapshotsKept: cfg.SnapshotsKept, Failed: n.diskFailed}
+	if err := n.folder.OpenStores(stores); err != nil {
 		return nil, err
 	}
-	removeIncomplete(n.snapshotsPath(), n.log)
-	moveDamagedSnapshots(cfg.DataDir, n.log)
-	n.store, err = raftlog.Open(cfg.DataDir, n.log, n.diskFailed)
-	if err != nil {
-		return nil, err
-	}
-	if err := n.store.SetOwner(n.ID()); err != nil {
-		return nil, err
-	}
-	n.stable, err = n.folder.openStable(n.store, n.log, n.diskFailed)
-	if err != nil {
-		return nil, err
-	}
-	if err := n.startRaft(); err != nil {
+	if err := n.startRaft(logger); err != nil {
 		return nil, err
 	}
 	return n, nil
@@ -145,26 +128,9 @@ func (n *Node) Start(controllers ...Controller) {
 	n.running.Go(func() { n.watchDisk(n.ctx) })
 }
 
-func (n *Node) startRaft() error {
-	logger := raftLogger(n.log, n.leaving.Load)
-	// Create the folder here, because Raft would make it readable by other users.
-	if err := os.MkdirAll(n.snapshotsPath(), 0o700); err != nil {
-		return fmt.Errorf("open snapshots: %w", err)
-	}
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(n.cfg.DataDir, n.cfg.SnapshotsKept, logger)
-	if err != nil {
-		return fmt.Errorf("open snapshots: %w", err)
-	}
-	n.snapshots = snapshotStore{SnapshotStore: snapshots, folder: n.snapshotsPath(), held: n.folder.held}
-	if err := atomicfile.SyncFolder(n.cfg.DataDir); err != nil {
-		return fmt.Errorf("data folder: %w", err)
-	}
-	if err := n.folder.held.add(append(raftlog.HeldFiles(n.cfg.DataDir), filepath.Join(n.cfg.DataDir, stablestore.File),
-		n.snapshotsPath())...); err != nil {
-		return err
-	}
+func (n *Node) startRaft(logger hclog.Logger) (err error) {
 	n.waits = &diskWaits{slow: n.cfg.HeartbeatTimeout / 2}
-	n.timedLog = timedLog{n.cfg.wrapLog(n.store), n.waits}
+	n.timedLog = timedLog{n.cfg.wrapLog(n.folder.Log), n.waits}
 	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, n.cfg.HeartbeatTimeout, n.waits, logger, n.log)
 	n.entries = n.newBackgroundLog()
 	n.cache = newLogCache(n.entries)
@@ -172,7 +138,7 @@ func (n *Node) startRaft() error {
 	n.trans.absences.replicates = n.replicates
 	c := n.raftConfig()
 	c.Logger = logger
-	n.raft, err = raft.NewRaft(c, n.replica, n.cache, stableStore{n.stable, n.entries, n.waits}, n.snapshots, n.trans)
+	n.raft, err = raft.NewRaft(c, n.replica, n.cache, stableStore{n.folder.Stable, n.entries, n.waits}, n.folder.Snapshots, n.trans)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
@@ -182,8 +148,6 @@ func (n *Node) startRaft() error {
 	n.link.Admit(n.memberAddresses)
 	return nil
 }
-
-func (n *Node) snapshotsPath() string { return filepath.Join(n.cfg.DataDir, snapshotsFolder) }
 
 func (n *Node) memberAddresses() []string {
 	var list []string
@@ -216,7 +180,7 @@ func (n *Node) raftConfig() *raft.Config {
 }
 
 // ID returns the node's ID, which is created once and kept in its data folder.
-func (n *Node) ID() string { return n.folder.nodeID }
+func (n *Node) ID() string { return n.folder.NodeID() }
 
 // Name returns the node's name.
 func (n *Node) Name() string { return n.cfg.Name }
@@ -242,7 +206,7 @@ func (n *Node) HasState() bool { return n.raft.LastIndex() > 0 || n.raft.Current
 // all members have reported that they have no state.
 func (n *Node) Bootstrap(servers []raft.Server) error {
 	// The node forgets any cluster that it was joining.
-	if err := n.folder.recordCluster("", false); err != nil {
+	if err := n.folder.RecordCluster(""); err != nil {
 		return err
 	}
 	founded := make(chan error, 1)
@@ -299,14 +263,8 @@ func (n *Node) closeStores() error {
 	if n.entries != nil {
 		_ = n.entries.awaitAll() // The log store has already reported any error.
 	}
-	if n.stable != nil {
-		errs = append(errs, n.stable.Close())
-	}
-	if n.store != nil {
-		errs = append(errs, n.store.Close())
-	}
 	if n.folder != nil {
-		errs = append(errs, n.folder.close())
+		errs = append(errs, n.folder.Close())
 	}
 	return errors.Join(errs...)
 }

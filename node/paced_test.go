@@ -40,7 +40,7 @@ func TestSnapshotIsSyncedMeanwhile(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 1)
 		c.done("a")
-		sink, err := c.members[0].snapshots.Create(1, 1, 1, c.members[0].raft.GetConfiguration().Configuration(), 1, c.members[0].trans)
+		sink, err := c.members[0].folder.Snapshots.Create(1, 1, 1, c.members[0].raft.GetConfiguration().Configuration(), 1, c.members[0].trans)
 		require.NoError(t, err)
 		require.FileExists(t, snapshotFile(c.members[0].cfg.DataDir, sink.ID()))
 		require.NoError(t, sink.Cancel())

@@ -25,7 +25,7 @@ func (m *member) barriersSince(t *testing.T, index uint64) (n int) {
 	t.Helper()
 	for index++; index <= m.raft.LastIndex(); index++ {
 		var entry raft.Log
-		require.NoError(t, m.store.GetLog(index, &entry))
+		require.NoError(t, m.folder.Log.GetLog(index, &entry))
 		if entry.Type == raft.LogBarrier {
 			n++
 		}

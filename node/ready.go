@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/internal/datadir"
 )
 
 // Status returns what this node knows about itself and its cluster.
@@ -20,7 +21,7 @@ func (n *Node) Status() Status {
 	}
 	_, usable := n.cfg.Sealer.Usable(view)
 	s.Sealed = !usable
-	s.LowDisk = n.disk.isLow()
+	s.LowDisk = n.disk.IsLow()
 	s.DiskHangs = n.DiskHangs() != nil
 	s.Unfit = n.unfitReason() != ""
 	_, elected := n.raft.LeaderWithID()
@@ -158,13 +159,13 @@ func (n *Node) Checks() []Check {
 
 // diskCheck fails if the data folder was deleted or replaced, or if its disk hangs. Otherwise it checks the free disk space.
 func (n *Node) diskCheck() Check {
-	if err := n.folder.held.lastCheck(); err != nil {
-		return Check{Name: "disk", Detail: withNextStep(err).Error()}
+	if err := n.folder.LastPoll(); err != nil {
+		return Check{Name: "disk", Detail: datadir.WithNextStep(err).Error()}
 	}
 	if err := n.DiskHangs(); err != nil {
 		return Check{Name: "disk", Detail: err.Error()}
 	}
-	return n.disk.check()
+	return n.spaceCheck()
 }
 
 // memberCheck passes only for a voter, because a rolling restart must not count a non-voting member as available.

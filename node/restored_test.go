@@ -81,7 +81,7 @@ func TestNewSessionAfterARestore(t *testing.T) {
 		}
 		require.NotEqual(t, before, leader.ClusterID())
 		require.NoError(t, leader.RecordJoined())
-		written, _ := leader.folder.read()
+		written, _ := leader.folder.Cluster()
 		require.Equal(t, from.ClusterID(), written)
 		require.False(t, leader.journal.Has("leadership session failed"))
 	})

@@ -75,7 +75,7 @@ const searchedEntries = 64
 func (s *Session) WithoutLeader() (from, to time.Time) {
 	for back := range min(s.firstIndex, searchedEntries) {
 		var entry raft.Log
-		if s.node.store.GetLog(s.firstIndex-back, &entry) != nil {
+		if s.node.folder.Log.GetLog(s.firstIndex-back, &entry) != nil {
 			break
 		}
 		if entry.Term == s.term {

@@ -47,7 +47,7 @@ func TestTrapHeartbeatRaisesTheTerm(t *testing.T) {
 			_ = m.raft.Apply(entry, time.Second).Error() // it no longer leads
 			var l raft.Log
 			for i := before + 1; i <= m.raft.LastIndex(); i++ {
-				require.NoError(t, m.store.GetLog(i, &l))
+				require.NoError(t, m.folder.Log.GetLog(i, &l))
 				require.NotEqual(t, term, l.Term, "trial %d: entry %d was written in a term that this node never led", trial, i)
 			}
 			eventually(t, "it leads again", func() bool { return m.session.Load() != nil && m.raft.State() == raft.Leader })

@@ -20,6 +20,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/tracing"
 )
@@ -217,8 +218,8 @@ func TestDataSizes(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		require.NoError(t, os.WriteFile(path, make([]byte, size), 0o600))
 	}
-	require.Equal(t, map[string]int64{"log": 10, "snapshots": 23, "deposit-events": 5, "other": 1}, dataSizes(dir))
-	require.Equal(t, map[string]int64{"log": 0, "snapshots": 0, "deposit-events": 0, "other": 0}, dataSizes(filepath.Join(dir, "nowhere")))
+	require.Equal(t, map[string]int64{"log": 10, "snapshots": 23, "deposit-events": 5, "other": 1}, datadir.Sizes(dir))
+	require.Equal(t, map[string]int64{"log": 0, "snapshots": 0, "deposit-events": 0, "other": 0}, datadir.Sizes(filepath.Join(dir, "nowhere")))
 }
 
 func TestSnapshotTime(t *testing.T) {

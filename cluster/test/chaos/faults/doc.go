@@ -8,7 +8,7 @@
 //	Cluster.DiskFull                  a disk in memory (MountDisk), filled by a ballast file
 //	LoopDisk.Frozen, Slow             a file system on a loop device (MountLoopDisk) whose writes wait
 //	Cluster.Starve                    a process that gets little processor time
-//	Cluster.Damage                    files of a stopped node; node/raftlog/DESIGN.md has the table
+//	Cluster.Damage                    files of a stopped node; node/internal/datadir/DESIGN.md has the table
 //	Cluster.ClockOff                  the wall clock
 //	Cluster.CertificateExpires        of both ports of a node
 //	Cluster.Isolate, Disconnect, Delay, LosePackets, BlockIncoming, BlockOutgoing   links between members

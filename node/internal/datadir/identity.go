@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"crypto/rand"
@@ -9,8 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/raftlog"
@@ -29,64 +27,13 @@ const (
 	lockFile = "lock"
 )
 
-// folder is a locked data folder.
-type folder struct {
-	path   string
-	nodeID string
-	// held keeps the folder's permanent files open. One of them is the lock file, so closing them unlocks the folder.
-	held *heldFiles
-	// belongs records which cluster the node belongs to.
-	belongs clusterRecord
-	restore reportedRestore
-}
-
-// openFolder locks the data folder, creates it with mode 0700 if necessary, and reads or creates the node's ID. It does not
-// create an ID in a folder that has other content: that content could belong to a node that has lost its ID file.
-func openFolder(path, name string) (_ *folder, err error) {
-	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("data folder: %w", err)
+// NameOf returns the name in a node ID of the form NAME-SUFFIX, or "" if the ID is invalid.
+func NameOf(id string) string {
+	i := strings.LastIndexByte(id, '-')
+	if i < 1 || len(id)-i-1 != 2*suffixBytes {
+		return ""
 	}
-	// A foreign folder is rejected before the lock file is created in it.
-	if _, err := readID(path, name); err != nil {
-		return nil, err
-	}
-	lock, err := os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("lock data folder: %w", err)
-	}
-	defer func() {
-		if err != nil {
-			_ = lock.Close()
-		}
-	}()
-	switch err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); {
-	case errors.Is(err, unix.EWOULDBLOCK):
-		return nil, fmt.Errorf("%s: %w", path, ErrFolderInUse)
-	case err != nil:
-		return nil, fmt.Errorf("lock data folder: %w", err)
-	}
-	// The ID is read again, because the previous holder of the lock may have created it.
-	id, err := readID(path, name)
-	if err == nil && id == "" {
-		id, err = mintID(path, name)
-	}
-	if err != nil {
-		return nil, err
-	}
-	f := &folder{path: path, nodeID: id, held: &heldFiles{}}
-	err = errors.Join(f.held.add(path, filepath.Join(path, idFile)), f.readCluster(), f.readRestore())
-	if err != nil {
-		return nil, errors.Join(err, f.held.close())
-	}
-	f.held.files = append(f.held.files, lock)
-	return f, nil
-}
-
-func (f *folder) close() error {
-	if err := f.held.close(); err != nil {
-		return fmt.Errorf("unlock data folder: %w", err)
-	}
-	return nil
+	return id[:i]
 }
 
 // readID returns the ID that is stored in the folder, or "" if the folder is new.

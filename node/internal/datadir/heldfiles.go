@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"errors"
@@ -14,13 +14,36 @@ import (
 // node was running. Later writes are lost, so the node must stop.
 var ErrFolderLost = errors.New("the data folder was deleted or replaced while the node ran")
 
+// Lost returns an error that wraps [ErrFolderLost] if the folder was deleted or replaced since it was opened.
+func (f *Folder) Lost() error { return f.held.check() }
+
+// Poll is like [Folder.Lost], but returns an error only if the previous poll failed too. A network file system can briefly
+// report files as missing while it switches servers.
+func (f *Folder) Poll() error {
+	err := f.Lost()
+	before := f.LastPoll()
+	f.held.missing.Store(&err)
+	if before == nil {
+		return nil
+	}
+	return err
+}
+
+// LastPoll returns the loss that the latest poll found, or nil. It never waits for the disk.
+func (f *Folder) LastPoll() error {
+	if err := f.held.missing.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // heldFiles detects that a data folder was deleted or replaced. It tracks folders and files that the node never replaces
 // while it runs. It keeps them open, because a file system may reuse the inode number of a closed file.
 type heldFiles struct {
 	// mu guards files. It is held during checks, which wait for the disk.
 	mu    sync.Mutex
 	files []*os.File
-	// missing is the error that checkTwice found in its latest check, or nil. Reading it never waits for the disk.
+	// missing is the error that [Folder.Poll] found in its latest check, or nil.
 	missing atomic.Pointer[error]
 }
 
@@ -40,9 +63,6 @@ func (h *heldFiles) add(paths ...string) error {
 // check returns an error that wraps [ErrFolderLost] if a path no longer leads to the open
 // file. Other errors, such as missing permissions, prove nothing and are ignored.
 func (h *heldFiles) check() error {
-	if h == nil {
-		return nil
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, f := range h.files {
@@ -57,26 +77,6 @@ func (h *heldFiles) check() error {
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ESTALE) {
 			return fmt.Errorf("%w: %s no longer exists", ErrFolderLost, f.Name())
 		}
-	}
-	return nil
-}
-
-// checkTwice runs a check, and returns an error only if the previous check failed too. A network file system can briefly
-// report files as missing while it switches servers.
-func (h *heldFiles) checkTwice() error {
-	err := h.check()
-	before := h.lastCheck()
-	h.missing.Store(&err)
-	if before == nil {
-		return nil
-	}
-	return err
-}
-
-// lastCheck returns the error that checkTwice found in its latest check, or nil.
-func (h *heldFiles) lastCheck() error {
-	if err := h.missing.Load(); err != nil {
-		return *err
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"errors"
@@ -37,7 +37,7 @@ const (
 	PointStableCounts    failpoint.Name = "stable-counts"
 )
 
-func (f *folder) format() (int, error) {
+func (f *Folder) format() (int, error) {
 	path := filepath.Join(f.path, formatFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -59,7 +59,7 @@ func (f *folder) format() (int, error) {
 
 // verifyStable compares the term and the vote in the stable store with their copies in the log store. Each value is written
 // to the log store first. So the copy can be newer than the value in the stable store, but never older.
-func (f *folder) verifyStable(inLog raftlog.Found) error {
+func (f *Folder) verifyStable(inLog raftlog.Found) error {
 	format, err := f.format()
 	if err != nil || format < dataFormat {
 		return err
@@ -94,7 +94,7 @@ func (f *folder) verifyStable(inLog raftlog.Found) error {
 //
 // A folder of format 1 has no stable store yet, so openStable creates one from the copy. It writes the format file last. After
 // a crash before that step, the next start ignores the new store and creates it again.
-func (f *folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(error)) (*stablestore.Store, error) {
+func (f *Folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(error)) (*stablestore.Store, error) {
 	format, err := f.format()
 	if err != nil {
 		return nil, err

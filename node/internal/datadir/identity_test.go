@@ -1,15 +1,14 @@
-package node
+package datadir
 
 import (
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
-	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/atomicfile"
@@ -35,26 +34,26 @@ func names(t *testing.T, folder string) []string {
 func TestIDIsMintedOnce(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "deep", "data")
-	f, err := openFolder(path, "n1")
+	f, err := Open(path, "n1")
 	require.NoError(t, err)
 	require.Regexp(t, `^n1-[0-9a-f]{8}$`, f.nodeID)
 	info, err := os.Stat(path)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o700), info.Mode().Perm())
 
-	_, err = openFolder(path, "n1")
+	_, err = Open(path, "n1")
 	require.ErrorIs(t, err, ErrFolderInUse)
-	require.NoError(t, f.close())
-	again, err := openFolder(path, "n1")
+	require.NoError(t, f.Close())
+	again, err := Open(path, "n1")
 	require.NoError(t, err)
 	require.Equal(t, f.nodeID, again.nodeID)
-	require.NoError(t, again.close())
+	require.NoError(t, again.Close())
 	require.Equal(t, []string{lockFile, idFile}, names(t, path))
 
-	other, err := openFolder(t.TempDir(), "n1")
+	other, err := Open(t.TempDir(), "n1")
 	require.NoError(t, err)
 	require.NotEqual(t, f.nodeID, other.nodeID, "two disks, two IDs")
-	require.NoError(t, other.close())
+	require.NoError(t, other.Close())
 }
 
 func TestForeignFolders(t *testing.T) {
@@ -75,7 +74,7 @@ func TestForeignFolders(t *testing.T) {
 			for f, content := range files {
 				put(t, path, f, content)
 			}
-			_, err := openFolder(path, "n1")
+			_, err := Open(path, "n1")
 			require.ErrorIs(t, err, ErrForeignFolder)
 			require.Equal(t, slices.Sorted(maps.Keys(files)), names(t, path), "touched")
 		})
@@ -95,9 +94,9 @@ func TestFoldersThatMayBeUsed(t *testing.T) {
 			for _, f := range files {
 				put(t, path, f, "")
 			}
-			f, err := openFolder(path, "n1")
+			f, err := Open(path, "n1")
 			require.NoError(t, err)
-			require.NoError(t, f.close())
+			require.NoError(t, f.Close())
 		})
 	}
 }
@@ -111,13 +110,13 @@ func TestOneIDForManyStarts(t *testing.T) {
 	for range 16 {
 		all.Go(func() {
 			for range 50 {
-				f, err := openFolder(path, "n1")
+				f, err := Open(path, "n1")
 				if err != nil {
-					assertThat(t, isAny(err, ErrFolderInUse), err)
+					assert.ErrorIs(t, err, ErrFolderInUse)
 					continue
 				}
 				ids.Store(f.nodeID, true)
-				assertThat(t, f.close() == nil, nil)
+				assert.NoError(t, f.Close())
 			}
 		})
 	}
@@ -133,40 +132,6 @@ func TestFolderThatCanNotBe(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "file")
 	put(t, filepath.Dir(path), "file", "")
-	_, err := openFolder(path, "n1")
+	_, err := Open(path, "n1")
 	require.ErrorContains(t, err, "data folder")
-}
-
-func TestConfig(t *testing.T) {
-	t.Parallel()
-	good := Config{Name: "n1", RaftAdvertise: "127.0.0.1:1", Sealer: &fakeSealer{}}
-	c := good
-	require.NoError(t, c.complete())
-	require.Equal(t, DefaultHeartbeatTimeout, c.HeartbeatTimeout)
-	slow := good
-	slow.HeartbeatTimeout = 2 * time.Second
-	require.NoError(t, slow.complete())
-	require.Equal(t, 2*time.Second, slow.ElectionTimeout)
-	require.Equal(t, 2*time.Second, slow.LeaseTimeout)
-	require.NotNil(t, c.Logger)
-	for name, spoil := range map[string]func(*Config){
-		"no name":             func(c *Config) { c.Name = "" },
-		"name with @":         func(c *Config) { c.Name = "n@1" },
-		"name with newline":   func(c *Config) { c.Name = "n1\n" },
-		"name with slash":     func(c *Config) { c.Name = "../n" },
-		"long name":           func(c *Config) { c.Name = strings.Repeat("n", maxNameBytes+1) },
-		"no address":          func(c *Config) { c.RaftAdvertise = "" },
-		"no sealer":           func(c *Config) { c.Sealer = nil },
-		"long lease":          func(c *Config) { c.LeaseTimeout = DefaultHeartbeatTimeout + 1 },
-		"hasty election":      func(c *Config) { c.ElectionTimeout = DefaultHeartbeatTimeout - 1 },
-		"time that runs back": func(c *Config) { c.TickInterval = -1 },
-		"negative time-out":   func(c *Config) { c.CommitTimeout = -1 },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := good
-			spoil(&c)
-			require.Error(t, c.complete())
-		})
-	}
 }

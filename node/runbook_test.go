@@ -1,35 +1,14 @@
 package node
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
-
-func TestErrorsOfTheDataFolderNameTheNextStep(t *testing.T) {
-	t.Parallel()
-	for step, cause := range map[string]error{
-		"docs/runbook.md#a-disk-is-full":     syscall.ENOSPC,
-		"Enlarge the disk or free space":     syscall.EDQUOT,
-		"Check the disk":                     syscall.EIO,
-		"docs/runbook.md#a-disk-is-lost":     ErrDamaged,
-		"If it was only unmounted or moved,": ErrFolderLost,
-	} {
-		err := withNextStep(fmt.Errorf("write /data/raft: %w", cause))
-		require.ErrorIs(t, err, cause)
-		require.ErrorContains(t, err, "write /data/raft: "+cause.Error()+". ")
-		require.ErrorContains(t, err, step)
-		require.NotContains(t, err.Error(), "\n")
-		require.Less(t, len(err.Error()), 400, "two lines")
-	}
-	require.Equal(t, fs.ErrNotExist, withNextStep(fs.ErrNotExist))
-}
 
 // The runbook has every section that errors of this package and its subpackages name.
 func TestRunbookHasTheNamedSections(t *testing.T) {

@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 const emptyFolderStep = "If the other members are a majority, start this node with an empty data folder: docs/runbook.md#a-disk-is-lost. " +
 	"Never empty the folders of half of the voters or more"
 
-// withNextStep appends advice for the operator to an error about the data folder.
-func withNextStep(err error) error {
+// WithNextStep appends advice for the operator to an error about the data folder.
+func WithNextStep(err error) error {
 	var step string
 	switch {
 	case errors.Is(err, ErrFolderLost):

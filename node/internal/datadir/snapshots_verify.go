@@ -1,7 +1,8 @@
-package node
+package datadir
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -95,28 +96,8 @@ func readSnapshots(folder string, entries []fs.DirEntry) []checkedSnapshot {
 // tmpSuffix is the suffix in the folder name of a snapshot that is still being written.
 const tmpSuffix = ".tmp"
 
-// removeIncomplete removes snapshots that a crash interrupted, because the Raft library leaves them behind. Failures are
-// only logged.
-func removeIncomplete(folder string, log *slog.Logger) {
-	list, err := os.ReadDir(folder)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("cannot remove incomplete snapshots", "folder", folder, "error", err)
-	}
-	for _, e := range list {
-		if !strings.HasSuffix(e.Name(), tmpSuffix) {
-			continue
-		}
-		path := filepath.Join(folder, e.Name())
-		if err := os.RemoveAll(path); err != nil {
-			log.Warn("cannot remove incomplete snapshot", "snapshot", path, "error", err)
-			continue
-		}
-		log.Info("incomplete snapshot removed", "snapshot", path)
-	}
-}
-
 func newer(a, b raft.SnapshotMeta) bool {
-	return a.Term > b.Term || a.Term == b.Term && a.Index > b.Index
+	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index)) > 0
 }
 
 // errFilesMissing says that files of a snapshot are missing, as after a crash during its

@@ -4,22 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/raftlog"
-	"github.com/keysteward/keysteward/node/stablestore"
 )
-
-// ErrNoData says that a folder contains no data of a cluster member.
-var ErrNoData = errors.New("no data of a cluster member")
 
 // Inspection is the content of a stopped node's data folder.
 type Inspection struct {
@@ -45,13 +38,9 @@ type Inspection struct {
 
 // stopped is the locked data folder of a stopped node.
 type stopped struct {
-	folder *folder
-	log    *raftlog.Store
-	// stable is nil until writable is called.
-	stable    *stablestore.Store
-	snapshots raft.SnapshotStore
-	machine   *fsm.StateMachine
-	found     Inspection
+	folder  *datadir.Folder
+	machine *fsm.StateMachine
+	found   Inspection
 }
 
 // Inspect reads the data folder of a stopped node and changes nothing. The error wraps
@@ -61,86 +50,46 @@ func Inspect(dataDir string, log *slog.Logger) (Inspection, error) {
 	if err != nil {
 		return Inspection{}, err
 	}
-	return s.found, s.close()
+	return s.found, s.folder.Close()
 }
 
-func openStopped(dataDir string, log *slog.Logger) (_ *stopped, err error) {
-	id, err := os.ReadFile(filepath.Join(dataDir, idFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s: %w", dataDir, ErrNoData)
-	}
+func openStopped(dataDir string, log *slog.Logger) (*stopped, error) {
+	folder, err := datadir.OpenExisting(dataDir)
 	if err != nil {
-		return nil, withNextStep(fmt.Errorf("node ID: %w", err))
+		return nil, datadir.WithNextStep(err)
 	}
-	s := &stopped{}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, s.close())
-		}
-	}()
-	s.folder, err = openFolder(dataDir, NameOf(strings.TrimSpace(string(id))))
-	if err != nil {
-		return nil, withNextStep(err)
-	}
-	if err := s.folder.verifyStopped(log); err != nil {
-		return nil, withNextStep(err)
-	}
-	if _, err := os.Stat(filepath.Join(dataDir, raftlog.Folder)); err != nil {
-		return nil, fmt.Errorf("%s: %w: %w", dataDir, ErrNoData, err)
-	}
-	s.log, err = raftlog.OpenReadOnly(dataDir, log, func(error) {})
-	if err != nil {
-		return nil, err
-	}
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dataDir, DefaultSnapshotsKept, raftLogger(log, func() bool { return false }))
-	if err != nil {
-		return nil, fmt.Errorf("open snapshots: %w", err)
-	}
-	s.snapshots = snapshotStore{SnapshotStore: snapshots, folder: filepath.Join(dataDir, snapshotsFolder), held: s.folder.held}
-	return s, s.read()
-}
-
-// writable opens the log and the stable store for writing.
-func (s *stopped) writable(log *slog.Logger) error {
-	err := s.log.Close()
-	s.log = nil
+	s := &stopped{folder: folder}
+	err = folder.OpenStoresReadOnly(offlineStores(log))
 	if err == nil {
-		s.log, err = raftlog.Open(s.folder.path, log, func(error) {})
+		err = s.read()
 	}
-	if err == nil {
-		s.stable, err = s.folder.openStable(s.log, log, func(error) {})
+	if err != nil {
+		return nil, errors.Join(err, folder.Close())
 	}
-	return err
+	return s, nil
 }
 
-func (s *stopped) close() error {
-	var errs []error
-	if s.stable != nil {
-		errs = append(errs, s.stable.Close())
+// offlineStores returns the settings for the stores of a stopped node. Their callers see every error, so none needs a callback.
+func offlineStores(log *slog.Logger) datadir.StoreConfig {
+	return datadir.StoreConfig{
+		Logger: log, RaftLogger: raftLogger(log, func() bool { return false }), SnapshotsKept: DefaultSnapshotsKept, Failed: func(error) {},
 	}
-	if s.log != nil {
-		errs = append(errs, s.log.Close())
-	}
-	if s.folder != nil {
-		errs = append(errs, s.folder.close())
-	}
-	return errors.Join(errs...)
 }
 
 // read restores the newest intact snapshot and applies the log after it.
 func (s *stopped) read() error {
 	f := &s.found
-	f.NodeID = s.folder.nodeID
+	f.NodeID = s.folder.NodeID()
 	var err error
-	f.FirstIndex, err = s.log.FirstIndex()
+	f.FirstIndex, err = s.folder.Log.FirstIndex()
 	if err != nil {
 		return fmt.Errorf("first log entry: %w", err)
 	}
-	last, err := s.log.LastIndex()
+	last, err := s.folder.Log.LastIndex()
 	if err != nil {
 		return fmt.Errorf("last log entry: %w", err)
 	}
-	f.CurrentTerm, err = s.log.GetUint64([]byte(raftlog.KeyCurrentTerm))
+	f.CurrentTerm, err = s.folder.Log.GetUint64([]byte(raftlog.KeyCurrentTerm))
 	if err != nil && !errors.Is(err, raftlog.ErrNotFound) {
 		return fmt.Errorf("current term: %w", err)
 	}
@@ -148,17 +97,17 @@ func (s *stopped) read() error {
 		return err
 	}
 	if last == 0 && f.SnapshotIndex == 0 {
-		return fmt.Errorf("%s: %w", s.folder.path, ErrNoData)
+		return fmt.Errorf("%s: %w", s.folder.Path(), ErrNoData)
 	}
 	if err := s.replay(last); err != nil {
 		return err
 	}
 	var newest raft.Log
-	if s.log.GetLog(f.LastIndex, &newest) == nil {
+	if s.folder.Log.GetLog(f.LastIndex, &newest) == nil {
 		f.LastAt = newest.AppendedAt
 	}
 	f.View = s.machine.View()
-	f.ClusterID, _ = s.folder.read()
+	f.ClusterID, _ = s.folder.Cluster()
 	if f.View.Meta().GetClusterId() != "" {
 		f.ClusterID = f.View.Meta().GetClusterId()
 	}
@@ -167,7 +116,7 @@ func (s *stopped) read() error {
 
 func (s *stopped) restore() error {
 	f := &s.found
-	list, err := s.snapshots.List() // The newest snapshot comes first.
+	list, err := s.folder.Snapshots.List() // The newest snapshot comes first.
 	if err != nil {
 		return fmt.Errorf("snapshots: %w", err)
 	}
@@ -193,7 +142,7 @@ func (s *stopped) restore() error {
 }
 
 func (s *stopped) restoreOne(id string) error {
-	_, in, err := s.snapshots.Open(id)
+	_, in, err := s.folder.Snapshots.Open(id)
 	if err != nil {
 		return err
 	}
@@ -209,7 +158,7 @@ func (s *stopped) replay(last uint64) error {
 	f := &s.found
 	for index := f.SnapshotIndex + 1; index <= last; index++ {
 		var entry raft.Log
-		if err := s.log.GetLog(index, &entry); err != nil {
+		if err := s.folder.Log.GetLog(index, &entry); err != nil {
 			return fmt.Errorf("log entry %d: %w", index, err)
 		}
 		switch entry.Type {

@@ -1,7 +1,8 @@
-package node
+package datadir
 
 import (
 	"errors"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -36,5 +37,25 @@ func moveDamagedSnapshots(data string, log *slog.Logger) {
 			continue
 		}
 		log.Warn("damaged snapshot moved: newer one intact", "snapshot", to)
+	}
+}
+
+// removeIncomplete removes snapshots that a crash interrupted, because the Raft library leaves them behind. Failures are
+// only logged.
+func removeIncomplete(folder string, log *slog.Logger) {
+	list, err := os.ReadDir(folder)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("cannot remove incomplete snapshots", "folder", folder, "error", err)
+	}
+	for _, e := range list {
+		if !strings.HasSuffix(e.Name(), tmpSuffix) {
+			continue
+		}
+		path := filepath.Join(folder, e.Name())
+		if err := os.RemoveAll(path); err != nil {
+			log.Warn("cannot remove incomplete snapshot", "snapshot", path, "error", err)
+			continue
+		}
+		log.Info("incomplete snapshot removed", "snapshot", path)
 	}
 }

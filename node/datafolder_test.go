@@ -13,6 +13,15 @@ import (
 	"github.com/keysteward/keysteward/node/rafttest"
 )
 
+func emptyFolder(t *testing.T, folder string) {
+	t.Helper()
+	entries, err := os.ReadDir(folder)
+	require.NoError(t, err)
+	for _, e := range entries {
+		require.NoError(t, os.RemoveAll(filepath.Join(folder, e.Name())))
+	}
+}
+
 // lossesOfFolder are ways in which a running node can lose its data folder.
 var lossesOfFolder = map[string]func(t *testing.T, folder string) (names string){
 	"deleted": func(t *testing.T, folder string) string {
@@ -28,9 +37,7 @@ var lossesOfFolder = map[string]func(t *testing.T, folder string) (names string)
 	},
 	"emptied, as a mount point is": func(t *testing.T, folder string) string {
 		t.Helper()
-		for _, name := range names(t, folder) {
-			require.NoError(t, os.RemoveAll(filepath.Join(folder, name)))
-		}
+		emptyFolder(t, folder)
 		return filepath.Join(folder, idFile) + " no longer exists"
 	},
 	"renamed": func(t *testing.T, folder string) string {
@@ -51,9 +58,7 @@ var lossesOfFolder = map[string]func(t *testing.T, folder string) (names string)
 	},
 	"files of the log deleted": func(t *testing.T, folder string) string {
 		t.Helper()
-		for _, name := range names(t, filepath.Join(folder, raftlog.Folder)) {
-			require.NoError(t, os.Remove(filepath.Join(folder, raftlog.Folder, name)))
-		}
+		emptyFolder(t, filepath.Join(folder, raftlog.Folder))
 		return filepath.Join(folder, raftlog.Folder)
 	},
 	"snapshots deleted": func(t *testing.T, folder string) string {
@@ -97,8 +102,8 @@ func TestLeaderStopsWithoutItsDataFolder(t *testing.T) {
 				require.False(t, disk(t, old.Node).OK)
 				require.NotSame(t, old, c.leader(old))
 				c.agreeWithout(old)
-				require.ErrorIs(t, old.folder.recordCluster("c0de", true), ErrFolderLost)
-				_, err := old.snapshots.Create(1, 9, 9, old.raft.GetConfiguration().Configuration(), 1, old.trans)
+				require.ErrorIs(t, old.folder.RecordJoining("c0de"), ErrFolderLost)
+				_, err := old.folder.Snapshots.Create(1, 9, 9, old.raft.GetConfiguration().Configuration(), 1, old.trans)
 				require.ErrorIs(t, err, ErrFolderLost)
 				old.down()
 				after, _ := os.ReadDir(folder)
@@ -136,29 +141,10 @@ func TestDataFolderOfHealthyNodeIsNotLost(t *testing.T) {
 			require.NoError(t, m.raft.Snapshot().Error())
 		}
 		newest, _ := newestOf(t, data)
-		require.NoError(t, os.Rename(newest, filepath.Join(data, damagedPrefix+"moved")))
+		require.NoError(t, os.Rename(newest, filepath.Join(data, "damaged-snapshot-moved")))
 		require.NoError(t, os.Chmod(data, 0o750))
 		put(t, data, "restore-1", "of somebody who restores a backup")
 		require.NoError(t, os.WriteFile(filepath.Join(data, idFile), []byte(m.ID()+"\n"), 0o600), "the same file")
-		require.NoError(t, m.folder.held.check())
+		require.NoError(t, m.folder.Lost())
 	})
-}
-
-// Files that are missing only briefly do not stop the node.
-func TestBrieflyMissingFilesAreIgnored(t *testing.T) {
-	t.Parallel()
-	folder := filepath.Join(t.TempDir(), "data")
-	f, err := openFolder(folder, "n1")
-	require.NoError(t, err)
-	defer func() { require.NoError(t, f.close()) }()
-	require.NoError(t, f.held.checkTwice())
-	require.NoError(t, os.Rename(folder, folder+".away"))
-	require.NoError(t, f.held.checkTwice())
-	require.ErrorIs(t, f.held.lastCheck(), ErrFolderLost)
-	require.NoError(t, os.Rename(folder+".away", folder))
-	require.NoError(t, f.held.checkTwice())
-	require.NoError(t, f.held.lastCheck())
-	require.NoError(t, os.Rename(folder, folder+".away"))
-	require.NoError(t, f.held.checkTwice())
-	require.ErrorIs(t, f.held.checkTwice(), ErrFolderLost)
 }

@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"errors"
@@ -12,10 +12,10 @@ import (
 // ErrNotOwner says that another user owns the data folder.
 var ErrNotOwner = errors.New("data folder belongs to another user")
 
-// checkOwner fails unless this process runs as the same user as the node. Otherwise the node could not read the files that
+// CheckOwner fails unless this process runs as the same user as the node. Otherwise the node could not read the files that
 // this process creates. The node's user is taken from the owner of the ID file, because the folder itself can belong to root
 // if it is a mounted volume.
-func checkOwner(folder string, euid int) error {
+func CheckOwner(folder string, euid int) error {
 	owner, err := ownerOf(filepath.Join(folder, idFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // The folder has no data.

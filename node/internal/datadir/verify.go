@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"errors"
@@ -16,13 +16,13 @@ import (
 // lead while lacking entries or votes that it has acknowledged.
 var ErrDamaged = raftlog.ErrDamaged
 
-// verify checks all data in the folder before any of it is used, and changes nothing. A new folder is valid.
-func (f *folder) verify(log *slog.Logger) error { return f.verifyWith(log, nil) }
+// Verify checks all data in the folder before any of it is used, and changes nothing. A new folder is valid.
+func (f *Folder) Verify(log *slog.Logger) error { return f.verifyWith(log, nil) }
 
-// verifyStopped checks all data in a stopped node's folder before an inspection or a recovery. Unlike verify, it accepts a
+// verifyStopped checks all data in a stopped node's folder before an inspection or a recovery. Unlike Verify, it accepts a
 // damaged log entry with a warning if the newest snapshot already includes that entry. A running node must be stricter,
 // because it may have to send the entry to a member that lags behind.
-func (f *folder) verifyStopped(log *slog.Logger) error {
+func (f *Folder) verifyStopped(log *slog.Logger) error {
 	return f.verifyWith(log, func(index uint64, err error) {
 		log.Warn("damaged log entry covered by snapshot", "index", index, "error", err)
 	})
@@ -30,13 +30,13 @@ func (f *folder) verifyStopped(log *slog.Logger) error {
 
 // verifyWith checks all data in the folder. The optional callback "covered" relaxes the check: damaged log entries that the
 // newest snapshot already includes are passed to the callback instead of causing an error.
-func (f *folder) verifyWith(log *slog.Logger, covered func(index uint64, err error)) error {
+func (f *Folder) verifyWith(log *slog.Logger, covered func(index uint64, err error)) error {
 	began := time.Now()
 	// The format is checked first, because the files of a newer format would look damaged.
 	if _, err := f.format(); err != nil {
 		return err
 	}
-	snapshot, err := newestSnapshot(filepath.Join(f.path, snapshotsFolder), log)
+	snapshot, err := newestSnapshot(f.snapshotsPath(), log)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (f *folder) verifyWith(log *slog.Logger, covered func(index uint64, err err
 		NodeID: f.nodeID, SnapshotIndex: snapshot.Index, SnapshotTerm: snapshot.Term, Covered: covered,
 	}, log)
 	empty := found.Last == 0 && found.Term == 0 && snapshot.Index == 0
-	if cluster, joining := f.read(); err == nil && empty && cluster != "" && !joining {
+	if cluster, joining := f.Cluster(); err == nil && empty && cluster != "" && !joining {
 		err = fmt.Errorf("%w: the node was a cluster member, but its log is empty", ErrDamaged)
 	}
 	if err == nil {
@@ -61,8 +61,8 @@ func (f *folder) verifyWith(log *slog.Logger, covered func(index uint64, err err
 }
 
 // missingLog is called for a folder that has no log. It returns an error if the folder shows that a log once existed.
-func (f *folder) missingLog() error {
-	if cluster, joining := f.read(); cluster != "" && !joining {
+func (f *Folder) missingLog() error {
+	if cluster, joining := f.Cluster(); cluster != "" && !joining {
 		return fmt.Errorf("%w: the node was a cluster member, but its log %s is missing", ErrDamaged, raftlog.Folder)
 	}
 	// The snapshot folder and the format file are created after the log, so they cannot exist without it.

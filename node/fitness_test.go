@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
 
@@ -19,8 +19,8 @@ const mib = 1 << 20
 // fakeDisk is a disk of one gigabyte with this many free bytes.
 type fakeDisk struct{ free atomic.Uint64 }
 
-func (d *fakeDisk) ask(string) (space, error) {
-	return space{free: d.free.Load(), all: 1024 * mib}, nil
+func (d *fakeDisk) ask(string) (datadir.Space, error) {
+	return datadir.Space{Free: d.free.Load(), Total: 1024 * mib}, nil
 }
 
 func disk(t *testing.T, n *Node) Check {
@@ -32,57 +32,6 @@ func disk(t *testing.T, n *Node) Check {
 	}
 	require.Fail(t, "no line about the disk")
 	return Check{}
-}
-
-func TestFreeSpaceIsWatched(t *testing.T) {
-	t.Parallel()
-	for name, tc := range map[string]struct {
-		min         int64
-		free, all   uint64
-		low         bool
-		wellAgainAt uint64
-	}{
-		"large disk":            {0, 256 * mib, 100 << 30, false, 0},
-		"large and nearly full": {0, 256*mib - 1, 100 << 30, true, 288 * mib},
-		"small disk":            {0, 50 * mib, 1000 * mib, false, 0},
-		"small, nearly full":    {0, 50*mib - 1, 1000 * mib, true, 50*mib + 50*mib/8},
-		"own mark":              {100, 100, 1000 * mib, false, 0},
-		"below it":              {100, 99, 1000 * mib, true, 112},
-		"off":                   {-1, 0, 1000 * mib, false, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			have := space{free: tc.free, all: tc.all}
-			var failure error
-			d := newDisk(Config{DataDir: "/d", MinFreeDisk: tc.min, free: func(folder string) (space, error) {
-				require.Equal(t, "/d", folder)
-				return have, failure
-			}})
-			require.Equal(t, tc.low, d.isLow())
-			require.Equal(t, !tc.low, d.check().OK)
-			if !tc.low {
-				return
-			}
-			require.Contains(t, d.check().Detail, "disk of /d is nearly full")
-			have.free = tc.wellAgainAt - 1
-			d.refresh()
-			require.True(t, d.isLow(), "not to and fro")
-			failure = errors.New("no answer")
-			d.refresh()
-			require.True(t, d.isLow(), "not known to be better")
-			require.Equal(t, "no answer", d.check().Detail)
-			failure = nil
-			have.free = tc.wellAgainAt
-			d.refresh()
-			require.True(t, d.check().OK)
-		})
-	}
-	s, err := statfs(t.TempDir())
-	require.NoError(t, err)
-	require.Positive(t, s.all)
-	require.GreaterOrEqual(t, s.all, s.free)
-	_, err = statfs("/does/not/exist")
-	require.ErrorContains(t, err, "free space of /does/not/exist")
 }
 
 // A leader whose disk is nearly full transfers leadership to a member with space. Without one it keeps

@@ -1,0 +1,73 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/keysteward/keysteward/node/internal/datadir"
+)
+
+// These are the errors of the data folder. Package datadir describes each.
+var (
+	ErrDamaged       = datadir.ErrDamaged
+	ErrFolderInUse   = datadir.ErrFolderInUse
+	ErrFolderLost    = datadir.ErrFolderLost
+	ErrForeignFolder = datadir.ErrForeignFolder
+	ErrNewerFormat   = datadir.ErrNewerFormat
+	ErrNoData        = datadir.ErrNoData
+	ErrNotOwner      = datadir.ErrNotOwner
+)
+
+// Tests kill a process at these points while it upgrades its data folder.
+const (
+	PointStableMissing   = datadir.PointStableMissing
+	PointStableUncounted = datadir.PointStableUncounted
+	PointStableCounts    = datadir.PointStableCounts
+)
+
+// DefaultMinFreeDisk is the free space required on large disks, in bytes.
+const DefaultMinFreeDisk = datadir.DefaultMinFreeDisk
+
+// Disk measures the free space of the data folder. It is a prometheus.Collector.
+type Disk = datadir.Disk
+
+// Disk returns the monitor that measures the free space of the data folder.
+func (n *Node) Disk() *Disk { return n.disk }
+
+func (n *Node) spaceCheck() Check {
+	ok, detail := n.disk.Condition()
+	return Check{Name: "disk", OK: ok, Detail: detail}
+}
+
+// FolderLost returns an error that wraps [ErrFolderLost] if the data folder was replaced
+// since the node opened it. Nothing may be written into the new folder.
+func (n *Node) FolderLost() error { return n.folder.Lost() }
+
+// lostFolderWait is how long a node that has lost its data folder tries to transfer leadership before it stops.
+const lostFolderWait = 2 * time.Second
+
+// stopWithoutFolder transfers leadership and stops the node.
+func (n *Node) stopWithoutFolder(ctx context.Context, lost error) {
+	lost = datadir.WithNextStep(lost)
+	n.log.Error("data folder lost: stopping", "error", lost)
+	ctx, cancel := context.WithTimeout(ctx, lostFolderWait)
+	defer cancel()
+	if err := n.StepDown(ctx); err != nil {
+		n.log.Warn("leadership transfer failed", "error", err)
+	}
+	n.fail(lost)
+}
+
+// diskFailed stops the node. It logs the error immediately, because the same failure may make Raft panic before the node has
+// stopped.
+func (n *Node) diskFailed(err error) {
+	if lost := n.folder.Lost(); lost != nil {
+		err = fmt.Errorf("%w: %w", err, lost)
+	}
+	err = datadir.WithNextStep(err)
+	if n.ctx.Err() == nil {
+		n.log.Error("disk failed: stopping", "error", err, "disk", n.spaceCheck().Detail)
+	}
+	n.fail(err)
+}
