@@ -23,6 +23,7 @@ type taken struct {
 var (
 	decidedFile = flag.String("decided", "", "file for TestDecidedAsEver (default: all in testdata)")
 	decide      = flag.Int("decide", 0, "write that file anew, with so many sequences")
+	rehash      = flag.Bool("rehash", false, "keep the entries of that file, and write their results anew")
 )
 
 // During an upgrade, nodes of two versions apply the same log, so the effect of an entry may change only with
@@ -33,7 +34,10 @@ func TestDecidedAsEver(t *testing.T) {
 	t.Parallel()
 	files := []string{*decidedFile}
 	if *decide > 0 {
-		writeDecided(t)
+		writeDecided(t, randomLogs(t))
+	}
+	if *rehash {
+		writeDecided(t, readDecided(t, *decidedFile))
 	}
 	if *decidedFile == "" {
 		var err error
@@ -42,6 +46,8 @@ func TestDecidedAsEver(t *testing.T) {
 		require.Len(t, files, FeatureLevel, "one for each feature level")
 		// The logs of this package's other tests at levels 5 and 6, which reach decisions that random sequences miss.
 		files = append(files, "testdata/scenarios-5.gob.gz", "testdata/scenarios-6.gob.gz")
+		// Short logs up to level 6, and at level 7. With them, entries take both sides of every branch on a rule of rules.go.
+		files = append(files, "testdata/branches-6.gob.gz", "testdata/branches-7.gob.gz")
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
@@ -53,44 +59,57 @@ func TestDecidedAsEver(t *testing.T) {
 
 func requireDecided(t *testing.T, file string) {
 	t.Helper()
+	for sequence, log := range readDecided(t, file) {
+		m := New()
+		for i, e := range log {
+			_, err := m.Apply(uint64(i+1), e.Term, e.Entry)
+			require.NoError(t, err)
+			require.Equal(t, e.Hash, m.View().Hash(), "sequence %d, entry %d: it is decided otherwise than by older versions", sequence, i)
+		}
+	}
+}
+
+func readDecided(t *testing.T, file string) (logs [][]taken) {
+	t.Helper()
 	f, err := os.Open(file)
 	require.NoError(t, err)
 	defer f.Close()
 	unzipped, err := gzip.NewReader(f)
 	require.NoError(t, err)
-	sequences := 0
-	for in := gob.NewDecoder(unzipped); ; sequences++ {
-		var list []taken
-		err = in.Decode(&list)
-		if err != nil {
-			break
+	for in := gob.NewDecoder(unzipped); ; {
+		var log []taken
+		if err := in.Decode(&log); err != nil {
+			require.ErrorIs(t, err, io.EOF)
+			require.NotEmpty(t, logs)
+			return logs
 		}
-		m := New()
-		for i, e := range list {
-			_, err := m.Apply(uint64(i+1), e.Term, e.Entry)
-			require.NoError(t, err)
-			require.Equal(t, e.Hash, m.View().Hash(), "sequence %d, entry %d: it is decided otherwise than by older versions", sequences, i)
-		}
+		logs = append(logs, log)
 	}
-	require.ErrorIs(t, err, io.EOF)
-	require.NotZero(t, sequences)
 }
 
-func writeDecided(t *testing.T) {
+func randomLogs(t *testing.T) (logs [][]taken) {
+	t.Helper()
+	for seed := range *decide {
+		logs = append(logs, rapid.Custom(func(t *rapid.T) []taken { return anySequence(t).taken }).Example(seed))
+	}
+	for seed := range *decide / 6 {
+		logs = append(logs,
+			play(t, FeatureLevel, uint64(seed), incident(uint64(seed))).r.log,
+			rapid.Custom(anyStakeChanges).Example(seed).log,
+			rapid.Custom(anyPools).Example(seed).log,
+			rapid.Custom(anyCloudSequence).Example(seed).taken)
+	}
+	return logs
+}
+
+func writeDecided(t *testing.T, logs [][]taken) {
 	t.Helper()
 	f, err := os.Create(*decidedFile)
 	require.NoError(t, err)
 	zipped := gzip.NewWriter(f)
 	out := gob.NewEncoder(zipped)
-	sequences := rapid.Custom(func(t *rapid.T) []taken { return anySequence(t).taken })
-	for seed := range *decide {
-		require.NoError(t, out.Encode(sequences.Example(seed)))
-	}
-	for seed := range *decide / 6 {
-		require.NoError(t, out.Encode(withHashes(t, play(t, FeatureLevel, uint64(seed), incident(uint64(seed))).r.log)))
-		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anyStakeChanges).Example(seed).log)))
-		require.NoError(t, out.Encode(withHashes(t, rapid.Custom(anyPools).Example(seed).log)))
-		require.NoError(t, out.Encode(rapid.Custom(anyCloudSequence).Example(seed).taken))
+	for _, log := range logs {
+		require.NoError(t, out.Encode(withHashes(t, log)))
 	}
 	require.NoError(t, zipped.Close())
 	require.NoError(t, f.Close())
