@@ -136,7 +136,8 @@ func (c *Client) wasReleased(ctx context.Context, o ReleaseOptions, refusal erro
 		return refusal
 	}
 	status, err := c.Allocation(ctx, o.Namespace, o.Pod)
-	if IsType(err, TypeNotFound) || err == nil && o.PodUID != "" && status.Allocation.PodUID != o.PodUID {
+	hasSuccessor := err == nil && o.PodUID != "" && status.Allocation.PodUID != o.PodUID
+	if IsType(err, TypeNotFound) || hasSuccessor {
 		return nil
 	}
 	if err != nil {

@@ -59,7 +59,9 @@ func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAct
 		if err == nil {
 			return now, nil
 		}
-		if again := errors.Is(err, errNotStarted); !again || c.config.RetryFor > 0 && c.config.Clock.Now().After(since.Add(c.config.RetryFor)) {
+		again := errors.Is(err, errNotStarted)
+		outOfTime := c.config.RetryFor > 0 && c.config.Clock.Now().After(since.Add(c.config.RetryFor))
+		if !again || outOfTime {
 			break
 		}
 		if c.config.Clock.Sleep(ctx, c.config.BackoffMin) == nil {
@@ -77,7 +79,8 @@ func (c *Client) actOnce(ctx context.Context, project, cloud string, action Clou
 	now, lost := get[wire.LogicalCloudStatus](ctx, c,
 		call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), once: true})
 	// For compatibility with EMCO's scripts, servers accept some actions that have no effect. The client reports these as errors.
-	if lost == nil && (now.State == wire.CloudStateCreated || action == Update && now.State == wire.CloudStateTerminated) {
+	updatesTerminated := action == Update && now.State == wire.CloudStateTerminated
+	if lost == nil && (now.State == wire.CloudStateCreated || updatesTerminated) {
 		return now, &Problem{Status: http.StatusConflict, Type: TypeWrongState, Detail: fmt.Sprintf("it is %s: instantiate it first", now.State)}
 	}
 	if lost == nil || !errors.Is(lost, ErrOutcomeUnknown) || ctx.Err() != nil {

@@ -39,7 +39,7 @@ func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 		return cluster, err
 	}
 	leader := c.leaderIn(cluster)
-	if leader == nil || origin(leader) == origin(from) || from.Scheme == schemeHTTPS && leader.Scheme != schemeHTTPS {
+	if leader == nil || origin(leader) == origin(from) || (from.Scheme == schemeHTTPS && leader.Scheme != schemeHTTPS) {
 		return cluster, nil
 	}
 	limited, cancel := context.WithTimeout(ctx, optionalTimeout)

@@ -78,8 +78,8 @@ func (c *Client) askMember(ctx context.Context, node wire.Node, path string) (_ 
 	}
 	// Credentials go to members only, and never from https to http.
 	target = c.member(origin(target))
-	if target == nil || target.Scheme != schemeHTTPS &&
-		slices.ContainsFunc(c.servers, func(u *url.URL) bool { return u.Scheme == schemeHTTPS }) {
+	usesTLS := slices.ContainsFunc(c.servers, func(u *url.URL) bool { return u.Scheme == schemeHTTPS })
+	if target == nil || (usesTLS && target.Scheme != schemeHTTPS) {
 		return reply{}, false
 	}
 	limited, cancel := context.WithTimeout(ctx, optionalTimeout)

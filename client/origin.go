@@ -40,8 +40,9 @@ func parseServer(text string) (*url.URL, error) {
 
 // checkTarget accepts all https URLs, and http URLs of loopback hosts.
 func checkTarget(u *url.URL) error {
+	unknownScheme := u.Scheme != schemeHTTP && u.Scheme != schemeHTTPS
 	switch {
-	case u.Scheme != schemeHTTP && u.Scheme != schemeHTTPS || u.Opaque != "":
+	case unknownScheme || u.Opaque != "":
 		return fmt.Errorf("%w: %q: expected https://host:port, or http://127.0.0.1:port", ErrServer, u.Redacted())
 	case u.Hostname() == "":
 		return fmt.Errorf("%w: %q has no host", ErrServer, u.Redacted())

@@ -69,7 +69,9 @@ func requestURL(base *url.URL, q call) *url.URL {
 
 // checkStatus returns a Problem unless the status means success.
 func (c *Client) checkStatus(r reply, q call) (reply, error) {
-	if r.status >= 200 && r.status < 300 || q.accepts != nil && q.accepts(r.status) {
+	succeeded := r.status >= 200 && r.status < 300
+	accepted := q.accepts != nil && q.accepts(r.status)
+	if succeeded || accepted {
 		return r, nil
 	}
 	return r, decodeProblem(r)

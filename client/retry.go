@@ -321,7 +321,8 @@ func neverSent(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return true
 	}
-	return errors.Is(err, errLoop) || errors.Is(err, errNoConnection) || failsAlways(err) && !errors.Is(err, ErrAnswer)
+	refusedLocally := failsAlways(err) && !errors.Is(err, ErrAnswer)
+	return errors.Is(err, errLoop) || errors.Is(err, errNoConnection) || refusedLocally
 }
 
 // failsAlways reports whether a server will fail every time: because of its certificate, its

@@ -131,7 +131,8 @@ func (c Caller) InPool(name string) bool {
 // HasPool reports whether the caller has access to a whole pool. It returns false for a caller that is limited to namespaces
 // or to one pod.
 func (c Caller) HasPool(name string) bool {
-	return !c.Limited() || c.Pod == nil && len(c.Namespaces) == 0 && len(c.Pools) > 0 && c.InPool(name)
+	hasWholePool := c.Pod == nil && len(c.Namespaces) == 0 && len(c.Pools) > 0 && c.InPool(name)
+	return !c.Limited() || hasWholePool
 }
 
 // hasName reports whether the caller's limits allow a pod's namespace and name. It does not check the pod's pools.
@@ -142,15 +143,20 @@ func (c Caller) hasName(namespace, pod string) bool {
 	case c.Pod != nil:
 		return namespace == c.Pod.Namespace && pod == c.Pod.Name
 	}
-	return slices.Contains(c.Namespaces, namespace) || len(c.Namespaces) == 0 && len(c.Pools) > 0
+	limitedByPoolsOnly := len(c.Namespaces) == 0 && len(c.Pools) > 0
+	return slices.Contains(c.Namespaces, namespace) || limitedByPoolsOnly
 }
 
 // seesClouds reports whether the caller may read any part of the API for logical clouds (/v2).
-func (c Caller) seesClouds() bool { return !c.Limited() || c.Pod == nil && len(c.Projects) > 0 }
+func (c Caller) seesClouds() bool {
+	hasProjects := c.Pod == nil && len(c.Projects) > 0
+	return !c.Limited() || hasProjects
+}
 
 // SeesProject reports whether the caller has access to a project.
 func (c Caller) SeesProject(project string) bool {
-	return !c.Limited() || c.Pod == nil && slices.Contains(c.Projects, project)
+	hasProject := c.Pod == nil && slices.Contains(c.Projects, project)
+	return !c.Limited() || hasProject
 }
 
 // SeesKey reports whether the caller may read information about a key. A caller that is limited to pools never sees the keys

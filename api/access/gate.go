@@ -202,7 +202,9 @@ var ErrExpiredToken = errors.New("expired token")
 
 // Is implements the interface of errors.Is.
 func (r *deniedRequest) Is(target error) bool {
-	return target == ErrUnknownToken && r.reason == unknownToken || target == ErrExpiredToken && r.reason == expiredToken
+	unknown := target == ErrUnknownToken && r.reason == unknownToken
+	expired := target == ErrExpiredToken && r.reason == expiredToken
+	return unknown || expired
 }
 
 // Deny counts a denied request and returns its error. [Gate.LogDenied] logs that error when the request is answered.

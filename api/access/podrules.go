@@ -56,7 +56,9 @@ func parsePodRule(entry string, maxKeys int) (podRule, error) {
 	names, number, limited := strings.Cut(parts[0], "=")
 	namespace, account, both := strings.Cut(names, "/")
 	r := podRule{namespace: namespace, account: account, keys: maxKeys}
-	if !both || namespace != anyName && !naming.IsLabel(namespace) || account != anyName && !naming.IsSubdomain(account) {
+	badNamespace := namespace != anyName && !naming.IsLabel(namespace)
+	badAccount := account != anyName && !naming.IsSubdomain(account)
+	if !both || badNamespace || badAccount {
 		return r, fmt.Errorf("expected %s; * can only replace a whole name", podRuleSyntax)
 	}
 	if limited {

@@ -59,7 +59,9 @@ func ownKubeconfig(c *httpserver.Call) (access.Object, error) {
 			return o, err
 		}
 	}
-	if user := c.Query.Get("user"); t.GetCloud() != names[0] || user != "" && user != t.GetUser() {
+	user := c.Query.Get("user")
+	asksForOtherUser := user != "" && user != t.GetUser()
+	if t.GetCloud() != names[0] || asksForOtherUser {
 		return o, c.Deny("limits", problem.New(problem.Forbidden, "%s is limited to the user %s of logical cloud %s/%s",
 			c.Caller.Name, t.GetUser(), o.Project, t.GetCloud()))
 	}

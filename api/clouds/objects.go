@@ -117,10 +117,13 @@ func requireParent(v *fsm.View, params, names []string) error {
 	exists := true
 	switch len(names) {
 	case 1:
-		exists = params[0] == projectParam && v.Project(names[0]) != nil || params[0] == providerParam && v.ClusterProvider(names[0]) != nil
+		isProject := params[0] == projectParam && v.Project(names[0]) != nil
+		isProvider := params[0] == providerParam && v.ClusterProvider(names[0]) != nil
+		exists = isProject || isProvider
 	case 2:
-		exists = params[1] == cloudParam && v.Cloud(names[0], names[1]) != nil ||
-			params[1] == clusterParam && v.KubernetesCluster(names[0], names[1]) != nil
+		isCloud := params[1] == cloudParam && v.Cloud(names[0], names[1]) != nil
+		isCluster := params[1] == clusterParam && v.KubernetesCluster(names[0], names[1]) != nil
+		exists = isCloud || isCluster
 	}
 	if !exists {
 		return problem.New(problem.NotFound, "%s %s does not exist", aboveTexts[params[len(params)-1]], names[len(names)-1])

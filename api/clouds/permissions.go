@@ -101,7 +101,8 @@ func checkEntries(o *jsonbody.Object, field string, entries []string, empty bool
 	}
 	for _, e := range entries {
 		odd := func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
-		if e == "" && !empty || len(e) > maxRuleEntry || strings.ContainsFunc(e, odd) {
+		wronglyEmpty := e == "" && !empty
+		if wronglyEmpty || len(e) > maxRuleEntry || strings.ContainsFunc(e, odd) {
 			o.Fail(field, "invalid value %s: expected 1 to %d characters without spaces", problem.Quote(e), maxRuleEntry)
 		}
 	}

@@ -92,7 +92,8 @@ func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 		return false
 	}
 	_, who := topicOf(a)
-	return who == ofKey || who == ofPod && len(c.Pools) > 0 || refusalOf(a) != ""
+	mayBeOfOtherPool := who == ofPod && len(c.Pools) > 0
+	return who == ofKey || mayBeOfOtherPool || refusalOf(a) != ""
 }
 
 func refusalOf(a *fsmpb.Audit) string {

@@ -36,7 +36,7 @@ func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, ne
 		}
 		hide := hidesDetail(&caller, a)
 		found := search == "" || contains(search, a.GetAction(), a.GetObject(), titleOf(a)) ||
-			!hide && contains(search, a.GetDetail(), a.GetCaller().GetName())
+			(!hide && contains(search, a.GetDetail(), a.GetCaller().GetName()))
 		if !found || !sees(view, &caller, a) {
 			continue
 		}

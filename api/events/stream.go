@@ -49,7 +49,8 @@ func (s *stream) run(ctx context.Context, follow bool) {
 			s.addHeartbeat(now)
 			heartbeat = now.Add(heartbeatInterval)
 		}
-		if s.write() != nil || complete && !follow {
+		finished := complete && !follow
+		if s.write() != nil || finished {
 			return
 		}
 		if complete {

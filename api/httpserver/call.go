@@ -82,7 +82,10 @@ func (c *Call) PodsOf(k *fsmpb.Key) []*fsmpb.Pod {
 // Lists reports whether key k appears when the caller lists keys. The list has the keys that the caller has access to, and the
 // keys of shared pools that are assigned to the caller's pods. Being listed gives the caller no right to act on a key.
 func (c *Call) Lists(k *fsmpb.Key) bool {
-	return c.Caller.SeesKey(k) || c.Caller.InPool(c.View.PoolOf(k)) && len(c.PodsOf(k)) > 0
+	if c.Caller.SeesKey(k) {
+		return true
+	}
+	return c.Caller.InPool(c.View.PoolOf(k)) && len(c.PodsOf(k)) > 0
 }
 
 // Log returns a logger that adds the request and its caller to every message.

@@ -41,7 +41,7 @@ func isPart(s string) bool {
 	return s != "" && s[0] != '-' && s[len(s)-1] != '-' && !strings.ContainsFunc(s, func(r rune) bool { return !inLabels(r) })
 }
 
-func inLabels(r rune) bool { return 'a' <= r && r <= 'z' || '0' <= r && r <= '9' || r == '-' }
+func inLabels(r rune) bool { return ('a' <= r && r <= 'z') || ('0' <= r && r <= '9') || r == '-' }
 
 // IsPodUID reports whether a text is a valid pod UID. [PodUIDWanted] describes the rule.
 func IsPodUID(uid string) bool {

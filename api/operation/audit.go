@@ -70,7 +70,8 @@ func auditFilter(c *httpserver.Call) (func(*fsmpb.Audit) bool, error) {
 	caller := c.Query.Get("caller")
 	object := c.Query.Get("object")
 	return func(a *fsmpb.Audit) bool {
-		return (action == "" || a.GetAction() == action || strings.HasSuffix(action, ".") && strings.HasPrefix(a.GetAction(), action)) &&
+		matchesPrefix := strings.HasSuffix(action, ".") && strings.HasPrefix(a.GetAction(), action)
+		return (action == "" || a.GetAction() == action || matchesPrefix) &&
 			(caller == "" || a.GetCaller().GetName() == caller) && (object == "" || a.GetObject() == object)
 	}, nil
 }

@@ -134,7 +134,7 @@ func (s *snapshot) eachItem(c *access.Caller, visit func(*item)) {
 	limited := c.Limited()
 	for _, items := range [][]item{s.items, s.found} {
 		for i := range items {
-			if it := &items[i]; !limited || it.concerns != nil && it.concerns(c) {
+			if it := &items[i]; !limited || (it.concerns != nil && it.concerns(c)) {
 				visit(it)
 			}
 		}

@@ -121,7 +121,8 @@ func (s *snapshot) missReason(g beacon.Group, refusals []wire.SigningRefusals) w
 }
 
 func seesHolder(c *access.Caller, h beacon.Holder) bool {
-	return c.HasPool(h.Pool) || h.Pod != "" && c.InPool(h.Pool) && c.Sees(h.Namespace, h.Pod)
+	seesPod := h.Pod != "" && c.InPool(h.Pool) && c.Sees(h.Namespace, h.Pod)
+	return c.HasPool(h.Pool) || seesPod
 }
 
 func (s *snapshot) chainDuties(view *fsm.View, c *access.Caller) (d wire.ChainDuties) {

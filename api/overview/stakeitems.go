@@ -52,7 +52,7 @@ func formerHolder(view *fsm.View, a *fsmpb.Audit) func(*access.Caller) bool {
 	_, holder, found := strings.Cut(a.GetDetail(), "; held by ")
 	namespace, _, _ := strings.Cut(holder, "/")
 	pool := view.PoolOf(view.Key(pubkey))
-	return func(c *access.Caller) bool { return c.HasPool(pool) || found && c.Sees(namespace, "") }
+	return func(c *access.Caller) bool { return c.HasPool(pool) || (found && c.Sees(namespace, "")) }
 }
 
 // isFrontRun reports whether a key was retired because its deposit went to another owner. The argument is the detail of the

@@ -51,7 +51,8 @@ func TestProjectsGiveNoAccessToKeys(t *testing.T) {
 			if !listed {
 				continue
 			}
-			permitted := may.roles == "anyone" || has(may.roles, string(role)) && may.limited == shown
+			openToLimited := has(may.roles, string(role)) && may.limited == shown
+			permitted := may.roles == "anyone" || openToLimited
 			requireDecision(t, permitted, h.callRoute(r, "default", mine), name+" as "+string(role))
 		}
 	}

@@ -125,7 +125,8 @@ func (h *harness) requireSound(r *http.Request, caller access.Role) {
 	}
 	discloses := r.Method == http.MethodGet && strings.Contains(r.URL.Path, "kubeconfig") &&
 		slices.Contains([]access.Role{access.RoleOperator, access.RoleAdmin}, caller)
-	reads := r.Method == http.MethodHead || r.Method == http.MethodGet && !discloses
+	harmlessGet := r.Method == http.MethodGet && !discloses
+	reads := r.Method == http.MethodHead || harmlessGet
 	if discloses {
 		for _, c := range h.node.proposed {
 			require.NotNil(h, c.GetDiscloseKubeconfig(), what)

@@ -51,8 +51,8 @@ func TestUserGetsOnlyItsKubeconfig(t *testing.T) {
 		for _, r := range routes() {
 			name := r.Method + " " + r.Path
 			r.Path = strings.ReplaceAll(r.Path, "{cloud}", "c")
-			permitted := routeRights[name].roles == "anyone" || name == "GET /v1/cluster" || name == "GET /v1/session" ||
-				strings.HasPrefix(name, "GET /v2/") && strings.HasSuffix(name, "/kubeconfig")
+			getsKubeconfig := strings.HasPrefix(name, "GET /v2/") && strings.HasSuffix(name, "/kubeconfig")
+			permitted := routeRights[name].roles == "anyone" || name == "GET /v1/cluster" || name == "GET /v1/session" || getsKubeconfig
 			requireDecision(t, permitted, h.callRoute(r, "p", as), name)
 		}
 	}

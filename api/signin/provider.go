@@ -100,7 +100,8 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	if token.Claims(&id.claims) != nil || token.Nonce != a.Nonce || token.Subject == "" {
 		return nil, errors.New("invalid ID token: wrong nonce or no subject")
 	}
-	if id.hasEmail() && id.hasGroups() || discovered.UserInfoEndpoint() == "" {
+	hasAllClaims := id.hasEmail() && id.hasGroups()
+	if hasAllClaims || discovered.UserInfoEndpoint() == "" {
 		return id, nil
 	}
 	var more map[string]any

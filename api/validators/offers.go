@@ -288,7 +288,9 @@ func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (want
 		if err != nil {
 			return nil, problem.BadField("deposits", "entry %d: %v", i+1, err)
 		}
-		if k := view.Key(d.PublicKey[:]); k == nil || fsm.IsUnplaced(k) && fsm.IsOfferedIndex(k) {
+		k := view.Key(d.PublicKey[:])
+		offeredWithoutPool := fsm.IsUnplaced(k) && fsm.IsOfferedIndex(k)
+		if k == nil || offeredWithoutPool {
 			wanted = append(wanted, &fsmpb.FoundKey{
 				Pubkey: d.PublicKey[:], Index: k.GetIndex(), Stake: &fsmpb.Stake{Credentials: d.Credentials[:], AmountGwei: d.AmountGwei},
 			})

@@ -118,7 +118,8 @@ func checkNamespaces(list []string) error {
 			len(list), fsm.MaxTokenLimits)
 	}
 	for i, name := range list {
-		if name != "*" && !naming.IsLabel(name) || slices.Contains(list[:i], name) {
+		invalid := name != "*" && !naming.IsLabel(name)
+		if invalid || slices.Contains(list[:i], name) {
 			return problem.BadField("namespaces", "invalid or duplicate name %s", problem.Quote(name))
 		}
 	}

@@ -41,8 +41,9 @@ func contextStep(cmd *cobra.Command, err error) string {
 	from := cmd.Annotations[kit.CredentialsFrom]
 	rejected := errors.Is(err, client.ErrToken) || client.IsType(err, client.TypeUnauthenticated)
 	unreachable := errors.Is(err, client.ErrUnavailable) && !client.IsType(err, client.TypeNoLeader)
+	contextRejected := rejected && from == kit.FlagContext
 	switch {
-	case dir != "" && (unreachable || rejected && from == kit.FlagContext):
+	case dir != "" && (unreachable || contextRejected):
 		return fmt.Sprintf("context %s is the development cluster in %s: start it with make run", name, dir)
 	case unreachable && name != "":
 		return fmt.Sprintf("check that the servers of context %s are running: see keysteward context list", name)

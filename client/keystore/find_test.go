@@ -221,7 +221,8 @@ func TestLayoutsOfOtherTools(t *testing.T) {
 			require.NoError(t, err)
 			for file, content := range layout {
 				require.Contains(t, fmt.Sprint(all), filepath.Join(dir, file), "every file is listed")
-				if (content == s.keystore && !strings.HasSuffix(file, ".cache") || content == s.wallet) && !strings.Contains(name, "apart") {
+				isKeystore := content == s.keystore && !strings.HasSuffix(file, ".cache")
+				if (isKeystore || content == s.wallet) && !strings.Contains(name, "apart") {
 					requireOnly(t, filepath.Join(dir, file), s.public)
 					requireOnly(t, filepath.Join(dir, file, ".."), s.public)
 				}

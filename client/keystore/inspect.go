@@ -68,7 +68,8 @@ func (f *folder) requireEmpty(layout Layout) error {
 	}
 	if layout.roots() != nil {
 		names = slices.DeleteFunc(names, func(name string) bool {
-			return isSlashingProtection(f.at(name)) || layout == Prysm && name == PrysmData
+			isPrysmData := layout == Prysm && name == PrysmData
+			return isSlashingProtection(f.at(name)) || isPrysmData
 		})
 	}
 	if len(names) > 0 {

@@ -117,7 +117,8 @@ func (f *folder) removeFile(name string) error {
 		return err
 	}
 	entries, err := os.ReadDir(f.at(above))
-	if errors.Is(err, os.ErrNotExist) || err == nil && len(entries) > 0 {
+	hasOtherFiles := err == nil && len(entries) > 0
+	if errors.Is(err, os.ErrNotExist) || hasOtherFiles {
 		// The folder was already removed, or contains other files of a validator client.
 		return nil
 	}

@@ -278,7 +278,8 @@ func (s fileSet) save() (changed []string, err error) {
 		if err != nil {
 			return changed, fmt.Errorf("kubeconfig %s: %w", f.path, err)
 		}
-		if bytes.Equal(after, f.before) || f.before == nil && clientcmdapi.IsConfigEmpty(f.config) {
+		staysAbsent := f.before == nil && clientcmdapi.IsConfigEmpty(f.config)
+		if bytes.Equal(after, f.before) || staysAbsent {
 			continue
 		}
 		if err := replace(f.path, after, f.info); err != nil {

@@ -70,7 +70,8 @@ func Check(text []byte, plugin *Plugin) ([]byte, error) {
 func checkUsers(config *clientcmdapi.Config) error {
 	for name, u := range config.AuthInfos {
 		asks := u.Exec != nil || u.AuthProvider != nil || u.ClientCertificate+u.ClientKey+u.TokenFile != ""
-		if asks || u.Token == "" && (len(u.ClientCertificateData) == 0 || len(u.ClientKeyData) == 0) {
+		lacksCredentials := u.Token == "" && (len(u.ClientCertificateData) == 0 || len(u.ClientKeyData) == 0)
+		if asks || lacksCredentials {
 			return fmt.Errorf("%w: user %q", ErrUnsafe, name)
 		}
 	}

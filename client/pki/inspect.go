@@ -37,7 +37,9 @@ func Inspect(path string, now time.Time) ([]Found, error) {
 	}
 	var list []Found
 	err = filepath.WalkDir(path, func(file string, entry fs.DirEntry, err error) error {
-		if ext := filepath.Ext(file); err != nil || entry.IsDir() || ext != ".crt" && ext != ".pem" {
+		ext := filepath.Ext(file)
+		otherFile := ext != ".crt" && ext != ".pem"
+		if err != nil || entry.IsDir() || otherFile {
 			return err
 		}
 		found, err := inspectFile(file, now)

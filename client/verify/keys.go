@@ -59,6 +59,8 @@ func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Even
 	c.foreign(key, events, true)
 	credentials := cmp.Or(k.WithdrawalCredentials, k.Adopted.WithdrawalCredentials)
 	first := slices.IndexFunc(events, func(e Event) bool { return c.fork == nil || e.Verify(*c.fork) == nil })
+	usedAsPaid := inUse(k) && !k.NoDeposit
+	restsAsPaid := k.State == wire.KeyStateResting && !k.Imported
 	switch {
 	case first >= 0 && !strings.EqualFold(credentials, events[first].Credentials.String()):
 		e := events[first]
@@ -67,7 +69,7 @@ func (c *comparison) external(key validator.PublicKey, k wire.Key, events []Even
 	case first >= 0 || c.chain.mayPrecedeEvents(k):
 	case len(events) > 0:
 		c.differ(InvalidSignature, key, "none of the %d deposits for the key is valid, so their ETH is lost", len(events))
-	case inUse(k) && !k.NoDeposit || k.State == wire.KeyStateResting && !k.Imported:
+	case usedAsPaid || restsAsPaid:
 		c.differ(NotPaid, key, "the key is %s, but its payer has made no deposit", k.State)
 	}
 }

@@ -62,7 +62,7 @@ func (v *supervisor) restart(ctx context.Context) (started []*process, err error
 func (v *supervisor) startOne(ctx context.Context, i int) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.stopping || v.nodes[i] != nil && v.nodes[i].running() {
+	if v.stopping || (v.nodes[i] != nil && v.nodes[i].running()) {
 		return nil
 	}
 	return v.startNode(ctx, i)

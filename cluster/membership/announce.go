@@ -122,7 +122,7 @@ var keyID = regexp.MustCompile(`^[a-z]{1,16}:[0-9a-f]{8,64}$`)
 // shown in terminals, so neither may contain arbitrary text.
 func (a announcement) check() error {
 	u, err := url.Parse(a.API)
-	if err != nil || len(a.API) > maxURL || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+	if err != nil || len(a.API) > maxURL || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil {
 		return fmt.Errorf("%w: invalid API URL %.100q", errAnnouncement, a.API)
 	}
 	if !strings.HasPrefix(a.ID, a.Name+"-") {

@@ -36,7 +36,8 @@ func TestOnlyAReplaceableMemberIsRemoved(t *testing.T) {
 		if does == (joinAction{}) {
 			return
 		}
-		if a.Verdict != verdictAdded || q.ClusterID != "c0de" || q.HasState && !q.Joining {
+		wasMember := q.HasState && !q.Joining
+		if a.Verdict != verdictAdded || q.ClusterID != "c0de" || wasMember {
 			t.Fatalf("%+v for %+v", a, q)
 		}
 		if does.remove == "" {

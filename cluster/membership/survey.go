@@ -27,7 +27,8 @@ func (n probeResult) hasState() bool { return n.err == nil && n.id.Name == n.Nam
 // connection.
 func (n probeResult) absent() bool {
 	dns, ok := errors.AsType[*net.DNSError](n.err)
-	return ok && dns.IsNotFound || errors.Is(n.err, syscall.ECONNREFUSED)
+	hasNoName := ok && dns.IsNotFound
+	return hasNoName || errors.Is(n.err, syscall.ECONNREFUSED)
 }
 
 // unreachableIP reports whether the node's address is an IP address that could not be dialed. Such a node may not exist at

@@ -31,7 +31,8 @@ func (c *Cluster) transfer(ctx context.Context, by node.Requester, known *joinCo
 	fit := map[string]bool{}
 	reasons := []string{}
 	for _, m := range known.config.Members {
-		if m.ID == c.peers.node.ID() || to != "" && m.ID != to {
+		notChosen := to != "" && m.ID != to
+		if m.ID == c.peers.node.ID() || notChosen {
 			continue
 		}
 		id, err := c.peers.identity(ctx, m.Address)

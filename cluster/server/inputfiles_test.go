@@ -144,7 +144,7 @@ func newFileBench(t *testing.T) *fileBench {
 func (b *fileBench) arguments(in input, path string) []string {
 	args := strings.Fields(in.cmd.CommandPath())[1:]
 	for _, word := range strings.Fields(in.cmd.Use)[1:] {
-		switch folder := strings.HasPrefix(word, "DIR") || word == "FOLDER" || in.flag != "" && pathArgument.MatchString(word); {
+		switch folder := strings.HasPrefix(word, "DIR") || word == "FOLDER" || (in.flag != "" && pathArgument.MatchString(word)); {
 		case word[0] == '-' || word[0] == '[' || in.flag == "keys-file" || in.cmd.Name() == "exit":
 			return append(args, b.flags(in, path)...)
 		case folder:

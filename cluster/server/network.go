@@ -17,7 +17,8 @@ const (
 )
 
 func (o *depositOptions) isMinimal() bool {
-	return o.preset == presetMinimal || o.preset == "" && o.slotsPerEpoch == 8
+	looksMinimal := o.preset == "" && o.slotsPerEpoch == 8
+	return o.preset == presetMinimal || looksMinimal
 }
 
 func (o *depositOptions) networkOf() (validator.Network, error) {

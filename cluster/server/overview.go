@@ -96,7 +96,9 @@ func (c *components) reportDuties(r *overview.Report) {
 		r.Refusals = append(r.Refusals, wire.SigningRefusals{
 			Namespace: k.Namespace, Pod: k.Pod, PodUID: k.UID, Reason: k.Reason, Detail: k.Detail, Count: k.Count, First: k.First, Last: k.Last,
 		})
-		if slashable := k.Reason == string(fsm.Slashable); slashable || k.Duty && k.Reason == string(fsm.NotHolder) {
+		slashable := k.Reason == string(fsm.Slashable)
+		dutyWithoutKey := k.Duty && k.Reason == string(fsm.NotHolder)
+		if slashable || dutyWithoutKey {
 			r.Conflicts = append(r.Conflicts, overview.Conflict{
 				Namespace: k.Namespace, Pod: k.Pod, UID: k.UID, Key: k.Key, Slashable: slashable, First: k.First, Last: k.Last,
 			})

@@ -151,7 +151,8 @@ func repair(f *os.File, size int64) (*audit.Head, error) {
 		}
 	}
 	torn := tail[len(whole):]
-	if len(torn) > audit.MaxLine || len(torn) > 0 && !isRecordPrefix(torn) {
+	isOtherText := len(torn) > 0 && !isRecordPrefix(torn)
+	if len(torn) > audit.MaxLine || isOtherText {
 		return nil, ErrForeignFile
 	}
 	if len(torn) > 0 {

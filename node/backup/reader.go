@@ -136,7 +136,8 @@ func (r *Reader) next() error {
 	}
 	length := head &^ lastPart
 	last := head&lastPart != 0
-	if length == 0 || length > maxChunk || last && length > maxTrailer {
+	trailerTooLong := last && length > maxTrailer
+	if length == 0 || length > maxChunk || trailerTooLong {
 		return fmt.Errorf("%w: part of %d bytes after byte %d", ErrDamaged, length, r.n)
 	}
 	if r.buffer == nil {

@@ -23,7 +23,8 @@ const maxObjectDelay = 10 * time.Second
 func (t *task) apply(ctx context.Context, c *connection) error {
 	view, row, cloud, ok := t.current()
 	drifted := t.worker.hasDrifted(row)
-	if !ok || !fsm.IsUp(cloud) || row.GetRemoving() || !drifted && !wantsObjects(row, cloud) {
+	upToDate := !drifted && !wantsObjects(row, cloud)
+	if !ok || !fsm.IsUp(cloud) || row.GetRemoving() || upToDate {
 		return nil
 	}
 	list, err := policyObjects(owner(view, row), cloud, tokenUsers(view, row, cloud)...)

@@ -245,7 +245,8 @@ func (s *driftCheck) deleteRequests(ctx context.Context, found *inventory) error
 	var errs []error
 	for _, r := range found.requests {
 		live := s.live[generationID(r.Labels[certificate.LabelCloud], generationOf(r))]
-		if s.requests[r.Name] || live && time.Since(r.CreationTimestamp.Time) < keepRequestsFor {
+		recent := live && time.Since(r.CreationTimestamp.Time) < keepRequestsFor
+		if s.requests[r.Name] || recent {
 			continue
 		}
 		errs = append(errs, s.delete(ctx, objectID{requestsResource, "", r.Name}, r))

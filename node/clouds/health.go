@@ -77,7 +77,8 @@ func (c *connection) probe(ctx context.Context) (version string, err error) {
 // recorded.
 func (w *worker) recordHealth(ctx context.Context, version string, why reason) bool {
 	cluster := w.registered()
-	if cluster == nil || version == "" && why.code == "" || ctx.Err() != nil {
+	nothingSeen := version == "" && why.code == ""
+	if cluster == nil || nothingSeen || ctx.Err() != nil {
 		return false
 	}
 	was := cluster.GetHealth()

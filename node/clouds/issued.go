@@ -48,7 +48,8 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 // the result of certificate.Check, which verifies the certificate offline against authority. That result can be inconclusive:
 // authority is the CA of the API server's own certificate, and Kubernetes may use a different CA for clients.
 func (r *csrTask) needsLogin(checked error, authority []byte) bool {
-	return errors.Is(checked, certificate.ErrOtherAuthority) || checked == nil && (len(authority) == 0 || r.row.GetRejectedSerial() != "")
+	validButUnproven := checked == nil && (len(authority) == 0 || r.row.GetRejectedSerial() != "")
+	return errors.Is(checked, certificate.ErrOtherAuthority) || validButUnproven
 }
 
 func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigningRequest, leaf certificate.Leaf) error {

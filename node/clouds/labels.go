@@ -108,7 +108,8 @@ func (w *worker) takeOverLabels(ctx context.Context, c *connection, view *fsm.Vi
 // operator asked to remove them.
 func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) {
-		is = is || wantsRemoval(row) && view.Cloud(row.GetProject(), row.GetCloud()).GetNamespace() == namespace
+		leaves := wantsRemoval(row) && view.Cloud(row.GetProject(), row.GetCloud()).GetNamespace() == namespace
+		is = is || leaves
 	})
 	return is
 }
@@ -118,7 +119,7 @@ func (w *worker) isBeingLeft(view *fsm.View, namespace string) (is bool) {
 func (w *worker) labelRemarks(view *fsm.View, cloud *fsmpb.LogicalCloud, n *core.Namespace) []string {
 	left := make(map[string]string)
 	for name, owners := range ownersOfLabels(n) {
-		if _, own := cloud.GetLabels()[name]; !own && (owners.imported() || owners.applied && len(owners.others) > 0) {
+		if _, own := cloud.GetLabels()[name]; !own && (owners.imported() || (owners.applied && len(owners.others) > 0)) {
 			left[name] = n.Labels[name]
 		}
 	}

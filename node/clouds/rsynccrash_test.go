@@ -35,7 +35,9 @@ func (x *trap) atRsyncSteps(in *fsmtest.Session, after bool) func(*Config) {
 	intercept := func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, send grpc.UnaryInvoker,
 		o ...grpc.CallOption,
 	) error {
-		if txn, _ := request.(*etcd.TxnRequest); ctx.Err() != nil || len(txn.GetCompare()) == 0 && !strings.HasPrefix(method, "/installapp/") {
+		txn, _ := request.(*etcd.TxnRequest)
+		onlyReads := len(txn.GetCompare()) == 0 && !strings.HasPrefix(method, "/installapp/")
+		if ctx.Err() != nil || onlyReads {
 			return send(ctx, method, request, reply, conn, o...)
 		}
 		cut := status.Error(codes.Unavailable, "cut off")
@@ -108,7 +110,8 @@ func (s *emco) leadWithFault(kind fault, step int) (sprung bool, resume func()) 
 		for range s.View().AllOpenCertificates() {
 			return kind != responseLost && x.isSprung()
 		}
-		return kind != responseLost && x.isSprung() || len(s.contexts()) <= 3
+		crashed := kind != responseLost && x.isSprung()
+		return crashed || len(s.contexts()) <= 3
 	}, "c", "the leader should reach step %d or finish", step)
 	if !x.isSprung() || kind == responseLost {
 		resume()

@@ -107,7 +107,8 @@ func (p *rsyncPass) run(ctx context.Context) {
 // new AppContext is not written to etcd until they are done.
 func (p *rsyncPass) install(ctx context.Context, c *rsync.Context, earlier stage) stage {
 	p.wanted[c.ID] = true
-	if earlier.open && !p.cluster.Has(c.ID) || p.err != nil {
+	awaitsEarlierStage := earlier.open && !p.cluster.Has(c.ID)
+	if awaitsEarlierStage || p.err != nil {
 		return stage{true, earlier.why}
 	}
 	return p.note(p.cluster.Install(ctx, c))

@@ -132,7 +132,8 @@ func (w *worker) waitReasonLocked(
 	case !row.GetRemoving() && noKey.code != "":
 		why = noKey
 	}
-	return kind, why, why.code != "" || now.Sub(began) > reportAfter || w.link.ready && row.GetCode() == CodeOtherCluster
+	clusterIsBack := w.link.ready && row.GetCode() == CodeOtherCluster
+	return kind, why, why.code != "" || now.Sub(began) > reportAfter || clusterIsBack
 }
 
 // tasksOf checks the running tasks for one certificate record (row): removal, issuing the certificate, and applying objects.

@@ -109,7 +109,8 @@ func parseBundle(text []byte) ([]*x509.Certificate, error) {
 		}
 		list = append(list, c)
 	}
-	if len(list) == 0 || len(bytes.TrimSpace(text)) > 0 && bytes.Contains(text, []byte("-----BEGIN")) {
+	hasBrokenBlock := len(bytes.TrimSpace(text)) > 0 && bytes.Contains(text, []byte("-----BEGIN"))
+	if len(list) == 0 || hasBrokenBlock {
 		return nil, errors.New("missing or invalid PEM certificate")
 	}
 	return list, nil

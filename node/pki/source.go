@@ -206,7 +206,8 @@ func (s *Source) logState() {
 	now := s.cfg.Now()
 	s.mu.Lock()
 	was := s.loggedCode
-	due := code != was || code != codeValid && now.Sub(s.loggedAt) >= repeat
+	reminderIsDue := code != codeValid && now.Sub(s.loggedAt) >= repeat
+	due := code != was || reminderIsDue
 	if due {
 		s.loggedCode = code
 		s.loggedAt = now

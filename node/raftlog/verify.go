@@ -163,7 +163,8 @@ func (k *verifier) check() error {
 	f := k.found
 	want := k.want
 	least := max(f.LastTerm, want.SnapshotTerm, k.mark.term)
-	lost := k.mark.last > f.Last || k.markTerm != 0 && k.markTerm != k.mark.lastTerm
+	markedEntryDiffers := k.markTerm != 0 && k.markTerm != k.mark.lastTerm
+	lost := k.mark.last > f.Last || markedEntryDiffers
 	if want.Covered != nil && k.mark.last <= want.SnapshotIndex {
 		lost = false
 	}

@@ -128,5 +128,6 @@ func (d *Dialer) resolve(ctx context.Context, address string, l *lookup) {
 // answered reports whether DNS returned addresses, or said that there are none.
 func (l *lookup) answered() bool {
 	failure, failed := errors.AsType[*net.DNSError](l.err)
-	return l.err == nil || failed && failure.IsNotFound
+	noSuchName := failed && failure.IsNotFound
+	return l.err == nil || noSuchName
 }

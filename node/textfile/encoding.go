@@ -130,7 +130,8 @@ func (d *decoder) write(dst []byte, r rune) int {
 	if d.unixLines && previous == '\r' && r == '\n' {
 		return 0
 	}
-	if r == '\n' || d.unixLines && r == '\r' {
+	convertsReturn := d.unixLines && r == '\r'
+	if r == '\n' || convertsReturn {
 		r = '\n'
 		d.lines++
 	}

@@ -53,7 +53,7 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 		return nil, nil
 	}
 	u, err := url.Parse(s.url)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		// The error omits the URL, which may contain a password.
 		return nil, fmt.Errorf("%w: the endpoint must be an http or https URL with a host", ErrConfig)
 	}

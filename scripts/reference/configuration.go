@@ -43,7 +43,8 @@ func defaultOf(f *pflag.Flag) string {
 func text(s string) string {
 	var escaped strings.Builder
 	for i, r := range s {
-		if strings.ContainsRune("\\`*_[]<>&|~", r) || r == ':' && strings.HasPrefix(s[i:], "://") { // else a URL is a link
+		endsScheme := r == ':' && strings.HasPrefix(s[i:], "://")
+		if strings.ContainsRune("\\`*_[]<>&|~", r) || endsScheme { // else a URL is a link
 			escaped.WriteByte('\\')
 		}
 		escaped.WriteRune(r)

@@ -41,7 +41,9 @@ func fieldsOf(object any) map[string]string {
 		fields["namespace"] = "(cluster-wide)"
 	}
 	maps.DeleteFunc(fields, func(field, value string) bool {
-		return field == "level" && value == `"1"` || field == "user.type" && value == `"certificate"`
+		defaultLevel := field == "level" && value == `"1"`
+		defaultType := field == "user.type" && value == `"certificate"`
+		return defaultLevel || defaultType
 	})
 	return fields
 }

@@ -54,7 +54,8 @@ func (d *decoder) document(node *yaml.Node, to *Documents) error {
 	if err := node.Decode(&head); err != nil && node.Kind == yaml.MappingNode {
 		return fmt.Errorf(`%w; separate clouds and pools by a line "---"`, textfile.YAMLError(err))
 	}
-	if head.APIVersion != apiVersion || head.Kind != kindCloud && head.Kind != kindPool {
+	unknownKind := head.Kind != kindCloud && head.Kind != kindPool
+	if head.APIVersion != apiVersion || unknownKind {
 		return fmt.Errorf(`line %d: expected "apiVersion: %s" and "kind: %s" or "kind: %s": see keysteward apply --help`,
 			node.Line, apiVersion, kindCloud, kindPool)
 	}

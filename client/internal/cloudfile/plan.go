@@ -162,7 +162,9 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 	for i := first; i < len(p.Changes) && IsLive(p.state); i++ {
 		c := &p.Changes[i]
 		was, existed := find(p.old.Spec.Clusters, c.Name)
-		if is, _ := find(wanted, c.Name); !existed || was.Provider == is.Provider && was.Cluster == is.Cluster {
+		is, _ := find(wanted, c.Name)
+		sameCluster := was.Provider == is.Provider && was.Cluster == is.Cluster
+		if !existed || sameCluster {
 			continue
 		}
 		effect := fmt.Sprintf("deletes namespace %s in %s/%s with its content, if Keysteward created it and no cloud may still use it",

@@ -35,7 +35,8 @@ func Expiration(text string) (int64, error) {
 		// The value is clamped first, so that the multiplication cannot overflow.
 		life = 24 * max(-most, min(life, most))
 	}
-	if err != nil || life != 0 && (life < least || life > most) || life%time.Second != 0 {
+	outOfRange := life != 0 && (life < least || life > most)
+	if err != nil || outOfRange || life%time.Second != 0 {
 		return 0, fmt.Errorf("%.32q: expected whole seconds from 10m to 3650d, such as 8760h or 90d, or 0 for the signer's default", text)
 	}
 	return int64(life / time.Second), nil

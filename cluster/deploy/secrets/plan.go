@@ -39,8 +39,9 @@ type Plan struct {
 // Check validates the plan. Its errors wrap [ErrPlan].
 func (p Plan) Check() error {
 	nodes := p.APITLS != "" || p.RaftTLS != ""
+	wantsNothing := p.KEK == "" && !nodes && p.Admin == ""
 	switch {
-	case p.Prefix == "" || p.KEK == "" && !nodes && p.Admin == "":
+	case p.Prefix == "" || wantsNothing:
 		return fmt.Errorf("%w: no Secrets wanted", ErrPlan)
 	case nodes && len(p.Hosts) == 0:
 		return fmt.Errorf("%w: node certificates need host names", ErrPlan)

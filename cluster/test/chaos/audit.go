@@ -181,7 +181,8 @@ func holdings(said nodeState) (found []string) {
 	for _, k := range said.Keys {
 		a, has := holder[k.Pubkey]
 		taken := k.State == wire.KeyStateHeld || k.State == wire.KeyStateResting
-		if has != taken || has && (a.Pod != k.Holder.Pod || a.PodUID != k.Holder.PodUID || string(a.State) != string(k.State)) {
+		holderDiffers := has && (a.Pod != k.Holder.Pod || a.PodUID != k.Holder.PodUID || string(a.State) != string(k.State))
+		if has != taken || holderDiffers {
 			found = append(found, fmt.Sprintf("%s is %s, held by %q, and an allocation has it: %t (%s)",
 				k.Pubkey, k.State, k.Holder.Pod, has, a.Pod))
 		}

@@ -181,7 +181,9 @@ func (t *injector) claim(s plannedFault) (member int, ok bool) {
 		return member, true
 	}
 	// Only one member at a time loses its disk, and a fault of all members needs all of them.
-	if s.kind.scope == disk && t.lost || s.kind.scope == everyone && len(t.busy) > 0 {
+	losesSecondDisk := s.kind.scope == disk && t.lost
+	needsBusyMember := s.kind.scope == everyone && len(t.busy) > 0
+	if losesSecondDisk || needsBusyMember {
 		t.skipped++
 		return 0, false
 	}

@@ -199,7 +199,8 @@ func (k kind) needsNoProcess() bool {
 // against one of them, because the others still reach each other.
 func (k kind) members(member, count int) (list []int) {
 	for i := range count {
-		if k.scope == everyone || k.scope != outside && i == member {
+		isTarget := k.scope != outside && i == member
+		if k.scope == everyone || isTarget {
 			list = append(list, i)
 		}
 	}

@@ -131,7 +131,8 @@ func (p *sharer) spend(ctx context.Context, d time.Duration, state wire.PoolPodR
 		if signs && len(p.keys) > 0 {
 			p.ask(ctx, others)
 		}
-		if time.Now().After(end) || !works && p.all.calm.Load() {
+		mustRecover := !works && p.all.calm.Load()
+		if time.Now().After(end) || mustRecover {
 			return
 		}
 	}
@@ -170,7 +171,8 @@ func (p *sharer) report(ctx context.Context, state wire.PoolPodReportState) bool
 	}
 	var share wire.PoolShare
 	if status := p.post(ctx, r, &share); status != http.StatusOK {
-		p.unanswered = p.unanswered || state == wire.PoolPodReportStateClientUp && (status == 0 || status >= http.StatusInternalServerError)
+		mayHaveJoined := state == wire.PoolPodReportStateClientUp && (status == 0 || status >= http.StatusInternalServerError)
+		p.unanswered = p.unanswered || mayHaveJoined
 		return false
 	}
 	if share.ShareVersion != p.share.ShareVersion {

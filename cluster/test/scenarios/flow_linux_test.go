@@ -100,7 +100,8 @@ func (f *flow) finish() (holes int) {
 
 // isTLS reports whether the data begins with a TLS handshake or alert record (RFC 8446, section 5.1).
 func (f *flow) isTLS() bool {
-	return f.stream.size == 0 || len(f.begin) > 2 && (f.begin[0] == 22 || f.begin[0] == 21) && f.begin[1] == 3
+	beginsWithRecord := len(f.begin) > 2 && (f.begin[0] == 22 || f.begin[0] == 21) && f.begin[1] == 3
+	return f.stream.size == 0 || beginsWithRecord
 }
 
 // sendMarker sends a text to a port in two TCP segments.

@@ -132,7 +132,8 @@ func missing(before, now any, place string, grows *regexp.Regexp, except ...*reg
 		}
 	case []any:
 		current, _ := now.([]any)
-		if len(current) < len(old) || len(current) > len(old) && !grows.MatchString(place) {
+		wronglyGrown := len(current) > len(old) && !grows.MatchString(place)
+		if len(current) < len(old) || wronglyGrown {
 			return []string{fmt.Sprintf("%s: had %d elements, has %d", place, len(old), len(current))}
 		}
 		for i, value := range old {

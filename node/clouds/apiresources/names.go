@@ -36,7 +36,8 @@ func CheckGroup(group string) error {
 // CheckResource returns an error if the name cannot be a resource in any cluster.
 func CheckResource(name string) error {
 	base, sub, _ := strings.Cut(name, "/")
-	if base != "*" && len(validation.IsDNS1123Subdomain(base)) > 0 || strings.Contains(sub, "*") {
+	invalidBase := base != "*" && len(validation.IsDNS1123Subdomain(base)) > 0
+	if invalidBase || strings.Contains(sub, "*") {
 		return fmt.Errorf("invalid resource %q: expected a lower-case plural such as pods or pods/log, or *", name)
 	}
 	return nil
@@ -47,7 +48,8 @@ func CheckResource(name string) error {
 // features of Kubernetes use such verbs.
 func CheckVerb(verb string, groups []string) error {
 	custom := slices.ContainsFunc(groups, isExtensible) || strings.ContainsAny(verb, "-:")
-	if slices.Contains(verbs, verb) || custom && verb == strings.ToLower(verb) && !strings.ContainsAny(verb, "*,") {
+	validCustomVerb := custom && verb == strings.ToLower(verb) && !strings.ContainsAny(verb, "*,")
+	if slices.Contains(verbs, verb) || validCustomVerb {
 		return nil
 	}
 	return fmt.Errorf("invalid verb %q: expected one of %s", verb, strings.Join(verbs[:commonVerbs], ", "))

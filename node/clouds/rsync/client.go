@@ -127,7 +127,8 @@ func (c *Client) call(ctx context.Context, method, id string) error {
 	defer cancel()
 	var queued wrapperspb.BoolValue
 	err := c.rsync.Invoke(ctx, method, wrapperspb.String(id), &queued)
-	if status.Code(err) == codes.Unknown || err == nil && !queued.GetValue() {
+	notQueued := err == nil && !queued.GetValue()
+	if status.Code(err) == codes.Unknown || notQueued {
 		return fmt.Errorf("%w (%.200q): check that it uses this etcd", errRejected, status.Convert(err).Message())
 	}
 	return failure("rsync", c.rsync, err)

@@ -44,7 +44,8 @@ func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string
 	namespace := s.resource(name + "+" + KindNamespace)
 	marker := s.resource(markerName(want.ID) + "+" + kindMarker)
 	want.Created, want.Labels = s.namespaceResult(&t.Record, namespace, marker)
-	attempted := s.status() == instantiated || s.status() == instantiateFailed && s.statusOf(namespace)+s.statusOf(marker) != ""
+	failedMidway := s.status() == instantiateFailed && s.statusOf(namespace)+s.statusOf(marker) != ""
+	attempted := s.status() == instantiated || failedMidway
 	done := false
 	switch {
 	case s.busy():

@@ -30,7 +30,9 @@ func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 
 // finished reports whether the removal is complete, so that the AppContext can be deleted from etcd.
 func (t *tracked) finished(s *state) bool {
-	return !s.busy() && (t.isNamespace() || !s.started() && !t.patches() || s.uninstalled() && s.removed(&t.Record))
+	nothingInstalled := !s.started() && !t.patches()
+	allRemoved := s.uninstalled() && s.removed(&t.Record)
+	return !s.busy() && (t.isNamespace() || nothingInstalled || allRemoved)
 }
 
 // patches reports whether the AppContext (EMCO's bundle of objects for rsync to apply) may update existing objects instead of

@@ -38,7 +38,7 @@ func (s *state) status() string { return s.statusOf(s.root) }
 // failed to start it, and it does not count as busy.
 func (s *state) busy() bool { return s.revision(s.active) != 0 && s.status() != "" }
 
-func (s *state) started() bool { return s.busy() || s.status() != "" && s.status() != created }
+func (s *state) started() bool { return s.busy() || (s.status() != "" && s.status() != created) }
 
 func (s *state) uninstalled() bool { return s.status() == terminated || s.status() == terminateFailed }
 
@@ -67,7 +67,8 @@ func (s *state) complete(r *Record) bool {
 // each object, because rsync reports Terminated even if deletions failed. A leftover CSR is acceptable, because Kubernetes
 // deletes old CSRs itself.
 func (s *state) removed(r *Record) bool {
-	return s.firstNot(deleted, r) == "" || r.Incomplete && !s.complete(r) || r.Has(KindRequest)
+	neverCompleted := r.Incomplete && !s.complete(r)
+	return s.firstNot(deleted, r) == "" || neverCompleted || r.Has(KindRequest)
 }
 
 // reported returns the status that rsync copied from the context's ResourceBundleState.

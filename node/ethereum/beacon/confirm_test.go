@@ -195,7 +195,7 @@ func TestVoteIsJudgedByTheAnswersAndTheMode(t *testing.T) {
 				withJury(t, Confirmation{2, mode}, tc.nodes, func(j *jury) {
 					took, err := j.vote(right)
 					require.LessOrEqual(j.t, took, maxWait)
-					refused := mode == Enforce && tc.want == dispute || mode == Strict && tc.want != confirmed
+					refused := (mode == Enforce && tc.want == dispute) || (mode == Strict && tc.want != confirmed)
 					if refused {
 						require.ErrorIs(j.t, err, ErrUnconfirmed)
 					} else {

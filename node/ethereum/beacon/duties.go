@@ -192,7 +192,8 @@ func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 	}
 	for k, n := range unexcused {
 		_, settled := t.heldSince(k)
-		served := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && settled
+		heldLongEnough := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && settled
+		served := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || heldLongEnough
 		if served && n.MissedSyncMessages > max(fewDuties, n.SyncMessages) {
 			t.podOf(k, t.committees.firstSlot).FailingSync++
 		}
@@ -223,7 +224,7 @@ func (t *tally) groups() (pools, pods []Group) {
 		pool.stopped += p.stopped
 	}
 	for _, pool := range byPool {
-		pool.Stopped = pool.Attested == 0 && (pool.stopped > fewDuties || pool.unexcused > fewDuties && t.w.hasStopped(pool.Pool))
+		pool.Stopped = pool.Attested == 0 && (pool.stopped > fewDuties || (pool.unexcused > fewDuties && t.w.hasStopped(pool.Pool)))
 		pools = append(pools, pool.Group)
 	}
 	slices.SortFunc(pods, worstFirst)

@@ -96,7 +96,7 @@ func TestFailedBatchDoesNotAffectOthers(t *testing.T) {
 	d, _ := newController(t, s, func(cfg *Config) { cfg.Batch = 10 })
 	require.ErrorContains(t, d.sweep(t.Context(), c), "503")
 	for i, key := range sorted {
-		require.Equal(t, i < 10 || i >= 30 && i < 40, c.reason(key) == fsm.RetiredExited, "key %d", i)
+		require.Equal(t, i < 10 || (i >= 30 && i < 40), c.reason(key) == fsm.RetiredExited, "key %d", i)
 	}
 	require.Nil(t, d.from, "a sweep does not end after two consecutive failures")
 }

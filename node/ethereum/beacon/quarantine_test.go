@@ -30,7 +30,7 @@ func TestQuarantineEndsAfterTwoWholeEpochsWithoutActivity(t *testing.T) {
 			w := newWatched(t, 3)
 			change(w)
 			// Key 0 stops in the epoch of the confirmation, 1 goes on, and 2 returns for one epoch.
-			w.onChain = func(epoch, i uint64) bool { return epoch <= 10 || i == 1 || i == 2 && epoch == 12 }
+			w.onChain = func(epoch, i uint64) bool { return epoch <= 10 || i == 1 || (i == 2 && epoch == 12) }
 			w.confirm(true)
 			w.until(13)
 			require.Empty(t, w.free())
@@ -160,7 +160,7 @@ func TestKeyIsPausedOnlyForWhatTheChainHas(t *testing.T) {
 	w.allocate("files", 1)  // This is key 3. Keys 4 and 5 are free.
 	w.signs = func(i uint64) bool { return i == 0 }
 	w.isLive = func(uint64) bool { return true }
-	w.onChain = func(epoch, i uint64) bool { return epoch <= 10 || i == 0 || i == 3 || i == 1 && epoch >= 14 }
+	w.onChain = func(epoch, i uint64) bool { return epoch <= 10 || i == 0 || i == 3 || (i == 1 && epoch >= 14) }
 	w.proposers = map[uint64]uint64{15 * watchedSlots: 4}
 	w.until(15)
 	require.Empty(t, w.paused())

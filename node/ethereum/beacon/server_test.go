@@ -238,7 +238,8 @@ func (v *staked) response(pubkey, status string) map[string]any {
 	const never = "18446744073709551615"
 	exit := never
 	withdrawable := never
-	if v.slashed || !strings.HasPrefix(status, "pending_") && status != "active_ongoing" {
+	exits := !strings.HasPrefix(status, "pending_") && status != "active_ongoing"
+	if v.slashed || exits {
 		exit = "90"
 		withdrawable = "95"
 	}

@@ -180,7 +180,8 @@ type Summary struct {
 
 // IsNewerThan reports whether s is more recent than other. A new leader continues the most recent summary.
 func (s *Summary) IsNewerThan(other *Summary) bool {
-	return s.Epoch > other.Epoch || s.Epoch == other.Epoch && s.At.After(other.At)
+	laterInEpoch := s.Epoch == other.Epoch && s.At.After(other.At)
+	return s.Epoch > other.Epoch || laterInEpoch
 }
 
 // AttestationsPerPayloadVote returns how often an average validator attests for each of its votes on a payload, rounded up. It

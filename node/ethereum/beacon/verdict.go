@@ -106,7 +106,8 @@ func (c *client) effectOfConsolidation(ctx context.Context, r Request, source *V
 	}
 	queued := false
 	_, err = readList(ctx, c, pathConsolidations, func(p pendingConsolidation) error {
-		queued = queued || uint64(p.Source) == source.Index && uint64(p.Target) == target.Index
+		isRequested := uint64(p.Source) == source.Index && uint64(p.Target) == target.Index
+		queued = queued || isRequested
 		return nil
 	})
 	switch {

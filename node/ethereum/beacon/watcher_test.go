@@ -33,7 +33,7 @@ func (w *watched) work(works bool) {
 	since := w.slot / w.perEpoch
 	before := w.onChain
 	w.signs = func(uint64) bool { return works }
-	w.onChain = func(epoch, i uint64) bool { return epoch >= since && works || epoch < since && before(epoch, i) }
+	w.onChain = func(epoch, i uint64) bool { return (epoch >= since && works) || (epoch < since && before(epoch, i)) }
 }
 
 func TestDutiesByPodWithReasons(t *testing.T) {
@@ -44,7 +44,7 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 	w.allocate("files", 4)  // These keys stop in epoch 13. Key 8 is free.
 	w.pause(fsm.KeyTarget(keyAt(3)))
 	w.signs = func(i uint64) bool { return i != 2 }
-	w.onChain = func(epoch, i uint64) bool { return i == 0 || i >= 4 && i < 8 && epoch < 13 }
+	w.onChain = func(epoch, i uint64) bool { return i == 0 || (i >= 4 && i < 8 && epoch < 13) }
 	w.syncs = func(i uint64) bool { return i != 2 && i != 3 }
 	w.proposers = map[uint64]uint64{50: 4, 53: 5, 65: 0}
 	w.noBlock = map[uint64]bool{53: true}

@@ -47,7 +47,8 @@ func (x *Index) needsAnchor(e chain.Status) (needs, wasComplete bool) {
 	defer x.mu.Unlock()
 	stuck := x.failure != nil && x.failure.Code == waiting.EventsIncomplete && e.IsFinal(x.next())
 	wasComplete = x.wasComplete()
-	needs = !wasComplete || stuck || e.MayBePruned(x.next()) || x.anchor == 0 && x.base > 0
+	lacksAnchor := x.anchor == 0 && x.base > 0
+	needs = !wasComplete || stuck || e.MayBePruned(x.next()) || lacksAnchor
 	return needs && !x.cfg.Now().Before(x.anchorAfter), wasComplete
 }
 

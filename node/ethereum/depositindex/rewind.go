@@ -111,7 +111,8 @@ func (x *Index) handleOtherChain(
 	if now == nil && uint64(e.Head.Number) >= known.number {
 		return c.MissingBlock(known.number)
 	}
-	if !h.Known || h.Confirmed >= known.number && now != nil {
+	otherBlockIsConfirmed := h.Confirmed >= known.number && now != nil
+	if !h.Known || otherBlockIsConfirmed {
 		x.log.Warn("finalized history changed: rebuilding deposit index",
 			"file", x.path, "client", c.Host, "block", known.number, "was", known.hash)
 		return x.toReason(x.restart())

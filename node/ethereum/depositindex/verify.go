@@ -100,8 +100,9 @@ func (v *verifier) meta() (root uint64, err error) {
 	for at := 0; at+pageHeader+64 <= len(first); at += 512 {
 		m := first[at+pageHeader:][:64]
 		size := uint64(binary.LittleEndian.Uint32(m[8:]))
+		misplaced := uint64(at) != 0 && uint64(at) != size
 		if binary.LittleEndian.Uint32(m) != boltMagic || binary.LittleEndian.Uint32(m[4:]) != boltVersion ||
-			size < 512 || size > maxPageSize || uint64(at) != 0 && uint64(at) != size {
+			size < 512 || size > maxPageSize || misplaced {
 			continue
 		}
 		h := fnv.New64a()
@@ -152,8 +153,9 @@ func (v *verifier) tree(id uint64, bucket []byte) error {
 func (v *verifier) page(page, bucket []byte) error {
 	flags := binary.LittleEndian.Uint16(page[8:])
 	count := int(binary.LittleEndian.Uint16(page[10:]))
-	if flags != branchPage && flags != leafPage || pageHeader+count*pageHeader > len(page) ||
-		count == 0 && (flags == branchPage || v.floor != nil) {
+	unknownKind := flags != branchPage && flags != leafPage
+	wronglyEmpty := count == 0 && (flags == branchPage || v.floor != nil)
+	if unknownKind || pageHeader+count*pageHeader > len(page) || wronglyEmpty {
 		// Only a leaf without a parent branch may be empty.
 		return damaged("page of type %d with %d entries", flags, count)
 	}
@@ -173,7 +175,8 @@ func (v *verifier) page(page, bucket []byte) error {
 		}
 		key := entry[position:][:keySize]
 		value := entry[position+keySize:][:valueSize]
-		if v.last != nil && bytes.Compare(v.last, key) >= 0 || bytes.Compare(v.floor, key) > 0 {
+		notAscending := v.last != nil && bytes.Compare(v.last, key) >= 0
+		if notAscending || bytes.Compare(v.floor, key) > 0 {
 			return damaged("rows out of order")
 		}
 		v.last = bytes.Clone(key)
@@ -194,7 +197,8 @@ func (v *verifier) branch(entry []byte, i int, bucket []byte) error {
 		return damaged("an entry reaches beyond its page")
 	}
 	key := entry[position:][:keySize]
-	if keySize == 0 || i > 0 && bytes.Compare(v.last, key) >= 0 || bytes.Compare(v.floor, key) > 0 {
+	notAscending := i > 0 && bytes.Compare(v.last, key) >= 0
+	if keySize == 0 || notAscending || bytes.Compare(v.floor, key) > 0 {
 		return damaged("branches out of order")
 	}
 	v.floor = bytes.Clone(key)
@@ -212,8 +216,9 @@ func (v *verifier) row(bucket, key, value []byte, isBucket bool) error {
 			v.floor = nil
 		}()
 	}
+	bucketTooShort := isBucket && len(value) < pageHeader
 	switch {
-	case isBucket != (bucket == nil) || isBucket && len(value) < pageHeader:
+	case isBucket != (bucket == nil) || bucketTooShort:
 		return damaged("bucket in the wrong place")
 	case isBucket && binary.LittleEndian.Uint64(value) != 0:
 		return v.tree(binary.LittleEndian.Uint64(value), key)

@@ -149,7 +149,7 @@ func TestStartBlock(t *testing.T) {
 			}
 			const head = "0x4"
 			f.Refusing(func(call chaintest.Call) bool {
-				return test.refuse == "head" && asksAt(call, head) || test.refuse != head && asksAt(call, test.refuse)
+				return (test.refuse == "head" && asksAt(call, head)) || (test.refuse != head && asksAt(call, test.refuse))
 			})
 			s.Ask("a", 1)
 			require.NoError(t, s.controller().pass(t.Context(), s.Begin()))

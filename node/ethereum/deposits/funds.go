@@ -92,8 +92,9 @@ func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	}
 	// Operators check the balance once all transactions are included, so this change is recorded without the usual long delay.
 	settled := is.GetInFlightWei() == "0" && was.GetInFlightWei() != "0"
+	countIsDue := (settled || was.GetWaiting() != is.GetWaiting()) && since >= countInterval
 	if was.GetMaxPerDay() != is.GetMaxPerDay() || was.GetDepositsOff() != is.GetDepositsOff() || since >= gasInterval ||
-		(settled || was.GetWaiting() != is.GetWaiting()) && since >= countInterval {
+		countIsDue {
 		return true
 	}
 	for _, f := range []*fsmpb.Funds{was, is} {

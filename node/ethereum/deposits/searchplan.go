@@ -154,7 +154,8 @@ func nextIndexes(ranges []indexRange, first uint64, limit int) []uint64 {
 // needsWideSearch reports whether the search must also try distant key indexes, which means deriving thousands of keys. That
 // is unnecessary if the cluster already knows the key of every deposit on the chain, as on a development chain.
 func (p *pass) needsWideSearch(view *fsm.View) (bool, error) {
-	if p.cfg.shortSearch || view.RestoreOpen() && view.Meta().GetRestore().GetFirstIndex() > 0 {
+	continuesBackup := view.RestoreOpen() && view.Meta().GetRestore().GetFirstIndex() > 0
+	if p.cfg.shortSearch || continuesBackup {
 		return false, nil // After a restore, the missing keys directly follow the keys in the backup.
 	}
 	return p.hasUnknownDeposits(view)

@@ -93,7 +93,8 @@ func decrypt(encrypted, password []byte) (key *keystore.Key, err error) {
 		return nil, fmt.Errorf("%w: %w", textfile.JSONError(err, encrypted), errFormat)
 	}
 	defer func() {
-		if recover() != nil || err != nil && !errors.Is(err, keystore.ErrDecrypt) {
+		malformed := err != nil && !errors.Is(err, keystore.ErrDecrypt)
+		if recover() != nil || malformed {
 			key = nil
 			err = errFormat
 		}

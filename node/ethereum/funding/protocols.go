@@ -111,7 +111,8 @@ func transactionIn(result json.RawMessage) *types.Transaction {
 		Raw hexutil.Bytes `json:"raw"`
 	}
 	signed := new(types.Transaction)
-	if json.Unmarshal(result, &object.Raw) != nil && json.Unmarshal(result, &object) != nil || signed.UnmarshalBinary(object.Raw) != nil {
+	unreadable := json.Unmarshal(result, &object.Raw) != nil && json.Unmarshal(result, &object) != nil
+	if unreadable || signed.UnmarshalBinary(object.Raw) != nil {
 		return nil
 	}
 	return signed

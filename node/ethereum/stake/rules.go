@@ -133,7 +133,9 @@ func (v Validator) checkRequest() error {
 	if !v.mayBeActive() {
 		return impossible("validator %s is %s, expected active_ongoing", v.PublicKey, v.Status)
 	}
-	if op := v.Open.GetOperation(); op.GetKind() == fsmpb.StakeOperation_KIND_EXIT || len(op.GetTarget()) > 0 && Receiver(op) != nil {
+	op := v.Open.GetOperation()
+	consolidates := len(op.GetTarget()) > 0 && Receiver(op) != nil
+	if op.GetKind() == fsmpb.StakeOperation_KIND_EXIT || consolidates {
 		return impossible("validator %s exits by the unfinished stake change %s", v.PublicKey, v.Open.GetId())
 	}
 	return nil

@@ -99,5 +99,6 @@ func (c Credentials) Address() (address [20]byte, ok bool) {
 func (c Credentials) CanBecome(later Credentials) bool {
 	was, hadAddress := c.Address()
 	is, hasAddress := later.Address()
-	return c == later || hasAddress && (!hadAddress || was == is)
+	setsOrKeepsAddress := hasAddress && (!hadAddress || was == is)
+	return c == later || setsOrKeepsAddress
 }

@@ -59,7 +59,9 @@ func (c Cluster) NotAfter() time.Time {
 		return time.Time{}
 	}
 	certificate := (*c.secret).notAfter
-	if _, token := TokenValidity((*c.secret).token); certificate.IsZero() || !token.IsZero() && token.Before(certificate) {
+	_, token := TokenValidity((*c.secret).token)
+	tokenEndsFirst := !token.IsZero() && token.Before(certificate)
+	if certificate.IsZero() || tokenEndsFirst {
 		return token
 	}
 	return certificate

@@ -90,7 +90,8 @@ func containerRunningReason(s *core.ContainerStatus) string {
 // neverStarted reports whether the status shows that the container has never started. It is false for a container that ran
 // and that the runtime has since forgotten, because such a container still has a last termination state.
 func neverStarted(s *core.ContainerStatus) bool {
-	if s.ContainerID != "" || s.ImageID != "" || s.RestartCount != 0 || s.Started != nil && *s.Started || s.Ready ||
+	started := s.Started != nil && *s.Started
+	if s.ContainerID != "" || s.ImageID != "" || s.RestartCount != 0 || started || s.Ready ||
 		s.LastTerminationState != (core.ContainerState{}) || s.State.Running != nil {
 		return false
 	}

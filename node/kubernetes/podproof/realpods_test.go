@@ -64,8 +64,8 @@ func TestRealPods(t *testing.T) {
 				Presence: Deleted, LastStatus: ReadPod(pod), NodeStatus: NodeStatus{Name: pod.Spec.NodeName, UID: nodeUID, Known: true},
 				NodeUID: nodeUID,
 			}
-			if strings.HasPrefix(name, "running") || strings.HasSuffix(name, "-being-deleted") ||
-				strings.HasSuffix(name, "-failed") && w[0] == Quarantine {
+			failedWithoutProof := strings.HasSuffix(name, "-failed") && w[0] == Quarantine
+			if strings.HasPrefix(name, "running") || strings.HasSuffix(name, "-being-deleted") || failedWithoutProof {
 				e.Presence = Present
 			}
 			if strings.HasPrefix(name, "running") {
@@ -79,7 +79,8 @@ func TestRealPods(t *testing.T) {
 			// off.
 			e.NodeStatus.OutOfService = true
 			v = Decide(string(pod.UID), e)
-			require.Equal(t, w[0] == Terminated || !e.NodeStatus.Ready && pod.DeletionTimestamp != nil, v.Kind.IsProof(), "%+v", v)
+			deletedOnLostNode := !e.NodeStatus.Ready && pod.DeletionTimestamp != nil
+			require.Equal(t, w[0] == Terminated || deletedOnLostNode, v.Kind.IsProof(), "%+v", v)
 		})
 	}
 }

@@ -91,7 +91,8 @@ func (l *listWatch) listing(ctx context.Context, o metav1.ListOptions) (runtime.
 // initial list as events. Only a resumed watch delivers the events that were missed during an outage. So an attempt to resume
 // is repeated until it succeeds, or until the API server no longer has those events.
 func (l *listWatch) watching(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-	begins := o.ResourceVersion == "" || o.SendInitialEvents != nil && *o.SendInitialEvents
+	sendsAll := o.SendInitialEvents != nil && *o.SendInitialEvents
+	begins := o.ResourceVersion == "" || sendsAll
 	for failures := 1; ; failures++ {
 		w, err := l.open(ctx, o, begins)
 		if err == nil || begins || ctx.Err() != nil || apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {

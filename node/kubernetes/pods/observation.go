@@ -41,6 +41,7 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 	if a.GetKubernetesUid() != "" && a.GetKubernetesUid() != identity {
 		return nil
 	}
+	nodeIsNew := o.GetNode() != "" && a.GetNode() == ""
 	switch {
 	case d.Kind == podproof.OutOfService:
 		if a.GetNode() == o.GetNode() {
@@ -53,7 +54,7 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 			o.Code = d.Code
 			return o
 		}
-	case e.Presence == podproof.Present && (o.GetNode() != "" && a.GetNode() == "" || terminatingChanged(a, d)):
+	case e.Presence == podproof.Present && (nodeIsNew || terminatingChanged(a, d)):
 		o.Kind = fsmpb.PodObservation_KIND_SEEN
 		o.Code = d.Code
 		return o
@@ -67,7 +68,8 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 //   - The pod uses the remote signer, and is being deleted on an unreachable Kubernetes node. It may still run, but the
 //     signer refuses its requests once it has lost its keys.
 func isGone(a *fsmpb.Allocation, d podproof.Decision) bool {
-	return d.Kind == podproof.Quarantine || a.GetRemote() && d.Code == podproof.CodeNodeUnreachable
+	remotePodIsCutOff := a.GetRemote() && d.Code == podproof.CodeNodeUnreachable
+	return d.Kind == podproof.Quarantine || remotePodIsCutOff
 }
 
 // terminatingChanged reports whether the allocation's reason code must be updated to d.Code. While a pod holds its keys, that

@@ -112,7 +112,7 @@ func decide(ctx context.Context, conn *pgx.Conn, validator int, source, target i
 		return false, err
 	}
 	var high *int64
-	if err := conn.QueryRow(ctx, readHighMark).Scan(&high); err != nil || high != nil && target >= *high {
+	if err := conn.QueryRow(ctx, readHighMark).Scan(&high); err != nil || (high != nil && target >= *high) {
 		return false, err
 	}
 	var lowSource, lowTarget int64

@@ -88,7 +88,9 @@ func (f *auditVerifyFlags) run(ctx context.Context, cmd *cobra.Command, c *clien
 // verify checks the audit files, the cluster's records, or both. It asks the cluster for its newest record before it reads
 // the files. The files can then be expected to contain every record up to that newest one.
 func (f *auditVerifyFlags) verify(ctx context.Context, c *client.Client, noted []audit.Head) (*auditverify.Report, error) {
-	if len(f.files) == 0 && (f.allowGaps || f.maxLag > 0) || c == nil && f.maxLag > 0 {
+	lacksFile := len(f.files) == 0 && (f.allowGaps || f.maxLag > 0)
+	lacksServer := c == nil && f.maxLag > 0
+	if lacksFile || lacksServer {
 		return nil, kit.Usagef("--allow-gaps needs --file, --max-lag needs --file and --server")
 	}
 	bounds := auditverify.Bounds{AllowGaps: f.allowGaps, MaxLag: f.maxLag, Asked: time.Now()}

@@ -57,8 +57,8 @@ places. Names, counts and public keys are readable in the file.
 func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
 	// Reject a file name that looks like an output format, such as "json". In list commands --output selects a format, and
 	// KEYSTEWARD_OUTPUT may have been set for those commands.
-	isFormat := slices.Contains(kit.Outputs, f.out) ||
-		!kit.OnCommandLine(cmd, "output") && (f.out == kit.OutputWide || f.out == kit.OutputName)
+	inheritedFormat := !kit.OnCommandLine(cmd, "output") && (f.out == kit.OutputWide || f.out == kit.OutputName)
+	isFormat := slices.Contains(kit.Outputs, f.out) || inheritedFormat
 	if isFormat && !cmd.Flags().Changed("out") {
 		return kit.Usagef("--output %q: expected a file name, such as ./%s", f.out, f.out)
 	}

@@ -86,8 +86,9 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		return err
 	}
 	result := fmt.Sprintf("restore %d confirmed; next: keysteward restore status", before.Number)
+	namesAnother := f.number != 0 && f.number != before.Number
 	switch {
-	case before.Number == 0 || f.number != 0 && f.number != before.Number:
+	case before.Number == 0 || namesAnother:
 		return fmt.Errorf("no such restore to confirm: the last one has the number %d", before.Number)
 	case !before.Open:
 		result = fmt.Sprintf("restore %d was already confirmed by %s", before.Number, before.ConfirmedBy)
@@ -140,7 +141,9 @@ func (f *restoreConfirmFlags) confirm(ctx context.Context, cmd *cobra.Command, a
 }
 
 func (f *restoreConfirmFlags) waives(m wire.RestoreMissing) bool {
-	return f.withoutChainCheck && m.Code == "liveness" || f.noDeposits && m.Code == "seed-search"
+	waivesLiveness := f.withoutChainCheck && m.Code == "liveness"
+	waivesSearch := f.noDeposits && m.Code == "seed-search"
+	return waivesLiveness || waivesSearch
 }
 
 type tokensConfirmFlags struct {

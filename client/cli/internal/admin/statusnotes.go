@@ -33,7 +33,8 @@ func settingsNotes(g *kit.Grid, cluster wire.Cluster) {
 	first := ""
 	differ := false
 	for _, node := range cluster.Nodes {
-		differ = differ || first != "" && node.Terms != "" && node.Terms != first
+		hasOtherTerms := first != "" && node.Terms != "" && node.Terms != first
+		differ = differ || hasOtherTerms
 		first = cmp.Or(first, node.Terms)
 	}
 	for _, node := range cluster.Nodes {

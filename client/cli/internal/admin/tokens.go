@@ -177,7 +177,8 @@ func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.Token
 		return grant, kit.Usagef("--role %q: choose one of %s", f.role, strings.Join(tokenRoles, ", "))
 	}
 	for flag, list := range map[string][]string{"namespace": f.namespaces, "project": f.projects, "pool": f.pools} {
-		if slices.Contains(list, "") || len(list) == 0 && cmd.Flags().Changed(flag) {
+		givenEmpty := len(list) == 0 && cmd.Flags().Changed(flag)
+		if slices.Contains(list, "") || givenEmpty {
 			return grant, kit.Usagef("--%s is empty: omit it for no limit", flag)
 		}
 	}
@@ -220,7 +221,8 @@ func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client
 		return err
 	}
 	list = slices.DeleteFunc(list, func(t wire.Token) bool {
-		return !l.HasState(tokenState(t)) || l.OnlyNamespace != "" && !slices.Contains(t.Namespaces, l.OnlyNamespace)
+		ofOtherNamespace := l.OnlyNamespace != "" && !slices.Contains(t.Namespaces, l.OnlyNamespace)
+		return !l.HasState(tokenState(t)) || ofOtherNamespace
 	})
 	return l.Print(cmd.OutOrStdout(), wire.TokenList{Tokens: list}, func(g *kit.Grid) {
 		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY", "POOLS")

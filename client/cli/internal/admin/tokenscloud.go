@@ -64,7 +64,8 @@ func (n *cloudName) revoke(ctx context.Context, c *client.Client, id string) err
 // limitToCloud validates the flags --cloud and --user, and restricts the new token's grant to that logical cloud and user.
 func (f *tokensCreateFlags) limitToCloud(cmd *cobra.Command, grant *client.TokenGrant) error {
 	if f.cloud.cloud == "" {
-		if f.user != "" || grant.Role == wire.TokenRoleUser && len(grant.Projects) != 1 {
+		userWithoutProject := grant.Role == wire.TokenRoleUser && len(grant.Projects) != 1
+		if f.user != "" || userWithoutProject {
 			return kit.Usagef("--role user and --user need --cloud PROJECT/CLOUD")
 		}
 		return kit.RequireFlags(cmd, "role")

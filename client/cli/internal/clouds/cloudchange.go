@@ -27,7 +27,8 @@ func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 
 // finish updates the clusters if --update is given. Otherwise it tells the user which changes still need an update.
 func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string, quiet bool) error {
-	if !f.planned || quiet && !f.update {
+	nothingToDo := quiet && !f.update
+	if !f.planned || nothingToDo {
 		return nil
 	}
 	project := args[0]

@@ -162,7 +162,9 @@ func tokenExpiry(text []byte) (first time.Time) {
 	// The error is ignored, because the caller has already validated the kubeconfig.
 	config, _ := kubeconfig.Load(text)
 	for _, user := range pointedTo(config).AuthInfos {
-		if _, ends := kubeconfig.TokenValidity(user.Token); first.IsZero() || !ends.IsZero() && ends.Before(first) {
+		_, ends := kubeconfig.TokenValidity(user.Token)
+		endsSooner := !ends.IsZero() && ends.Before(first)
+		if first.IsZero() || endsSooner {
 			first = ends
 		}
 	}

@@ -390,8 +390,9 @@ func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p plan, podUID st
 	}
 	kdf, password, err := keystore.Unlike(f.out, p.kdf, p.password)
 	what := "key derivation and password"
+	unchanged := !kdf && !password
 	switch {
-	case err != nil || !kdf && !password:
+	case err != nil || unchanged:
 		return
 	case !password:
 		what = "key derivation"

@@ -86,7 +86,7 @@ func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
 		}
 	}
 	u, err := url.Parse(f.signerURL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		return kit.Usagef("--signer-url %q: expected http://HOST:PORT or https://HOST:PORT", f.signerURL)
 	}
 	// Remove a trailing slash, because Prysm appends a path that begins with a slash.

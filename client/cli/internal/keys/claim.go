@@ -131,7 +131,7 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 // answered stores the cluster ID and the fencing token from a server's answer in the claim.
 func (c *Claimed) answered(cluster string, fence int64) error {
 	kept, err := readClaim(c.dir)
-	if err != nil || kept == nil || kept.podUID != c.PodUID || kept.cluster == cluster && kept.fence >= fence {
+	if err != nil || kept == nil || kept.podUID != c.PodUID || (kept.cluster == cluster && kept.fence >= fence) {
 		// If err is nil, there is nothing to store: the claim is up to date, or another run has replaced or removed it.
 		return err
 	}

@@ -109,7 +109,8 @@ func (r *exitRun) ofPool() (validators []wire.ExitPreview, _ error) {
 	total := len(keys)
 	keys = slices.DeleteFunc(keys, func(k wire.Key) bool {
 		unpaid := k.State == wire.KeyStateGenerated || k.State == wire.KeyStateOffered || k.State == wire.KeyStateRetired
-		return isExiting(k.ValidatorStatus) || unpaid && k.ValidatorIndex == nil || k.RetiredReason == "exported"
+		noValidator := unpaid && k.ValidatorIndex == nil
+		return isExiting(k.ValidatorStatus) || noValidator || k.RetiredReason == "exported"
 	})
 	// The servers learn validator indexes with a delay. Keys without a known index are sorted to the front, because any of
 	// them could turn out to have the lowest index.

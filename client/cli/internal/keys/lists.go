@@ -128,7 +128,8 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 		if key.NoDeposit {
 			g.Row("deposit", "none found on the chain")
 		}
-		if key.Imported || key.Returned && !hasFoundDeposit(key) {
+		importedAgain := key.Returned && !hasFoundDeposit(key)
+		if key.Imported || importedAgain {
 			g.Row("imported", "yes")
 			g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
 		}

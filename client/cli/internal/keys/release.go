@@ -131,7 +131,8 @@ func (f *releaseFlags) releaseOptions(before wire.PodStatus, fenceGiven bool) cl
 	}
 	holder := before.Allocation.PodUID
 	waiter := before.Pending.PodUID
-	withdraws := waiter != "" && (holder == "" || o.PodUID != "" && o.PodUID != holder)
+	namesOtherPod := o.PodUID != "" && o.PodUID != holder
+	withdraws := waiter != "" && (holder == "" || namesOtherPod)
 	if fenceGiven {
 		withdraws = waiter != "" && f.fence == 0
 	} else if !withdraws {

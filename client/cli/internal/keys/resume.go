@@ -55,7 +55,8 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	}
 	var lines []string
 	for _, account := range before.Accounts {
-		if account.Stop.Reason == "" || f.account != "" && !strings.EqualFold(f.account, account.Address) {
+		notSelected := f.account != "" && !strings.EqualFold(f.account, account.Address)
+		if account.Stop.Reason == "" || notSelected {
 			continue
 		}
 		if err := c.ResumeDeposits(ctx, account); err != nil {

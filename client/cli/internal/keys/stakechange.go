@@ -160,7 +160,9 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 			fmt.Fprintln(cmd.OutOrStdout(), line)
 			shown = line
 		}
-		if s.State == wire.StakeChangeStateFinal && s.BeaconChain != "awaited" || s.State != wire.StakeChangeStatePlanned && !f.wait {
+		settled := s.State == wire.StakeChangeStateFinal && s.BeaconChain != "awaited"
+		farEnough := s.State != wire.StakeChangeStatePlanned && !f.wait
+		if settled || farEnough {
 			return nil
 		}
 		select {

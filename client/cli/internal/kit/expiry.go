@@ -20,7 +20,8 @@ func ExpiryAfter(text string) (time.Time, error) {
 
 func parseExpiry(text string) (time.Duration, error) {
 	d, err := parseDays(text)
-	if err != nil || d < 0 || d > 0 && d < time.Minute {
+	tooShort := d > 0 && d < time.Minute
+	if err != nil || d < 0 || tooShort {
 		return 0, Usagef("--expires-in: expected at least 1m, such as 12h or 30d, or 0 for no expiry")
 	}
 	return d, nil

@@ -49,7 +49,9 @@ func (m *Meter) Show(label string, done, total int) {
 		return
 	}
 	// Print the first count, the last one, and one for each tenth of the total in between.
-	if step := max(1, total/10); m.printed < 0 || done == total && m.printed != done || done-m.printed >= step || done < m.printed {
+	step := max(1, total/10)
+	justFinished := done == total && m.printed != done
+	if m.printed < 0 || justFinished || done-m.printed >= step || done < m.printed {
 		m.printed = done
 		fmt.Fprintf(m.w, "%s: %d of %d\n", label, done, total)
 	}

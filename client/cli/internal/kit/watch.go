@@ -146,7 +146,8 @@ func (w *watcher) follow(ctx context.Context, c *client.Client, run func(*frame)
 // hasEnded reports whether ctx has ended. It also checks the deadline, because a connection can time out before the context does.
 func hasEnded(ctx context.Context) bool {
 	deadline, limited := ctx.Deadline()
-	return ctx.Err() != nil || limited && time.Now().After(deadline)
+	overdue := limited && time.Now().After(deadline)
+	return ctx.Err() != nil || overdue
 }
 
 // cost returns how long the last refresh took. The caller scales its delays by the result, so that large lists refresh less

@@ -67,8 +67,9 @@ func (d *document) lighthouse(o object) {
 // isWeb3Signer reports whether the object is a key configuration of Web3Signer. It also accepts mistyped and future types.
 func isWeb3Signer(o object) bool {
 	kind := o.text("type")
+	namesKey := kind != "" && o.has("keystoreFile", "privateKey")
 	return kind == "file-raw" || kind == "file-keystore" || slices.Contains(vaults, kind) ||
-		strings.EqualFold(o.text("keyType"), "BLS") || kind != "" && o.has("keystoreFile", "privateKey")
+		strings.EqualFold(o.text("keyType"), "BLS") || namesKey
 }
 
 func (d *document) web3signer(o object) {

@@ -25,7 +25,8 @@ type document struct {
 func (d *document) read(text []byte) error {
 	base := filepath.Base(d.file.Name)
 	values, err := parseJSON(text)
-	d.isJSON = err == nil || !yamlName.MatchString(base) && base != customPasswordsFile && (startsLikeJSON(text) || jsonName.MatchString(base))
+	meantAsJSON := !yamlName.MatchString(base) && base != customPasswordsFile && (startsLikeJSON(text) || jsonName.MatchString(base))
+	d.isJSON = err == nil || meantAsJSON
 	if !d.isJSON {
 		values, err = parseYAML(text)
 	}

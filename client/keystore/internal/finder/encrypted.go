@@ -13,9 +13,9 @@ const (
 
 // isEncrypted reports whether the object looks like a keystore, even if it has lost some of its fields.
 func isEncrypted(o object) bool {
-	return o.object("crypto").has("kdf", "cipher", "checksum") ||
-		o.has("crypto") && (o.text("version") == "4" || o.has("uuid", "pubkey", "address")) ||
-		o.has("pubkey") && o.has("uuid") && o.has("version")
+	hasCryptoOfKey := o.has("crypto") && (o.text("version") == "4" || o.has("uuid", "pubkey", "address"))
+	hasKeystoreFields := o.has("pubkey") && o.has("uuid") && o.has("version")
+	return o.object("crypto").has("kdf", "cipher", "checksum") || hasCryptoOfKey || hasKeystoreFields
 }
 
 func ciphertext(o object) string { return o.object("crypto").object("cipher").text("message") }
@@ -67,6 +67,6 @@ func otherSecret(o object, name string) string {
 // name distinguishes it from a keystore.
 func isCache(o object, name string) bool {
 	keys := len(ciphertext(o)) / secretDigits
-	return o.has("uuids", "entries") || keys > 1 && len(o.text("pubkey")) == keys*publicDigits ||
-		strings.HasSuffix(name, "_keystores.cache")
+	hasSeveralKeys := keys > 1 && len(o.text("pubkey")) == keys*publicDigits
+	return o.has("uuids", "entries") || hasSeveralKeys || strings.HasSuffix(name, "_keystores.cache")
 }

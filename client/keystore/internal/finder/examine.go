@@ -143,9 +143,9 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 	}
 	// A large JSON file without markers, such as deposit data, is not parsed, to save memory.
 	largeJSON := len(head) == headSize && startsLikeJSON(folded)
-	named := keystoreName.MatchString(base) || base == definitionsFile || base == customPasswordsFile ||
-		jsonName.MatchString(base) && !largeJSON
-	if named || hasMarker(folded) || largeJSON && hasLaterMarker(rest) {
+	smallJSON := jsonName.MatchString(base) && !largeJSON
+	named := keystoreName.MatchString(base) || base == definitionsFile || base == customPasswordsFile || smallJSON
+	if named || hasMarker(folded) || (largeJSON && hasLaterMarker(rest)) {
 		f.examineDocument(one, named, folded)
 		return
 	}

@@ -34,7 +34,8 @@ func stem(name string) string {
 	name = strings.ToLower(name)
 	for {
 		ending := filepath.Ext(name)
-		if ending == name || ending != ".json" && !slices.Contains(passwordEndings, ending) {
+		unknownEnding := ending != ".json" && !slices.Contains(passwordEndings, ending)
+		if ending == name || unknownEnding {
 			return strings.TrimPrefix(name, "0x")
 		}
 		name = strings.TrimSuffix(name, ending)

@@ -94,7 +94,9 @@ func operations(ops []Op) []porcupine.Operation {
 	var all []porcupine.Operation
 	others := 1 + len(ops)
 	for _, o := range ops {
-		if o.Kind == StaleRead || o.Kind == Read && o.Outcome != Done || o.Outcome == Refused && !revealsState(o) {
+		failedRead := o.Kind == Read && o.Outcome != Done
+		silentRefusal := o.Outcome == Refused && !revealsState(o)
+		if o.Kind == StaleRead || failedRead || silentRefusal {
 			continue
 		}
 		p := porcupine.Operation{ClientId: o.Client, Input: o, Call: o.Begin.Nanoseconds(), Return: o.End.Nanoseconds()}

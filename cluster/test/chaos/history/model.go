@@ -128,7 +128,9 @@ func phaseOf(h *Holding) phase {
 
 // matchesFence reports whether the allocation can have this fence.
 func (n podState) matchesFence(fence int64) bool {
-	return n.exact && fence == n.fence || !n.exact && fence >= n.fence
+	isKnownFence := n.exact && fence == n.fence
+	isPossibleFence := !n.exact && fence >= n.fence
+	return isKnownFence || isPossibleFence
 }
 
 func (n podState) release(o Op) (podState, bool) {

@@ -14,7 +14,8 @@ const maxOfAKind = 5
 // CheckReads compares all reads, including stale ones, by their applied index. It returns the violations.
 func CheckReads(ops []Op) []string {
 	reads := slices.DeleteFunc(slices.Clone(ops), func(o Op) bool {
-		return o.Kind != Read && o.Kind != StaleRead || o.Outcome != Done
+		isWrite := o.Kind != Read && o.Kind != StaleRead
+		return isWrite || o.Outcome != Done
 	})
 	var found []string
 	for _, check := range []func() []string{

@@ -116,7 +116,8 @@ func (l *Ledger) Misjudged(keys []wire.Key, offered []string) (found []string) {
 			want = []wire.KeyState{wire.KeyStateRetired}
 			pool = External
 		}
-		if !slices.Contains(want, k.State) || paid && pool != cmp.Or(k.Pool, Default) {
+		inWrongPool := paid && pool != cmp.Or(k.Pool, Default)
+		if !slices.Contains(want, k.State) || inWrongPool {
 			found = append(found, fmt.Sprintf("%s is %s in pool %q, by the chain it is %v in pool %q", k.Pubkey, k.State, k.Pool, want, pool))
 		}
 	}
