@@ -52,7 +52,7 @@ linters:
             - "!${config-path}/client/clienttest/*.go"
             - "!${config-path}/client/signerproxy/sim*_test.go" # runs the proxy against the leader's real code
             - "${config-path}/api/wire/*.go"
-            - "${config-path}/node/{atomicfile,format,logqueue,redial,reload,sleep,textfile}/**.go"
+            - "${config-path}/node/{atomicfile,format,logqueue,outside,redial,reload,sleep,textfile}/**.go"
             - "${config-path}/node/backup/*.go"
             - "${config-path}/node/ethereum/{signinghistory,validator}/**.go"
             - "${config-path}/node/kubernetes/kubeconfig/*.go"
@@ -68,6 +68,7 @@ linters:
             - github.com/keysteward/keysteward/node/format
             - github.com/keysteward/keysteward/node/kubernetes/kubeconfig
             - github.com/keysteward/keysteward/node/logqueue
+            - github.com/keysteward/keysteward/node/outside
             - github.com/keysteward/keysteward/node/porttest
             - github.com/keysteward/keysteward/node/redial
             - github.com/keysteward/keysteward/node/reload

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // CloudAction is an operation on a logical cloud.
@@ -120,7 +121,8 @@ func (c *Client) AwaitCloud(
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
 	var last wire.LogicalCloudStatus
-	for pause := firstStatusPause; ; pause = min(2*pause, statusPause) {
+	pauses := sleep.Backoff{First: firstStatusPause, Max: statusPause}
+	for {
 		status, err := c.CloudStatus(ctx, project, cloud)
 		if err == nil {
 			last = status
@@ -128,7 +130,7 @@ func (c *Client) AwaitCloud(
 			if done(status) {
 				return status, nil
 			}
-			err = c.config.Clock.Sleep(ctx, pause)
+			err = c.config.Clock.Sleep(ctx, pauses.Next())
 		}
 		if err != nil && last.Cloud != "" && ctx.Err() != nil {
 			return last, &CloudPendingError{Status: last, Cause: causeOfEnd(ctx, err)}

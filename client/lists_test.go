@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 func writeJSON(w http.ResponseWriter, value any) {
@@ -189,7 +190,7 @@ func FuzzOrigin(f *testing.F) {
 			require.ErrorIs(t, err, ErrServer)
 			return
 		}
-		require.True(t, u.Scheme == "https" || isLoopback(u.Hostname()), text)
+		require.True(t, u.Scheme == "https" || outside.IsLoopback(u.Hostname()), text)
 		require.Nil(t, u.User)
 		again, err := parseServer(origin(u))
 		require.NoError(t, err)

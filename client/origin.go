@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/url"
 	"strings"
+
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // ErrServer is wrapped by errors about a malformed or forbidden server URL.
@@ -46,18 +48,10 @@ func checkTarget(u *url.URL) error {
 		return fmt.Errorf("%w: %q: expected https://host:port, or http://127.0.0.1:port", ErrServer, u.Redacted())
 	case u.Hostname() == "":
 		return fmt.Errorf("%w: %q has no host", ErrServer, u.Redacted())
-	case u.Scheme == schemeHTTP && !isLoopback(u.Hostname()):
+	case u.Scheme == schemeHTTP && !outside.IsLoopback(u.Hostname()):
 		return fmt.Errorf("%w: %s: use https, because plain http would expose the token (only loopback accepts it)", ErrServer, origin(u))
 	}
 	return nil
-}
-
-func isLoopback(host string) bool {
-	if strings.EqualFold(host, "localhost") {
-		return true
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
 }
 
 // origin returns the normalized scheme, host and port (RFC 6454).

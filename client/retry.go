@@ -6,15 +6,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/keysteward/keysteward/node/outside"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -35,8 +36,8 @@ func (f fatal) Unwrap() error { return f.error }
 type callState struct {
 	q     call
 	since time.Time
-	// pause is the backoff before the next round, before jitter is applied.
-	pause time.Duration
+	// pauses has the backoff between rounds, before jitter is applied.
+	pauses sleep.Backoff
 	// retryAfter is the shortest Retry-After that a server sent in the current round of attempts, or 0 if none did.
 	retryAfter time.Duration
 	// skipped contains the origins that are not asked again during this call.
@@ -76,7 +77,8 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 		ctx, cancel = c.limitWait(ctx)
 		defer cancel()
 	}
-	t := &callState{q: q, since: c.config.Clock.Now(), pause: c.config.BackoffMin, skipped: map[string]bool{}, silent: map[string]bool{}}
+	t := &callState{q: q, since: c.config.Clock.Now(), skipped: map[string]bool{}, silent: map[string]bool{}}
+	t.pauses = sleep.Backoff{First: c.config.BackoffMin, Max: c.config.BackoffMax}
 	for {
 		r, done, err := c.round(ctx, t)
 		r.uncertain = t.uncertain
@@ -225,8 +227,7 @@ func (t *callState) record(server string, r reply, err error) (final bool) {
 
 // backoff pauses before the next round. Its error ends the call.
 func (c *Client) backoff(ctx context.Context, t *callState) error {
-	pause := max(t.retryAfter, t.pause/2+rand.N(t.pause/2+1)) //nolint:gosec // jitter is no secret
-	t.pause = min(2*t.pause, c.config.BackoffMax)
+	pause := max(t.retryAfter, sleep.Jitter(t.pauses.Next()))
 	limit := c.config.RetryFor
 	if !t.q.retryForever && limit > 0 && c.config.Clock.Now().Add(pause).After(t.since.Add(limit)) {
 		return t.timeout(nil)
@@ -337,9 +338,5 @@ func failsAlways(err error) bool {
 
 // retryAfter returns the delay in the Retry-After header, up to maxRetryAfter. It returns 0 if the header is missing or invalid.
 func retryAfter(header http.Header) time.Duration {
-	seconds, err := strconv.ParseUint(header.Get("Retry-After"), 10, 31)
-	if err != nil {
-		return 0
-	}
-	return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	return min(outside.RetryAfter(header), maxRetryAfter)
 }

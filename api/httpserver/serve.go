@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // ErrPlainHTTP is returned if the API would be reachable from other machines without TLS.
@@ -88,11 +90,4 @@ func (s *Server) drain(ctx context.Context, server *http.Server) {
 }
 
 // IsLoopback reports whether host:port, or a host, is a loopback address.
-func IsLoopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		host = address
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
-}
+func IsLoopback(address string) bool { return outside.IsLoopback(address) }

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
+
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 const (
@@ -125,14 +124,4 @@ func providerError(code, description, secret string) string {
 }
 
 // providerText turns a text from the provider into one short line, and redacts the given secret in it.
-func providerText(text, secret string) string {
-	const most = 400
-	if secret != "" {
-		text = strings.NewReplacer(secret, "[redacted]", url.QueryEscape(secret), "[redacted]").Replace(text)
-	}
-	text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
-	if len(text) > most {
-		text = strings.ToValidUTF8(text[:most], "") + "…"
-	}
-	return text
-}
+func providerText(text, secret string) string { return outside.Secrets{secret}.Quote(text) }

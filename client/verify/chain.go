@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"net/url"
 	"time"
 
 	"github.com/ethereum/go-ethereum/common"
@@ -15,6 +14,8 @@ import (
 	"github.com/ethereum/go-ethereum/rpc"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/outside"
+	"github.com/keysteward/keysteward/node/outside/jsonrpc"
 )
 
 var (
@@ -108,7 +109,7 @@ type header struct {
 
 // endpoint is an execution client.
 type endpoint struct {
-	rpc      *rpc.Client
+	rpc      *jsonrpc.Client
 	host     string // host is used in errors instead of the URL, which may contain a secret.
 	contract common.Address
 	start    uint64
@@ -118,28 +119,28 @@ type endpoint struct {
 	reached bool
 }
 
-func dial(ctx context.Context, cfg Config) (*endpoint, error) {
-	u, err := url.Parse(cfg.ExecutionRPC)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
-		return nil, fmt.Errorf("%w needs an http or https URL with a host", ErrChain)
-	}
-	c, err := rpc.DialOptions(ctx, cfg.ExecutionRPC)
+func newEndpoint(cfg Config) (*endpoint, error) {
+	headers, err := outside.OpenHeaders("--execution-rpc-headers-file", cfg.HeadersFile, []string{cfg.ExecutionRPC}, nil)
 	if err != nil {
-		return nil, fmt.Errorf("%w at %s: %w", ErrChain, u.Host, withoutURL(err))
+		return nil, err
 	}
-	return &endpoint{rpc: c, host: u.Host, contract: cfg.Contract, start: cfg.StartBlock, pause: cfg.Pause, retrying: cfg.Retrying}, nil
+	services := outside.Services{Headers: headers, FirstPause: cfg.Pause}
+	s, err := services.At(cfg.ExecutionRPC)
+	if err != nil {
+		return nil, fmt.Errorf("%w needs an http or https URL: %w", ErrChain, err)
+	}
+	c := &jsonrpc.Client{Service: s, Timeout: requestTimeout, MaxResponse: maxResponse}
+	return &endpoint{rpc: c, host: s.Host, contract: cfg.Contract, start: cfg.StartBlock, pause: cfg.Pause, retrying: cfg.Retrying}, nil
 }
 
 // callOnce sends a batch, in which each call must succeed.
 func (e *endpoint) callOnce(ctx context.Context, calls ...rpc.BatchElem) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	err := e.rpc.BatchCallContext(ctx, calls)
-	if _, status := errors.AsType[rpc.HTTPError](err); status || err == nil {
+	err := e.rpc.Batch(ctx, calls)
+	if err == nil || errors.As(err, new(*outside.Refusal)) {
 		e.reached = true
 	}
 	if err != nil {
-		return fmt.Errorf("%w at %s: %w", ErrChain, e.host, withoutURL(err))
+		return fmt.Errorf("%w at %s: %w", ErrChain, e.host, err)
 	}
 	for _, c := range calls {
 		if c.Error != nil {
@@ -147,16 +148,6 @@ func (e *endpoint) callOnce(ctx context.Context, calls ...rpc.BatchElem) error {
 		}
 	}
 	return nil
-}
-
-func withoutURL(err error) error {
-	if u, ok := errors.AsType[*url.Error](err); ok {
-		return u.Err
-	}
-	if h, ok := errors.AsType[rpc.HTTPError](err); ok {
-		return statusError(h.StatusCode)
-	}
-	return err
 }
 
 func getBlock(number any, result **header) rpc.BatchElem {

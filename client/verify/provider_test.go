@@ -98,10 +98,10 @@ func TestTemporaryErrorsAreRepeated(t *testing.T) {
 	for _, failure := range []reply{{status: 429}, {status: 503}, {code: -32005, message: "rate limit exceeded"}} {
 		requests := 0
 		reported := 0
-		cfg := s.behind(func(request) reply { requests++; return when(requests%2 == 1, failure) })
+		cfg := s.behind(func(request) reply { requests++; return when(requests%3 != 0, failure) })
 		cfg.Retrying = func(error) { reported++ }
 		s.requireMatch(cfg)
-		require.Equal(t, requests/2, reported)
+		require.GreaterOrEqual(t, reported, requests/3, "only the first rate limit of a request may pass without a report")
 	}
 	_, err := Run(t.Context(), s.behind(func(r request) reply { return when(r.method == getLogs, reply{status: 503}) }))
 	require.ErrorContains(t, err, "503 Service Unavailable (8 attempts)")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ethereum/go-ethereum/rpc"
 
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -18,22 +19,14 @@ const (
 	// attempts is the maximum number of attempts for one request. With the default pause they take two minutes.
 	attempts       = 8
 	requestTimeout = 2 * time.Minute
+	// maxResponse limits a response in bytes. After a longer one, fewer blocks are requested.
+	maxResponse = 256 << 20
 	// codePruned is the JSON-RPC error code for expired history (EIP-4444).
 	codePruned = 4444
 )
 
-var (
-	// prunedText matches the errors of Nethermind and Erigon versions that do not use codePruned.
-	prunedText  = regexp.MustCompile(`(?i)prun(ed|ing)|(receipts?|data before).* (not |un)available`)
-	limitedText = regexp.MustCompile(`(?i)rate.?limit|request rate|too many requests`)
-)
-
-// statusError is an HTTP error status. It omits the response body, which may contain the URL.
-type statusError int
-
-func (s statusError) Error() string {
-	return fmt.Sprintf("HTTP status %d %s", int(s), http.StatusText(int(s)))
-}
+// prunedText matches the errors of Nethermind and Erigon versions that do not use codePruned.
+var prunedText = regexp.MustCompile(`(?i)prun(ed|ing)|(receipts?|data before).* (not |un)available`)
 
 // failure is the kind of a request's error.
 type failure int
@@ -47,21 +40,20 @@ const (
 
 func failureOf(err error) failure {
 	if answer, ok := errors.AsType[rpc.Error](err); ok {
-		switch {
-		case answer.ErrorCode() == codePruned, prunedText.MatchString(answer.Error()):
+		if answer.ErrorCode() == codePruned || prunedText.MatchString(answer.Error()) {
 			return pruned
-		case answer.ErrorCode() == http.StatusTooManyRequests, limitedText.MatchString(answer.Error()):
-			return limited
 		}
 		return refused
 	}
-	switch status, ok := errors.AsType[statusError](err); {
-	case status == http.StatusTooManyRequests:
+	switch refusal, answered := errors.AsType[*outside.Refusal](err); {
+	case !answered:
+		return broken
+	case refusal.Pause > 0:
 		return limited
-	case ok && status < http.StatusInternalServerError && status != http.StatusRequestTimeout:
-		return refused
+	case refusal.Status == http.StatusOK, refusal.Status == http.StatusRequestTimeout, refusal.Status >= http.StatusInternalServerError:
+		return broken
 	}
-	return broken
+	return refused
 }
 
 // call sends a batch, in which each call must succeed, and repeats it after temporary errors.
@@ -91,7 +83,12 @@ func (e *endpoint) backOff(ctx context.Context, attempt int, cause error) error 
 	if e.retrying != nil {
 		e.retrying(cause)
 	}
-	if err := sleep.For(ctx, cmp.Or(e.pause, time.Second)<<(attempt-1)); err != nil {
+	backoff := sleep.Backoff{First: cmp.Or(e.pause, time.Second), Max: requestTimeout}
+	pause := backoff.After(attempt)
+	if refusal, ok := errors.AsType[*outside.Refusal](cause); ok {
+		pause = max(pause, refusal.Pause)
+	}
+	if err := sleep.For(ctx, pause); err != nil {
 		return fmt.Errorf("%w: %w", cause, err)
 	}
 	return nil

@@ -24,6 +24,8 @@ type Config struct {
 	// ExecutionRPC is the http or https URL of an execution client that keeps all
 	// logs of the deposit contract.
 	ExecutionRPC string
+	// HeadersFile is an optional file with HTTP headers for the execution client, one "Name: value" per line.
+	HeadersFile string
 	// Contract is the address of the deposit contract. On a public network it may be zero, and is then looked up by chain ID.
 	Contract common.Address
 	// StartBlock is the first block to read. Earlier deposits are ignored.
@@ -77,7 +79,6 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer r.rpc.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var deadline time.Time
@@ -121,15 +122,10 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 // open connects to the execution client and checks that it is on the chain of the cluster's
 // deposits.
 func open(ctx context.Context, cfg Config, books *Books) (r *reader, fork *[4]byte, notes []string, err error) {
-	e, err := dial(ctx, cfg)
+	e, err := newEndpoint(cfg)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	defer func() {
-		if err != nil {
-			e.rpc.Close()
-		}
-	}()
 	r = &reader{endpoint: e, progress: cfg.Progress, step: blockRange{blocks: maxBlocks}}
 	chain, _, err := r.identify(ctx)
 	if err != nil {

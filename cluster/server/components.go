@@ -122,6 +122,9 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 	if err != nil {
 		return nil, cli.UsageError(err)
 	}
+	if err := o.openServices(log); err != nil {
+		return nil, cli.UsageError(err)
+	}
 	deposits, err := o.deposits.config(o.beaconAPI != "")
 	if err != nil {
 		return nil, cli.UsageError(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // networkFile is a file in the data folder that caches the network parameters that the beacon node returned, keyed by flag
@@ -36,19 +37,17 @@ func (o *options) learnNetwork(ctx context.Context) error {
 			return d.setNetwork(stored)
 		}
 	}
-	var p beacon.Parameters
-	var err error
-	for _, url := range o.beaconAPI.urls() {
-		p, err = beacon.AskParameters(ctx, beacon.Config{URL: url, Timeout: networkTimeout})
-		if err == nil {
-			break
-		}
-	}
+	services, err := o.openBeaconNodes(nil)
 	if err != nil {
-		if _, missing := d.networkOf(); missing != nil {
-			return cli.UsageError(fmt.Errorf("%w, unless the beacon node answers: %w", missing, err))
-		}
-		// No beacon node answered, but the flags already describe the network.
+		return cli.UsageError(err)
+	}
+	p, err := askAnyBeaconNode(ctx, services, o.beaconAPI.urls())
+	switch {
+	case errors.Is(err, beacon.ErrConfig):
+		return cli.UsageError(fmt.Errorf("--beacon-api: %w", err))
+	case err != nil && o.needsNetworkParameters():
+		return fmt.Errorf("cannot read the parameters of the custom network from a beacon node: %w", err)
+	case err != nil:
 		return nil
 	}
 	d.learned = map[string]string{
@@ -62,6 +61,27 @@ func (o *options) learnNetwork(ctx context.Context) error {
 		return cli.UsageError(err)
 	}
 	return d.setNetwork(d.learned)
+}
+
+// needsNetworkParameters reports whether the node cannot start with the given flags alone.
+func (o *options) needsNetworkParameters() bool {
+	d := &o.deposits
+	hasIdentity := d.chainID != 0 && d.forkVersion != "" && d.contract != ""
+	hasGenesis := d.genesisTime != 0 && d.genesisRoot != ""
+	needsGenesis := o.signer.addr != "" || d.genesisTime != 0 || d.genesisRoot != ""
+	return !hasIdentity || (needsGenesis && !hasGenesis)
+}
+
+func askAnyBeaconNode(ctx context.Context, services *outside.Services, urls []string) (beacon.Parameters, error) {
+	var failures []error
+	for _, url := range urls {
+		p, err := beacon.AskParameters(ctx, beacon.Config{URL: url, Services: services, Timeout: networkTimeout})
+		if err == nil {
+			return p, nil
+		}
+		failures = append(failures, err)
+	}
+	return beacon.Parameters{}, errors.Join(failures...)
 }
 
 func (o *depositOptions) compareNetwork(answers map[string]string) (err error) {

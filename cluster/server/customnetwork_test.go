@@ -60,5 +60,16 @@ func TestCustomNetworkComesFromTheBeaconNode(t *testing.T) {
 	node.Close()
 	requireLearned(learn())
 	_, err = learn("--data-dir", t.TempDir())
-	require.ErrorContains(t, err, "--chain-id is required with --network custom, unless the beacon node answers")
+	require.ErrorContains(t, err, "cannot read the parameters of the custom network from a beacon node")
+	require.ErrorContains(t, err, "connection refused")
+	require.NotContains(t, err.Error(), "--chain-id")
+
+	identity := []string{
+		"--data-dir", t.TempDir(), "--chain-id", "32382", "--fork-version", "0x10000038",
+		"--deposit-contract", "0x00000000219ab540356cbb839cbe05303d7705fa",
+	}
+	_, err = learn(identity...)
+	require.NoError(t, err)
+	_, err = learn(append(identity, "--signer-addr", "127.0.0.1:0")...)
+	require.ErrorContains(t, err, "connection refused", "the signer needs the genesis too")
 }

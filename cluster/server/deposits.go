@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 	"github.com/keysteward/keysteward/node/ethereum/funding"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 const (
@@ -31,6 +32,8 @@ type depositOptions struct {
 	// flags contains all flags of this struct, so that the code can tell which of them were given.
 	flags          *pflag.FlagSet
 	rpc            []string
+	headersFile    string
+	clients        *outside.Services // clients is set by openServices.
 	network        string
 	chainID        uint64
 	genesisTime    int64
@@ -65,6 +68,7 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	o.flags = f
 	f.StringSliceVar(&o.rpc, "execution-rpc", nil,
 		"JSON-RPC URL of an execution client; repeat for failover; without it, no deposits are made")
+	f.StringVar(&o.headersFile, "execution-rpc-headers-file", "", "file with HTTP headers for --execution-rpc"+headersHelp)
 	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom, "+
 		"whose flags default to the answers of --beacon-api; holesky is shut down")
 	f.Uint64Var(&o.chainID, "chain-id", 0, "chain ID of a custom network")
@@ -112,7 +116,7 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 // them to watch for validator exits.
 func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	cfg := deposits.Config{
-		Config:     depositindex.Config{RPC: o.rpc, Confirmations: o.confirmations, StartBlock: o.startBlock},
+		Config:     depositindex.Config{RPC: o.rpc, Services: o.clients, Confirmations: o.confirmations, StartBlock: o.startBlock},
 		AmountGwei: o.amountGwei, InFlight: o.inFlight, UnusedBefore: o.unusedBefore, MaxFeeWei: o.maxFeeGwei * weiPerGwei,
 		MaxPerDay: o.maxPerDay, Off: o.off(), SpareKeys: o.spareKeys, StartIndexes: o.seedStarts(),
 	}

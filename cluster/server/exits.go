@@ -27,6 +27,7 @@ var nextURL = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
 
 // Set implements pflag.Value. An empty value removes earlier ones.
 func (l *urlList) Set(value string) error {
+	value = strings.TrimSpace(value) // A value from a Secret often ends with a newline.
 	if *l != "" && value != "" {
 		value = string(*l) + "\n" + value
 	}
@@ -44,7 +45,7 @@ func (l *urlList) urls() []string { return strings.Split(string(*l), "\n") }
 
 func (o *options) beaconConfig() (beacon.Config, error) {
 	urls := o.beaconAPI.urls()
-	cfg := beacon.Config{URL: urls[0], Fallbacks: urls[1:]}
+	cfg := beacon.Config{URL: urls[0], Fallbacks: urls[1:], Services: o.beaconNodes}
 	if o.deposits.network == "" {
 		return cfg, errors.New("--beacon-api needs --network: exits on another network must not retire keys")
 	}

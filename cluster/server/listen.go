@@ -125,15 +125,6 @@ func (o *listenOptions) raftHost() string {
 	return host
 }
 
-func isLoopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
-
 // reservedFiles is the number of file descriptors that the connections of clients must leave free. They are needed for up to
 // 1,024 connections between members, for the log, and for the connections to the chain and to Kubernetes.
 const reservedFiles = 1536

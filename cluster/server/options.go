@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/seal"
 )
 
@@ -17,22 +18,24 @@ type options struct {
 	// version is the version of the program.
 	version string
 
-	node           nodeOptions
-	listen         listenOptions
-	tls            tlsOptions
-	seal           []string
-	callers        callerOptions
-	signIn         signInOptions
-	quarantine     quarantineOptions
-	statefulSet    statefulSetOptions
-	deposits       depositOptions
-	beaconAPI      urlList
-	maxExitsPerDay uint32
-	signer         signerOptions
-	observability  observabilityOptions
-	auditFile      string
-	backup         backupOptions
-	logicalClouds  string
+	node              nodeOptions
+	listen            listenOptions
+	tls               tlsOptions
+	seal              []string
+	callers           callerOptions
+	signIn            signInOptions
+	quarantine        quarantineOptions
+	statefulSet       statefulSetOptions
+	deposits          depositOptions
+	beaconAPI         urlList
+	beaconHeadersFile string
+	beaconNodes       *outside.Services // beaconNodes is set by openServices.
+	maxExitsPerDay    uint32
+	signer            signerOptions
+	observability     observabilityOptions
+	auditFile         string
+	backup            backupOptions
+	logicalClouds     string
 }
 
 type subject struct {
@@ -59,6 +62,7 @@ func (o *options) subjects() []subject {
 			f.Var(&o.beaconAPI, "beacon-api",
 				"URL of a beacon node; repeat for failover and --confirm-attestations; it knows earlier deposits and duties, "+
 					"submits voluntary exits, and exited, slashed and withdrawn validators are retired (needs --network)")
+			f.StringVar(&o.beaconHeadersFile, "beacon-api-headers-file", "", "file with HTTP headers for --beacon-api"+headersHelp)
 			f.Uint32Var(&o.maxExitsPerDay, "max-exits-per-day", 0, "maximum validators of each pool whose exit is signed, "+
 				"submitted or requested within 24 hours of cluster time; others are refused (0: no limit)")
 		}},

@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // signerOptions are the flags of the remote signer.
@@ -65,7 +66,7 @@ func (o *signerOptions) check(t *tlsOptions) error {
 	if _, _, err := net.SplitHostPort(o.addr); err != nil {
 		return fmt.Errorf("--signer-addr %q: expected HOST:PORT", o.addr)
 	}
-	if t.api.Cert == "" && !isLoopback(o.addr) {
+	if t.api.Cert == "" && !outside.IsLoopback(o.addr) {
 		return fmt.Errorf("--signer-addr %s: addresses other than loopback need --tls-cert and --tls-key (see keysteward tls init)", o.addr)
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/signin"
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
@@ -71,7 +71,7 @@ func securePath(text string) (path string, ok bool) {
 	if err != nil || u.Host == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
 		return "", false
 	}
-	return u.Path, u.Scheme == "https" || u.Scheme == "http" && isLoopback(net.JoinHostPort(u.Hostname(), "0"))
+	return u.Path, outside.IsConfidential(u)
 }
 
 // open reads the files that the OIDC flags name. It does not contact the provider.
@@ -98,6 +98,7 @@ func (o *signInOptions) open(c *access.Config, log *slog.Logger) (_ signin.OIDC,
 			return cfg, fmt.Errorf("--oidc-ca-file: %w", err)
 		}
 	}
+	cfg.Transport = outside.Transport(cfg.Transport)
 	return cfg, nil
 }
 

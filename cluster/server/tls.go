@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/membership"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/link"
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/pki"
 )
 
@@ -42,10 +43,10 @@ func (t *tlsOptions) check(listen *listenOptions) error {
 		return errors.New("--tls-client-ca needs --tls-cert: client certificates need TLS")
 	case raft != 0 && raft != 3:
 		return errors.New("--raft-tls-cert, --raft-tls-key and --raft-tls-ca must be set together")
-	case raft == 0 && !isLoopback(listen.raftAddr):
+	case raft == 0 && !outside.IsLoopback(listen.raftAddr):
 		return fmt.Errorf("--raft-addr %s: addresses other than loopback need --raft-tls-cert, "+
 			"--raft-tls-key and --raft-tls-ca (see keysteward tls init)", listen.raftAddr)
-	case t.api.Cert == "" && !isLoopback(listen.apiAddr):
+	case t.api.Cert == "" && !outside.IsLoopback(listen.apiAddr):
 		return fmt.Errorf("--api-addr %s: addresses other than loopback need --tls-cert and --tls-key (see keysteward tls init)", listen.apiAddr)
 	}
 	return nil

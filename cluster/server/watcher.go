@@ -31,7 +31,7 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	cfg.Metrics = c.metrics
 	if len(o.deposits.rpc) > 0 {
 		cfg.LastTransaction = func(ctx context.Context, blockHash [32]byte) (beacon.Transaction, error) {
-			last, err := execution.LastTransaction(ctx, o.deposits.rpc, blockHash)
+			last, err := execution.LastTransaction(ctx, o.deposits.clients, o.deposits.rpc, blockHash)
 			return beacon.Transaction(last), err
 		}
 	}

@@ -110,7 +110,7 @@ func (s *Shipper) Run(ctx context.Context) error {
 	if s.stream != nil {
 		s.stream.stopping = ctx.Done()
 	}
-	retry := firstRetry
+	retry := sleep.Backoff{First: firstRetry, Max: lastRetry}
 	for ctx.Err() == nil {
 		view := s.cfg.View()
 		changes := view.WatchAudit()
@@ -118,13 +118,12 @@ func (s *Shipper) Run(ctx context.Context) error {
 		s.logFailure(err)
 		switch {
 		case err != nil:
-			_ = sleep.For(ctx, retry)
-			retry = min(2*retry, lastRetry)
+			_ = sleep.For(ctx, retry.Next())
 			continue
 		case more:
 			continue
 		}
-		retry = firstRetry
+		retry.Reset()
 		if changes.Wait(ctx.Done()) {
 			_ = sleep.For(ctx, batchDelay)
 		}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/reload"
 )
 
@@ -102,12 +102,10 @@ func requireTLS(config *rest.Config) error {
 	if err != nil {
 		return errors.New("server address: expected https://HOST[:PORT]") // err is dropped, because it can contain a password.
 	}
-	address, err := netip.ParseAddr(server.Hostname())
-	loopback := server.Hostname() == "localhost" || err == nil && address.IsLoopback()
 	switch {
 	case config.Insecure:
 		return errors.New("insecure-skip-tls-verify trusts any server: set its CA instead")
-	case server.Scheme != "https" && !loopback:
+	case !outside.IsConfidential(server):
 		return fmt.Errorf("%s://%s does not use TLS", server.Scheme, server.Host)
 	}
 	return nil

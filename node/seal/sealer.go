@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Sealer keeps the keyring open on one node. Opening a keyring needs a key-encryption key (KEK) and may be slow, so
@@ -254,7 +255,7 @@ func (s *Sealer) identify(ctx context.Context, view *fsm.View) {
 
 // Run opens the keyring whenever it changes, until the context ends. It retries failures with exponential backoff.
 func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
-	wait := retryFirst
+	retry := sleep.Backoff{First: retryFirst, Max: retryMax}
 	loggedState := ""
 	loggedUnavailable := ""
 	for ctx.Err() == nil {
@@ -266,10 +267,9 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 		s.identify(ctx, view)
 		pause := checkInterval
 		if err != nil {
-			pause = wait
-			wait = min(2*wait, retryMax)
+			pause = retry.Next()
 		} else {
-			wait = retryFirst
+			retry.Reset()
 		}
 		loggedUnavailable = s.logUnavailable(ctx, err, loggedUnavailable)
 		if view.Meta().GetClusterId() == "" {
@@ -279,7 +279,7 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 		}
 		timer, cancel := context.WithTimeout(ctx, pause)
 		if changed.Wait(timer.Done()) {
-			wait = retryFirst
+			retry.Reset()
 		}
 		cancel()
 	}

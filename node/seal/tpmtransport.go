@@ -33,12 +33,13 @@ func openTPM(ctx context.Context, device string) (transport.TPMCloser, error) {
 	if socket {
 		open = openSocket
 	}
-	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
+	retry := sleep.Backoff{First: time.Millisecond, Max: 100 * time.Millisecond}
+	for {
 		tpm, err := open(ctx, path)
 		if !errors.Is(err, syscall.EBUSY) && !errors.Is(err, syscall.EAGAIN) {
 			return tpm, err
 		}
-		if sleep.For(ctx, wait) != nil {
+		if sleep.For(ctx, retry.Next()) != nil {
 			return nil, fmt.Errorf("the TPM is busy: %w", err)
 		}
 	}
@@ -89,7 +90,8 @@ func (s *tpmSocket) Send(command []byte) ([]byte, error) {
 
 // retryTPM repeats a command while the TPM is busy.
 func retryTPM(ctx context.Context, send func() ([]byte, error)) ([]byte, error) {
-	for wait := time.Millisecond; ; wait = min(2*wait, time.Second) {
+	retry := sleep.Backoff{First: time.Millisecond, Max: time.Second}
+	for {
 		answer, err := send()
 		if err != nil {
 			return nil, err
@@ -100,7 +102,7 @@ func retryTPM(ctx context.Context, send func() ([]byte, error)) ([]byte, error) 
 		if binary.BigEndian.Uint32(answer[6:]) != uint32(tpm2.TPMRCRetry) {
 			return answer, nil
 		}
-		if err := sleep.For(ctx, wait); err != nil {
+		if err := sleep.For(ctx, retry.Next()); err != nil {
 			return nil, fmt.Errorf("the TPM is busy: %w", err)
 		}
 	}

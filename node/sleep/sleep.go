@@ -1,4 +1,4 @@
-// Package sleep waits for a time, unless a context ends first.
+// Package sleep waits for a time, unless a context ends first, and computes the pauses between attempts.
 package sleep
 
 import (

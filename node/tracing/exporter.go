@@ -5,13 +5,16 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
@@ -20,8 +23,9 @@ import (
 // recover.
 type exporter struct {
 	sdktrace.SpanExporter
-	log   *slog.Logger
-	spans *prometheus.CounterVec
+	log     *slog.Logger
+	spans   *prometheus.CounterVec
+	secrets outside.Secrets
 	// failing needs no lock, because the SDK never calls ExportSpans concurrently.
 	failing bool
 }
@@ -40,7 +44,8 @@ func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter,
 	}
 	// Do not follow redirects. They would send the headers, which can contain an API key, to another server.
 	client := &http.Client{
-		Transport: transport, Timeout: s.timeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: outside.Transport(transport), Timeout: s.timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	otlp, err := otlptracehttp.New(ctx, otlptracehttp.WithHTTPClient(client), otlptracehttp.WithEndpointURL(s.url),
 		otlptracehttp.WithHeaders(s.headers), otlptracehttp.WithRetry(otlptracehttp.RetryConfig{
@@ -50,7 +55,7 @@ func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter,
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	return &exporter{
-		SpanExporter: otlp, log: log,
+		SpanExporter: otlp, log: log, secrets: slices.Collect(maps.Values(s.headers)),
 		spans: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_trace_spans_total", Help: "Trace spans, by export result: sent, lost.",
 		}, []string{"result"}),
@@ -68,7 +73,7 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpa
 	if failing := err != nil; failing != e.failing {
 		e.failing = failing
 		if failing {
-			e.log.Warn("trace export failed", "reason", err)
+			e.log.Warn("trace export failed", "reason", e.secrets.Hide(err))
 		} else {
 			e.log.Info("trace export recovered")
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/textfile"
 )
@@ -63,8 +64,7 @@ func NewBucket(cfg BucketConfig) (*Bucket, error) {
 	secure := true
 	if cfg.Endpoint != "" {
 		u, err := url.Parse(cfg.Endpoint)
-		if err != nil || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil ||
-			u.Scheme != "https" && (u.Scheme != "http" || !isLoopback(u.Hostname())) {
+		if err != nil || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil || !outside.IsConfidential(u) {
 			return nil, fmt.Errorf("endpoint of the bucket: %w", errEndpoint)
 		}
 		endpoint = u.Host
@@ -82,7 +82,8 @@ func NewBucket(cfg BucketConfig) (*Bucket, error) {
 		return nil, err
 	}
 	client, err := minio.New(endpoint, &minio.Options{
-		Creds: cfg.credentials(), Secure: secure, Region: cfg.Region, BucketLookup: lookup, MaxRetries: 3, Transport: transport,
+		Creds: cfg.credentials(), Secure: secure, Region: cfg.Region, BucketLookup: lookup, MaxRetries: 3,
+		Transport: outside.Transport(transport),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("bucket %s: %w", cfg.Bucket, err)
@@ -256,9 +257,4 @@ func bucketError(err error) error {
 		return fmt.Errorf("%w: %w", ErrAway, err)
 	}
 	return err
-}
-
-func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }

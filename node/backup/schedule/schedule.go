@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/create"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Tests stop a leader at these points of a scheduled backup.
@@ -166,23 +167,23 @@ func (s *Schedule) Run(ctx context.Context) error {
 
 func (s *Schedule) work(ctx context.Context, view func() *fsm.View) {
 	start := sessionStart{time.Now(), view().Meta().GetAppliedIndex()}
-	retry := retryFirst
+	retry := sleep.Backoff{First: retryFirst, Max: retryMax}
 	for ctx.Err() == nil {
 		due, err := s.step(ctx, view(), start)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			s.failed(err, retry)
-			due = time.Now().Add(retry)
-			retry = min(2*retry, retryMax)
+			pause := retry.Next()
+			s.failed(err, pause)
+			due = time.Now().Add(pause)
 		default:
 			s.updateStatus(func(st *Status) {
 				st.Failures = 0
 				st.Code = ""
 				st.Detail = ""
 			})
-			retry = retryFirst
+			retry.Reset()
 		}
 		s.updateStatus(func(st *Status) { st.Next = due })
 		timer, cancel := context.WithDeadline(ctx, due)

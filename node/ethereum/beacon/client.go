@@ -1,16 +1,16 @@
 package beacon
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"slices"
 	"sync/atomic"
+
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // maxResponse is the maximum size of a response, in bytes. A response with 500 validators has about 300,000 bytes.
@@ -25,7 +25,8 @@ const (
 // client is a connection to one beacon node. The user, path and query of the configured URL can hold credentials, so errors
 // and logs use only the fields url and host.
 type client struct {
-	cfg Config
+	cfg     Config
+	service *outside.Service
 	// url is the scheme and the host, for use in errors.
 	url string
 	// host is used in logs.
@@ -36,35 +37,27 @@ type client struct {
 }
 
 func newClient(cfg Config) (*client, error) {
-	u, err := url.Parse(cfg.URL)
+	service, err := cfg.Services.At(cfg.URL)
 	if err != nil {
-		return nil, fmt.Errorf("%w: invalid URL", ErrConfig)
+		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	own := *cfg.HTTP
 	// Redirects could lead to another server than the configured one.
 	own.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	cfg.HTTP = &own
-	return &client{cfg: cfg, url: u.Scheme + "://" + u.Host, host: u.Host}, nil
+	return &client{cfg: cfg, service: service, url: service.Name, host: service.Host}, nil
 }
 
-// statusError is a response with another status than 200.
-type statusError struct {
-	status  int
-	message string
-}
-
-// Error implements error.
-func (e *statusError) Error() string {
-	return fmt.Sprintf("HTTP status %d: %s", e.status, e.message)
-}
+// errBusy means that the beacon node has asked for a pause.
+var errBusy = errors.New("it is busy")
 
 // isRefusal reports whether the beacon node answered, but with another status than 200.
-func isRefusal(err error) bool { return errors.As(err, new(*statusError)) }
+func isRefusal(err error) bool { return errors.As(err, new(*outside.Refusal)) }
 
 // hasStatus reports whether the beacon node answered with one of the statuses.
 func hasStatus(err error, statuses ...int) bool {
-	refused, is := errors.AsType[*statusError](err)
-	return is && slices.Contains(statuses, refused.status)
+	refused, is := errors.AsType[*outside.Refusal](err)
+	return is && slices.Contains(statuses, refused.Status)
 }
 
 // isUnsupported reports whether the beacon node does not provide the requested resource.
@@ -74,16 +67,8 @@ func isUnsupported(err error) bool {
 
 // rejectsKeys reports whether a request with fewer keys can succeed after this error.
 func rejectsKeys(err error) bool {
-	e := (*statusError)(nil)
-	if !errors.As(err, &e) {
-		return false
-	}
-	switch e.status {
-	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong,
-		http.StatusUnprocessableEntity, http.StatusInternalServerError:
-		return true
-	}
-	return false
+	return hasStatus(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong,
+		http.StatusUnprocessableEntity, http.StatusInternalServerError)
 }
 
 // validators reads validators by public key or index. The response may omit requested validators, and may contain others.
@@ -128,43 +113,22 @@ func (c *client) send(ctx context.Context, method, path string, body []byte) (da
 func (c *client) stream(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, c.cfg.URL+path, bytes.NewReader(body))
-	if err != nil {
-		return withoutURL(err)
+	answered := false
+	err := c.service.Call(ctx, c.cfg.HTTP, outside.Request{Method: method, Path: path, Body: body}, func(a outside.Answer) error {
+		answered = true
+		return read(a.Body)
+	})
+	if err == nil || answered {
+		return err
 	}
-	request.Header.Set("Accept", "application/json")
-	if body != nil {
-		request.Header.Set("Content-Type", "application/json")
+	advice := outside.Advice(err, "--beacon-api")
+	if refusal, ok := errors.AsType[*outside.Refusal](err); ok && refusal.Pause > 0 {
+		// The refusal says nothing about this request, and may be that of an earlier one. It is not wrapped, so that no caller
+		// concludes from its status that a block is missing or an endpoint is unsupported.
+		return fmt.Errorf("%w: %s: %s", errBusy, err.Error(), advice)
 	}
-	response, err := c.cfg.HTTP.Do(request)
-	if err != nil {
-		return fmt.Errorf("%w: check that it is running and that --beacon-api is correct", withoutURL(err))
+	if isRefusal(err) && !hasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
+		return err
 	}
-	defer func() { _ = response.Body.Close() }()
-	if response.StatusCode != http.StatusOK {
-		// A read error is ignored, because the status is the error to report.
-		data, _ := io.ReadAll(io.LimitReader(response.Body, maxResponse))
-		return &statusError{status: response.StatusCode, message: message(data)}
-	}
-	return read(response.Body)
-}
-
-// message returns the error message of a response, shortened for the log.
-func message(data []byte) string {
-	var response struct {
-		Message string `json:"message"`
-	}
-	if json.Unmarshal(data, &response) != nil || response.Message == "" {
-		return "no message"
-	}
-	const limit = 200
-	return fmt.Sprintf("%.*q", limit, response.Message)
-}
-
-// withoutURL removes the URL, which can hold credentials, from an error of net/http.
-func withoutURL(err error) error {
-	if u := (*url.Error)(nil); errors.As(err, &u) {
-		return u.Err
-	}
-	return err
+	return fmt.Errorf("%w: %s", err, advice)
 }

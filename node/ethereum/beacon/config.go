@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // ErrConfig is wrapped by all errors about a Config.
@@ -34,6 +33,8 @@ type Config struct {
 	URL string
 	// Fallbacks are the URLs of further beacon nodes, for failover.
 	Fallbacks []string
+	// Services has the headers and rate limits of the beacon nodes. It may be nil.
+	Services *outside.Services
 	// Network is the expected network.
 	Network validator.Network
 	// Every is the time between the starts of two sweeps. A sweep checks the validators of all keys once. 0 means Epoch.
@@ -64,9 +65,8 @@ type Session interface {
 // Check validates the configuration. Errors wrap ErrConfig.
 func (c Config) Check() error {
 	for _, text := range c.urls() {
-		u, err := url.Parse(text)
-		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-			return fmt.Errorf("%w: expected http://HOST:PORT or https://HOST:PORT, with an optional path", ErrConfig)
+		if u, err := outside.ParseURL(text); err != nil || u.Fragment != "" {
+			return fmt.Errorf("%w: %w", ErrConfig, outside.ErrURL)
 		}
 	}
 	if c.Network.ChainID == 0 {
@@ -81,7 +81,6 @@ func (c Config) Check() error {
 func (c Config) urls() []string { return append([]string{c.URL}, c.Fallbacks...) }
 
 func (c Config) complete() Config {
-	c.URL = strings.TrimRight(c.URL, "/")
 	if c.Every == 0 {
 		c.Every = Epoch
 	}

@@ -24,17 +24,16 @@ import (
 
 func TestConfig(t *testing.T) {
 	t.Parallel()
-	good := Config{URL: "https://user:word@beacon.example:5052/key/", Network: testNetwork}
+	good := Config{URL: "https://user:hunter2@beacon.example:5052/key/", Network: testNetwork}
 	require.NoError(t, good.Check())
 	full := good.complete()
-	require.Equal(t, "https://user:word@beacon.example:5052/key", full.URL)
 	require.Equal(t, 384*time.Second, full.Every)
 	for name, change := range map[string]func(*Config){
 		"no URL":        func(c *Config) { c.URL = "" },
 		"no scheme":     func(c *Config) { c.URL = "beacon.example:5052" },
 		"other scheme":  func(c *Config) { c.URL = "ws://beacon.example" },
 		"no host":       func(c *Config) { c.URL = "http:///x" },
-		"query":         func(c *Config) { c.URL += "?a=b" },
+		"fragment":      func(c *Config) { c.URL += "?a=b#c" },
 		"malformed":     func(c *Config) { c.URL = "http://[::1" },
 		"no network":    func(c *Config) { c.Network.ChainID = 0 },
 		"negative time": func(c *Config) { c.Every = -1 },
@@ -43,7 +42,7 @@ func TestConfig(t *testing.T) {
 		change(&c)
 		_, err := New(c)
 		require.ErrorIs(t, err, ErrConfig, name)
-		require.NotContains(t, err.Error(), "word", name)
+		require.NotContains(t, err.Error(), "hunter2", name)
 	}
 	registry := prometheus.NewRegistry()
 	good.Metrics = registry

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -75,6 +76,7 @@ func (c Confirmation) Check(urls []string) error {
 	}
 	seen := make(map[string]bool)
 	for i, url := range urls {
+		url, _, _ = strings.Cut(url, "?") // Another API key does not make it another beacon node.
 		url = strings.ToLower(strings.TrimRight(url, "/"))
 		if seen[url] {
 			return fmt.Errorf("--confirm-attestations: URL %d of --beacon-api repeats an earlier one, which would count twice: remove it", i+1)
@@ -122,6 +124,10 @@ type confirmedVote struct {
 // NewConfirmer returns a Confirmer for a chain with the given genesis time and slot timing. The Confirmer queries beacon nodes
 // only while [Confirmer.Run] runs.
 func NewConfirmer(cfg Config, settings Confirmation, genesis time.Time, slot time.Duration, slotsPerEpoch uint64) (*Confirmer, error) {
+	if cfg.Services != nil {
+		// Attestations depend on these few requests, so a rate limit that other requests have reached must not hold them back.
+		cfg.Services = &outside.Services{Headers: cfg.Services.Headers}
+	}
 	n, err := newNodes(cfg)
 	if err != nil {
 		return nil, err

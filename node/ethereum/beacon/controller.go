@@ -82,7 +82,6 @@ func (c *Controller) logChange(err error) {
 
 // errorCode returns the code of an error for log and metrics.
 func errorCode(err error) string {
-	refused := (*statusError)(nil)
 	switch {
 	case errors.Is(err, errForeign):
 		return "foreign"
@@ -92,7 +91,7 @@ func errorCode(err error) string {
 		return "syncing"
 	case errors.Is(err, errNotFinal):
 		return "not-final"
-	case errors.Is(err, errRefused), errors.As(err, &refused):
+	case errors.Is(err, errRefused), errors.Is(err, errBusy), isRefusal(err):
 		return "refused"
 	case errors.Is(err, errCluster):
 		return "cluster"

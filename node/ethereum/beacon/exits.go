@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // ErrExitRejected means that the beacon node considers a voluntary exit invalid.
@@ -212,8 +213,8 @@ func (e *Exits) Submit(ctx context.Context, x Exit) error {
 	}
 	_, err = askSynced(ctx, e.nodes, func(c *client, _ uint64) ([]byte, error) {
 		_, err := c.send(ctx, http.MethodPost, "/eth/v1/beacon/pool/voluntary_exits", body)
-		if refused := (*statusError)(nil); errors.As(err, &refused) && refused.status == http.StatusBadRequest {
-			return nil, fmt.Errorf("%w: %s", ErrExitRejected, refused.message)
+		if refused := (*outside.Refusal)(nil); errors.As(err, &refused) && refused.Status == http.StatusBadRequest {
+			return nil, fmt.Errorf("%w: %q", ErrExitRejected, refused.Reason)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("submit exit to beacon node %s: %w", c.url, err)

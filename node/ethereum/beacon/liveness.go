@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // livenessBatch is the number of validators in one request. The response has about 1 MB.
@@ -52,6 +54,6 @@ var trackingOff = regexp.MustCompile(`(?i)liveness tracking (is )?(not enabled|d
 
 // isTrackingOff recognizes the answer of Grandine without --track-liveness. Any other server error may hide a live validator.
 func isTrackingOff(err error) bool {
-	refused, is := errors.AsType[*statusError](err)
-	return is && refused.status == http.StatusInternalServerError && trackingOff.MatchString(refused.message)
+	refused, is := errors.AsType[*outside.Refusal](err)
+	return is && refused.Status == http.StatusInternalServerError && trackingOff.MatchString(refused.Reason)
 }

@@ -117,8 +117,8 @@ func (s *Clients) askEach(ctx context.Context, list []*endpoint, calls func(i in
 	var group sync.WaitGroup
 	for i, e := range list {
 		group.Go(func() {
-			if err := e.client.batch(ctx, calls(i)); err != nil {
-				e.fail("request failed: "+err.Error(), now)
+			if err := e.client.rpc.Batch(ctx, calls(i)); err != nil {
+				e.fail("request failed: "+withAdvice(err), now)
 			}
 		})
 	}

@@ -10,9 +10,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -22,12 +19,14 @@ import (
 	"github.com/ethereum/go-ethereum/rpc"
 
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/outside"
+	"github.com/keysteward/keysteward/node/outside/jsonrpc"
 )
 
 const (
-	// batchCalls is the maximum number of calls per HTTP request. Clients and providers limit that number; go-ethereum allows
-	// 1,000.
-	batchCalls = 100
+	// maxResponse is the size limit of a response in bytes, enough for about 20,000 DepositEvents. If a response exceeds it, the
+	// deposit index requests fewer blocks.
+	maxResponse = 32 << 20
 	// batchTimeout is the timeout of one HTTP request.
 	batchTimeout = 15 * time.Second
 )
@@ -35,61 +34,30 @@ const (
 // Client is a connection to one execution client. The user, path and query of its address can hold credentials, so messages
 // use only the fields URL and Host.
 type Client struct {
-	rpc  *rpc.Client
+	rpc  *jsonrpc.Client
 	URL  string // URL has only the scheme and the host, and is used in errors.
 	Host string // Host is used in logs and metrics.
 }
 
-// Dial returns a client for the address. It does not connect; the connection is made with the first request.
-func Dial(ctx context.Context, address string) (*Client, error) {
-	u, err := url.Parse(address)
+// NewClient returns a client for the address, without connecting. services may be nil.
+func NewClient(services *outside.Services, address string) (*Client, error) {
+	s, err := services.At(address)
 	if err != nil {
-		return nil, waiting.For(waiting.ChainUnreachable, "invalid URL of an execution client: correct --execution-rpc")
+		return nil, waiting.For(waiting.ChainUnreachable, "invalid --execution-rpc: %v", err)
 	}
-	c, err := rpc.DialOptions(ctx, address, rpc.WithHTTPClient(&http.Client{Transport: boundedTransport{http.DefaultTransport, maxResponse}}))
-	if err != nil {
-		return nil, waiting.For(waiting.ChainUnreachable, "cannot use execution client %s://%s: %v: correct --execution-rpc",
-			u.Scheme, u.Host, WithoutURL(err))
-	}
-	return &Client{rpc: c, URL: u.Scheme + "://" + u.Host, Host: u.Host}, nil
+	return &Client{rpc: &jsonrpc.Client{Service: s, Timeout: batchTimeout, MaxResponse: maxResponse}, URL: s.Name, Host: s.Host}, nil
 }
-
-// Close closes idle connections.
-func (c *Client) Close() { c.rpc.Close() }
 
 // Batch sends JSON-RPC calls in batches, and stores each result or error in its element of calls. Batch itself fails only if
 // an HTTP request fails or leaves a call unanswered. Its error is then a [waiting.Reason].
 func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
-	if err := c.batch(ctx, calls); err != nil {
-		return waiting.For(waiting.ChainUnreachable,
-			"request to execution client %s failed: %v: check that it is running and that --execution-rpc is correct", c.URL, err)
+	if err := c.rpc.Batch(ctx, calls); err != nil {
+		return waiting.For(waiting.ChainUnreachable, "request to execution client %s failed: %s", c.URL, withAdvice(err))
 	}
 	return nil
 }
 
-// batch sends the calls in HTTP requests of at most batchCalls calls each. Its error does not name the client.
-func (c *Client) batch(ctx context.Context, calls []rpc.BatchElem) error {
-	for chunk := range slices.Chunk(calls, batchCalls) {
-		if err := c.request(ctx, chunk); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *Client) request(ctx context.Context, calls []rpc.BatchElem) error {
-	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
-	defer cancel()
-	if err := c.rpc.BatchCallContext(ctx, calls); err != nil {
-		return WithoutURL(err)
-	}
-	for _, call := range calls {
-		if errors.Is(call.Error, rpc.ErrMissingBatchResponse) {
-			return fmt.Errorf("%s: %w", call.Method, call.Error)
-		}
-	}
-	return nil
-}
+func withAdvice(err error) string { return err.Error() + ": " + outside.Advice(err, "--execution-rpc") }
 
 // All makes the calls and fails unless all of them succeed.
 func (c *Client) All(ctx context.Context, calls ...rpc.BatchElem) error {
@@ -106,17 +74,6 @@ func (c *Client) All(ctx context.Context, calls ...rpc.BatchElem) error {
 
 func (c *Client) callFailed(call rpc.BatchElem) *waiting.Reason {
 	return waiting.For(waiting.ChainUnreachable, "execution client %s answered %s with an error: %v", c.URL, call.Method, call.Error)
-}
-
-// WithoutURL removes the URL, which can hold credentials, from an error of net/http.
-func WithoutURL(err error) error {
-	if u := new(url.Error); errors.As(err, &u) {
-		return u.Err
-	}
-	if h := (rpc.HTTPError{}); errors.As(err, &h) {
-		return fmt.Errorf("HTTP status %s", h.Status)
-	}
-	return err
 }
 
 // Block has the fields of a block header that are needed here. The hash is taken from the client's response. Computing it

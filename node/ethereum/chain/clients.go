@@ -11,6 +11,8 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/outside"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
@@ -39,22 +41,21 @@ type endpoint struct {
 	client  *Client
 	facts   *facts // facts is nil before the client's first response.
 	head    uint64
-	answers bool          // answers is set if the client responded in this pass.
-	problem string        // problem says why the client is skipped. It is empty if the client is usable.
-	retryAt time.Time     // retryAt is the end of the backoff after a failure.
-	backoff time.Duration // backoff is the delay that followed the last failure.
-	logged  bool          // logged is set once problem was logged.
+	answers bool      // answers is set if the client responded in this pass.
+	problem string    // problem says why the client is skipped. It is empty if the client is usable.
+	retryAt time.Time // retryAt is the end of the backoff after a failure.
+	backoff sleep.Backoff
+	logged  bool // logged is set once problem was logged.
 }
 
 // NewClients prepares all clients without connecting. Messages identify a client only by scheme and host, because the rest
 // of its URL is secret. So if several clients share a host, a number is appended to tell them apart.
-func NewClients(ctx context.Context, urls []string, log *slog.Logger, now func() time.Time, m *Metrics) (*Clients, error) {
+func NewClients(services *outside.Services, urls []string, log *slog.Logger, now func() time.Time, m *Metrics) (*Clients, error) {
 	s := &Clients{log: log, metrics: m, now: now}
 	hosts := make(map[string]int)
 	for _, address := range urls {
-		c, err := Dial(ctx, address)
+		c, err := NewClient(services, address)
 		if err != nil {
-			s.Close()
 			return nil, err
 		}
 		hosts[c.Host]++
@@ -62,16 +63,9 @@ func NewClients(ctx context.Context, urls []string, log *slog.Logger, now func()
 			c.URL = fmt.Sprintf("%s (%d)", c.URL, hosts[c.Host])
 			c.Host = fmt.Sprintf("%s (%d)", c.Host, hosts[c.Host])
 		}
-		s.list = append(s.list, &endpoint{client: c})
+		s.list = append(s.list, &endpoint{client: c, backoff: sleep.Backoff{First: minBackoff, Max: maxBackoff}})
 	}
 	return s, nil
-}
-
-// Close closes idle connections of all clients.
-func (s *Clients) Close() {
-	for _, e := range s.list {
-		e.client.Close()
-	}
 }
 
 // Choose selects the execution client for one pass (loop iteration) of the deposit controller. It keeps the current client
@@ -150,8 +144,7 @@ func (s *Clients) askAll(ctx context.Context, list []*endpoint, contract [20]byt
 func (e *endpoint) fail(problem string, now time.Time) {
 	e.answers = false
 	e.problem = problem
-	e.backoff = min(max(2*e.backoff, minBackoff), maxBackoff)
-	e.retryAt = now.Add(e.backoff)
+	e.retryAt = now.Add(e.backoff.Next())
 }
 
 func (s *Clients) skipLagging() {
@@ -212,8 +205,7 @@ func (s *Clients) noneUsable() *waiting.Reason {
 		}
 		reasons[i] = e.client.URL + ": " + e.problem
 	}
-	return waiting.For(code, "none of the %d execution clients is usable: %s: check that they are running and that --execution-rpc is correct",
-		len(s.list), strings.Join(reasons, "; "))
+	return waiting.For(code, "none of the %d execution clients is usable: %s", len(s.list), strings.Join(reasons, "; "))
 }
 
 // others returns the clients against which the current client's answers can be cross-checked: all others that responded to the

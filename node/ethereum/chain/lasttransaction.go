@@ -9,6 +9,8 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/ethereum/go-ethereum/common/hexutil"
 	"github.com/ethereum/go-ethereum/rpc"
+
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // lookupTimeout limits the time that one execution client has for [LastTransaction].
@@ -21,15 +23,14 @@ type Transaction struct {
 }
 
 // LastTransaction returns the last transaction of a block, from the first execution client that has the block.
-func LastTransaction(ctx context.Context, urls []string, blockHash [32]byte) (Transaction, error) {
+func LastTransaction(ctx context.Context, services *outside.Services, urls []string, blockHash [32]byte) (Transaction, error) {
 	var failures []error
 	for _, url := range urls {
-		client, err := Dial(ctx, url)
+		client, err := NewClient(services, url)
 		if err != nil {
 			return Transaction{}, err
 		}
 		last, err := client.lastTransaction(ctx, blockHash)
-		client.Close()
 		if err == nil {
 			return last, nil
 		}

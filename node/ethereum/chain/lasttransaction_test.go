@@ -29,10 +29,10 @@ func TestLastTransactionOfABlock(t *testing.T) {
 		for sender, to := range tc.pays {
 			c.Pay(chaintest.AccountKey(sender), to, chaintest.Ether(1), nil)
 		}
-		got, err := chain.LastTransaction(t.Context(), []string{c.Front.URL}, c.Backend.Commit())
+		got, err := chain.LastTransaction(t.Context(), nil, []string{c.Front.URL}, c.Backend.Commit())
 		require.NoError(t, err)
 		require.Equal(t, tc.want, got)
 	}
-	_, err := chain.LastTransaction(t.Context(), []string{c.Front.URL}, [32]byte{1})
+	_, err := chain.LastTransaction(t.Context(), nil, []string{c.Front.URL}, [32]byte{1})
 	require.ErrorContains(t, err, "lacks the block")
 }

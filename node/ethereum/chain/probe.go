@@ -42,8 +42,8 @@ func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (p
 		calls = append(calls, rpc.BatchElem{Method: "eth_getCode", Args: []any{common.Address(contract), "latest"}, Result: &code})
 	}
 	calls = append(calls, rpc.BatchElem{Method: "eth_syncing", Result: &syncing})
-	if err := e.client.batch(ctx, calls); err != nil {
-		return "request failed: " + err.Error()
+	if err := e.client.rpc.Batch(ctx, calls); err != nil {
+		return "request failed: " + withAdvice(err)
 	}
 	fillGenesis(chainID.ToInt(), &calls[1], &genesis)
 	for _, call := range calls[:len(calls)-1] {
@@ -58,7 +58,7 @@ func (e *endpoint) ask(ctx context.Context, contract [20]byte, now time.Time) (p
 	e.answers = true
 	e.head = uint64(head.Number)
 	e.problem = SyncProblem(syncing)
-	e.backoff = 0
+	e.backoff.Reset()
 	switch {
 	case e.problem != "":
 		// The client is syncing, so its head may be older than the contract. The code stays unknown.

@@ -41,7 +41,7 @@ func TestOldBlocksOfAPublicNetworkMayBePruned(t *testing.T) {
 	for _, old := range []string{`"result":null`, `"error":{"code":4444,"message":"pruned history unavailable"}`} {
 		server := httptest.NewServer(prunedMainnet(old))
 		t.Cleanup(server.Close)
-		c, err := Dial(t.Context(), server.URL)
+		c, err := NewClient(nil, server.URL)
 		require.NoError(t, err)
 		s, err := c.ReadStatus(t.Context(), validator.Network{ChainID: 1}, 0, nil, nil)
 		require.NoError(t, err)

@@ -137,7 +137,6 @@ func benchmarkIndex(b *testing.B, cfg Config, blocks uint64) {
 func readAll(b *testing.B, x *Index) {
 	b.Helper()
 	k := &updater{indexer: x, view: func() *fsm.View { return fsm.New().View() }, log: x.log}
-	defer k.disconnect()
 	for complete := false; !complete; {
 		var err error
 		complete, err = k.update(b.Context())

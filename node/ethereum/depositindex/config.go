@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // Config selects the chain and its execution clients.
@@ -12,6 +13,8 @@ type Config struct {
 	// RPC are the JSON-RPC URLs (http or https) of execution clients. One is in use at a time.
 	// Without any, nothing is indexed and there are no deposits.
 	RPC []string
+	// Services has the headers and rate limits of those clients. It may be nil.
+	Services *outside.Services
 	// Network is a public or a custom network.
 	Network validator.Network
 	// Confirmations is how many confirmations make a block final on a custom network. With 1, the head block is final at once.
@@ -27,8 +30,10 @@ type Config struct {
 	// is stopped, and is then rebuilt from the chain.
 	IndexFile string
 	// Poll is the time between checks for new blocks.
-	Poll   time.Duration
-	Logger *slog.Logger
+	Poll time.Duration
+	// IdlePoll, if set, replaces Poll while the index is complete.
+	IdlePoll time.Duration
+	Logger   *slog.Logger
 	// Now is the clock for timeouts and log intervals.
 	Now func() time.Time
 }

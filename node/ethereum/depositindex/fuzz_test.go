@@ -67,14 +67,12 @@ func FuzzExecutionClient(f *testing.F) {
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		l.text = answer
 		log := slog.New(slog.DiscardHandler)
-		two, err := chain.NewClients(t.Context(), []string{server.URL, server.URL}, log, time.Now, nil) // two clients are compared
+		two, err := chain.NewClients(nil, []string{server.URL, server.URL}, log, time.Now, nil) // two clients are compared
 		require.NoError(t, err)
-		defer two.Close()
 		_, _ = two.Choose(t.Context(), fakeNetwork.DepositContract)
 
-		c, err := chain.Dial(t.Context(), server.URL)
+		c, err := chain.NewClient(nil, server.URL)
 		require.NoError(t, err)
-		defer c.Close()
 		x := New(Config{Network: fakeNetwork, Confirmations: 64, Now: time.Now, Logger: log})
 		defer func() { require.NoError(t, x.Close()) }()
 		_, err = x.ReadTo(t.Context(), c, chain.Status{Genesis: &block0, Head: &block9}, chain.History{}, 3)

@@ -37,8 +37,9 @@ import (
 // deposit controller updates it concurrently. That is safe because a response is stored only if the index has not changed
 // since the request.
 type Index struct {
-	cfg Config
-	log *slog.Logger
+	cfg  Config
+	log  *slog.Logger
+	wake chan chan<- struct{} // wake ends an idle pause of Run: see catchUp.
 
 	beaconMu    sync.Mutex   // beaconMu is held during requests to the beacon node. Lock it before mu.
 	beacon      *beaconState // beacon is nil until the beacon state was read.
@@ -69,7 +70,7 @@ type Index struct {
 
 // New returns an index without opening its file.
 func New(cfg Config) *Index {
-	return &Index{cfg: cfg, log: cfg.Logger, path: cfg.IndexFile, spans: make(map[string]*span)}
+	return &Index{cfg: cfg, log: cfg.Logger, path: cfg.IndexFile, spans: make(map[string]*span), wake: make(chan chan<- struct{})}
 }
 
 // Close closes the file. The index cannot be used afterwards.

@@ -54,7 +54,6 @@ func (s *indexScene) round(x *Index) (complete bool, err error) {
 func (s *indexScene) roundWith(x *Index, view *fsm.View) (complete bool, err error) {
 	s.t.Helper()
 	k := &updater{indexer: x, view: func() *fsm.View { return view }, log: s.cfg.Logger}
-	defer k.disconnect()
 	complete, err = k.update(s.t.Context())
 	k.logProgress(s.t.Context(), complete, err)
 	return complete, err

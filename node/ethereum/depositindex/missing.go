@@ -11,6 +11,7 @@ import (
 // Missing returns the keys that have no deposit at all, whether final or not. It is meant for previews. No payment may
 // depend on its result.
 func (x *Index) Missing(ctx context.Context, keys []validator.PublicKey) (missing []validator.PublicKey, err error) {
+	x.catchUp(ctx)
 	if _, known := x.Before(); !known {
 		return nil, waiting.For(waiting.IndexingEvents, "the deposit index is not complete yet: see keysteward cluster status")
 	}
@@ -33,12 +34,11 @@ func (x *Index) Missing(ctx context.Context, keys []validator.PublicKey) (missin
 func (x *Index) earlierByAnyClient(ctx context.Context, keys []validator.PublicKey) (earlier map[validator.PublicKey]*Event, err error) {
 	for _, url := range x.cfg.RPC {
 		var client *chain.Client
-		client, err = chain.Dial(ctx, url)
+		client, err = chain.NewClient(x.cfg.Services, url)
 		if err != nil {
 			return nil, err
 		}
 		earlier, err = x.Earlier(ctx, client, keys...)
-		client.Close()
 		if err == nil {
 			break
 		}

@@ -10,10 +10,18 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// progressInterval is the minimum time between log lines about progress.
-const progressInterval = 10 * time.Second
+const (
+	// progressInterval is the minimum time between log lines about progress.
+	progressInterval = 10 * time.Second
+	// With Config.IdlePoll, the backoff after a failed update grows from firstIdleRetry to maxIdleRetry.
+	firstIdleRetry = 30 * time.Second
+	maxIdleRetry   = 2 * time.Minute
+	// catchUpTimeout is how long a preview waits for an update.
+	catchUpTimeout = 3 * time.Second
+)
 
 // Run updates the index until ctx ends, and then returns nil. It runs on leaders and followers. If no execution client is
 // configured, it returns at once.
@@ -25,21 +33,50 @@ func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 		return nil
 	}
 	k := &updater{indexer: x, view: view, log: x.log}
-	defer k.disconnect()
+	retry := sleep.Backoff{First: firstIdleRetry, Max: maxIdleRetry}
+	var waiter chan<- struct{}
 	for ctx.Err() == nil {
 		complete, err := k.update(ctx)
 		k.logProgress(ctx, complete, err)
-		if err == nil && !complete {
-			continue
+		if waiter != nil {
+			close(waiter)
+			waiter = nil
 		}
-		pause, stop := context.WithTimeout(ctx, x.cfg.Poll)
-		<-pause.Done()
-		stop()
+		switch {
+		case err == nil && !complete:
+		case x.cfg.IdlePoll == 0:
+			_ = sleep.For(ctx, x.cfg.Poll)
+		case err != nil:
+			waiter = x.idle(ctx, retry.Next())
+		default:
+			retry.Reset()
+			waiter = x.idle(ctx, x.cfg.IdlePoll)
+		}
 	}
 	return nil
 }
 
-// updater is the loop of Run. Its connections are separate from those of the deposit controller.
+// idle pauses Run. If catchUp ends the pause, idle returns the channel to close after the next update.
+func (x *Index) idle(ctx context.Context, pause time.Duration) (waiter chan<- struct{}) {
+	select {
+	case waiter = <-x.wake:
+	case <-time.After(pause):
+	case <-ctx.Done():
+	}
+	return waiter
+}
+
+// catchUp makes an idle Run update the index now, and waits a short time for that.
+func (x *Index) catchUp(ctx context.Context) {
+	updated := make(chan struct{})
+	select {
+	case x.wake <- updated:
+		sleep.UnlessCalled(ctx, catchUpTimeout, updated)
+	default: // Run is not idle.
+	}
+}
+
+// updater is the loop of Run. It selects its execution client independently of the deposit controller.
 type updater struct {
 	indexer        *Index
 	view           func() *fsm.View
@@ -86,19 +123,12 @@ func (k *updater) connect(ctx context.Context) (*chain.Client, error) {
 	cfg := k.indexer.cfg
 	if k.endpoints == nil {
 		var err error
-		k.endpoints, err = chain.NewClients(ctx, cfg.RPC, slog.New(slog.DiscardHandler), cfg.Now, nil)
+		k.endpoints, err = chain.NewClients(cfg.Services, cfg.RPC, slog.New(slog.DiscardHandler), cfg.Now, nil)
 		if err != nil {
 			return nil, err
 		}
 	}
 	return k.endpoints.Choose(ctx, cfg.Network.DepositContract)
-}
-
-func (k *updater) disconnect() {
-	if k.endpoints != nil {
-		k.endpoints.Close()
-		k.endpoints = nil
-	}
 }
 
 // logProgress logs the progress, and when indexing fails or completes.

@@ -24,7 +24,7 @@ func TestConcurrentUpdates(t *testing.T) {
 	for range 2 {
 		wait.Go(func() { require.NoError(t, x.Run(ctx, func() *fsm.View { return fsm.New().View() })) })
 	}
-	c, err := chain.Dial(ctx, s.url)
+	c, err := chain.NewClient(nil, s.url)
 	require.NoError(t, err)
 	for range 200 {
 		s.set(func(f *fakeChain) { f.head++ })
@@ -53,7 +53,6 @@ func TestIndexFailover(t *testing.T) {
 	s.cfg.RPC = []string{dead, s.url}
 	x := s.open()
 	k := &updater{indexer: x, view: fsm.New().View, log: s.cfg.Logger}
-	defer k.disconnect()
 	complete, err := k.update(t.Context())
 	require.NoError(t, err)
 	require.True(t, complete)
@@ -65,9 +64,8 @@ func TestOutdatedResponseIsIgnored(t *testing.T) {
 	t.Parallel()
 	s := newIndexScene(t, 50, 2)
 	x := s.open()
-	c, err := chain.Dial(t.Context(), s.url)
+	c, err := chain.NewClient(nil, s.url)
 	require.NoError(t, err)
-	defer c.Close()
 	e, err := c.ReadStatus(t.Context(), s.cfg.Network, s.cfg.Confirmations, nil, nil)
 	require.NoError(t, err)
 	require.NoError(t, x.openFor(chainIdentity{chainID: fakeNetwork.ChainID, genesis: e.Genesis.Hash, contract: fakeNetwork.DepositContract}))
@@ -90,9 +88,8 @@ func TestIndexAheadOfTheHead(t *testing.T) {
 	s := newIndexScene(t, 50, 2)
 	x := s.open()
 	s.finish(x)
-	c, err := chain.Dial(t.Context(), s.url)
+	c, err := chain.NewClient(nil, s.url)
 	require.NoError(t, err)
-	defer c.Close()
 	at := func(number uint64) *chain.Block {
 		return &chain.Block{Number: hexutil.Uint64(number), Hash: s.hash(number)}
 	}

@@ -70,7 +70,6 @@ func TestOldBlocksAreReadFromTheClientThatHasThem(t *testing.T) {
 		s.cfg.RPC = []string{pruned.URL, s.url}
 		x := s.open()
 		k := &updater{indexer: x, view: fsm.New().View, log: s.cfg.Logger}
-		defer k.disconnect()
 		_, err := k.update(t.Context())
 		requireWaits(t, err, waiting.EventsIncomplete, "index 0")
 		complete, err := k.update(t.Context())

@@ -39,9 +39,9 @@ func (p *pass) openAccount(ctx context.Context) error {
 }
 
 // account returns the funding account's record, or nil before openAccount.
-func (p *pass) account(view *fsm.View) *fsmpb.Account {
-	address := p.cfg.Funding.Address()
-	return view.Account(p.cfg.Network.ChainID, address[:])
+func (c *Controller) account(view *fsm.View) *fsmpb.Account {
+	address := c.cfg.Funding.Address()
+	return view.Account(c.cfg.Network.ChainID, address[:])
 }
 
 // ours reports whether the transaction was signed by the funding account on this chain.

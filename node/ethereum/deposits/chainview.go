@@ -21,7 +21,7 @@ import (
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
-// chainView is the data that the controller reads from the chain at the start of a pass, in one request.
+// chainView is the data that the controller reads from the chain at the start of a pass.
 type chainView struct {
 	chain.Status
 
@@ -74,7 +74,7 @@ func (p *pass) readChain(ctx context.Context) (err error) {
 // connect selects the client for this pass.
 func (c *Controller) connect(ctx context.Context) (err error) {
 	if c.clients == nil {
-		c.clients, err = chain.NewClients(ctx, c.cfg.RPC, c.log, c.cfg.Now, &c.metrics.Metrics)
+		c.clients, err = chain.NewClients(c.cfg.Services, c.cfg.RPC, c.log, c.cfg.Now, &c.metrics.Metrics)
 		if err != nil {
 			return err
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"net/url"
 	"slices"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/funding"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
@@ -130,6 +130,9 @@ func (c Config) complete() (Config, error) {
 			c.Poll = pollCustom
 		}
 	}
+	if c.Off {
+		c.IdlePoll = idleIndexInterval
+	}
 	if c.Poll < 0 {
 		return c, fmt.Errorf("%w: poll interval %v is negative", ErrConfig, c.Poll)
 	}
@@ -150,10 +153,8 @@ func (c Config) Check() error {
 
 func (c Config) check() error {
 	for _, text := range c.RPC {
-		// The URL can contain credentials, so the error does not quote it.
-		u, err := url.Parse(text)
-		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
-			return fmt.Errorf("%w: the URL of an execution client must begin with http:// or https:// and have a host", ErrConfig)
+		if _, err := outside.ParseURL(text); err != nil {
+			return fmt.Errorf("%w: --execution-rpc: %w", ErrConfig, err)
 		}
 	}
 	if err := c.checkNetwork(); err != nil {

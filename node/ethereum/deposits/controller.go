@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/depositindex"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // Session is the leadership session in which the controller runs.
@@ -51,6 +52,9 @@ type Controller struct {
 	named          []indexRange // named has the ranges of key indexes that searchNamed still has to search.
 	head           headWatch
 	thirdParty     thirdPartySearch
+	// caughtUp is set if the last pass ran all its steps, with a complete index and a chain that advances.
+	caughtUp  bool
+	idleRetry sleep.Backoff
 	// importsChecked is the number of the newest final block when checkImports last looked up the deposits of imported keys.
 	importsChecked uint64
 	// waivedFrom throttles the deposit lookups for imported keys that an operator has cleared for use without a known
@@ -98,6 +102,7 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	c.thirdParty = thirdPartySearch{}
 	c.head = headWatch{}
 	c.offersChecked = [2]uint64{}
+	c.idleRetry = sleep.Backoff{First: c.cfg.Poll, Max: maxIdleRetry}
 	for ctx.Err() == nil {
 		view := s.View()
 		started := c.cfg.Now()
@@ -111,12 +116,10 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 			c.log.Debug("deposit pass ended early", "error", err)
 		}
 		c.waitForWork(ctx, s, view, err)
+		c.waitWhileIdle(ctx, s, view)
 	}
-	if c.clients != nil {
-		c.clients.Close()
-		c.clients = nil
-		c.client = nil
-	}
+	c.clients = nil
+	c.client = nil
 	return nil
 }
 
@@ -143,20 +146,12 @@ func (c *Controller) waitForWork(ctx context.Context, s Session, view *fsm.View,
 }
 
 // hasWork reports whether there are keys to derive or look up, or deposits to make or track.
-func hasWork(view *fsm.View) bool {
-	for range view.ToSign() {
-		return true
-	}
-	for range chain.OpenDeposits(view) {
-		return true
-	}
-	for range view.OpenStakeChanges() {
-		return true
-	}
-	for range view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING) {
-		return true
-	}
-	return missingKeys(view) > 0
+func hasWork(view *fsm.View) bool { return hasWorkOnChain(view) || missingKeys(view) > 0 }
+
+func hasWorkOnChain(view *fsm.View) bool {
+	hasTransactions := hasAny(view.ToSign()) || hasAny(chain.OpenDeposits(view)) || hasAny(view.OpenStakeChanges())
+	hasImports := hasAny(view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING))
+	return hasTransactions || hasImports
 }
 
 // pass has the data of one iteration of the control loop.
@@ -187,6 +182,7 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 	} else if !c.cfg.Off {
 		p.addReason(waiting.For(waiting.Unconfigured, "no execution client configured: set --execution-rpc"))
 	}
+	c.caughtUp = false
 	for _, step := range steps {
 		err := step(ctx)
 		if w := (*waiting.Reason)(nil); errors.As(err, &w) {
@@ -224,7 +220,7 @@ func (p *pass) steps() []func(context.Context) error {
 		p.readChain, p.watch, p.watchChanges, p.replaceStuck, p.send, p.openAccount, p.recoverNonces, p.handleForeignNonces,
 		p.signChanges, p.judgeChanges,
 		p.readEvents, p.searchSeed, p.searchNamed, p.retireForeign, p.findThirdParty, p.checkImports, p.watchOffers, p.recordFinal, p.sign,
-		p.send,
+		p.send, p.noteCaughtUp,
 	}
 }
 

@@ -58,11 +58,10 @@ func (p *pass) checkOffered(ctx context.Context, view *fsm.View) error {
 // were offered after the backup that was restored, or by an earlier cluster with the same seed. The search derives thousands
 // of keys, so it begins only when a pool has an external payer.
 func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
-	offers := view.Meta().GetOffers()
-	if offers.GetSearchDone() ||
-		!slices.ContainsFunc(slices.Collect(view.Pools()), func(pool *fsmpb.Pool) bool { return pool.GetSettings().GetExternal() }) {
+	if !needsOfferSearch(view) {
 		return nil
 	}
+	offers := view.Meta().GetOffers()
 	next := max(offers.GetSearchedTo(), fsm.FirstOfferedIndex)
 	end := fsm.FirstOfferedIndex + offers.GetUsed() + offerGap
 	unknown, err := p.hasUnknownDeposits(view)
@@ -91,6 +90,11 @@ func (p *pass) searchOffered(ctx context.Context, view *fsm.View) error {
 		return nil
 	}
 	return p.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: to})
+}
+
+func needsOfferSearch(view *fsm.View) bool {
+	isExternal := func(pool *fsmpb.Pool) bool { return pool.GetSettings().GetExternal() }
+	return !view.Meta().GetOffers().GetSearchDone() && slices.ContainsFunc(slices.Collect(view.Pools()), isExternal)
 }
 
 // unknownKeys derives the keys of these indexes, and returns those that the state lacks.

@@ -21,9 +21,9 @@ const (
 
 // searched reports whether the search for existing deposits of the seed is complete for the configured chain, contract and
 // start block. If genesis is not nil, the search must also have run on the chain with that genesis block.
-func (p *pass) searched(view *fsm.View, genesis *chain.Block) bool {
+func (c *Controller) searched(view *fsm.View, genesis *chain.Block) bool {
 	s := view.Meta().GetSeedSearch()
-	cfg := p.cfg
+	cfg := c.cfg
 	return s.GetDone() && s.GetChainId() == cfg.Network.ChainID &&
 		common.BytesToAddress(s.GetContract()) == cfg.Network.DepositContract &&
 		s.GetStartBlock() <= cfg.StartBlock &&

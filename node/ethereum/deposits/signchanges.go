@@ -25,7 +25,7 @@ func (c *Controller) StakePlanner() *stake.Planner {
 	}
 	return &stake.Planner{
 		Network: c.cfg.Network, Account: c.cfg.Funding.Address(), Withdrawal: c.cfg.Withdrawal.To, Allowed: c.cfg.AllowedOwners,
-		RPC: c.cfg.RPC,
+		RPC: c.cfg.RPC, Services: c.cfg.Services,
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"net/url"
 	"path/filepath"
 	"sync"
 	"time"
@@ -15,8 +14,8 @@ import (
 	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/rpc"
 
-	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // External returns these errors. Failures of the signer are temporary, and a later call tries again.
@@ -45,8 +44,9 @@ const (
 // requests do not pile up while a person has to approve them. It prints as "[redacted]".
 type External struct {
 	validator.Redacted
-	endpoint     string // endpoint can contain a password.
-	name         string // name is the endpoint without user, path and query, for use in errors.
+	endpoint     string           // endpoint can contain a password.
+	name         string           // name is the endpoint without user, path and query, for use in errors.
+	service      *outside.Service // service is nil for a socket.
 	address      common.Address
 	timeout      time.Duration
 	RefusalPause time.Duration
@@ -72,18 +72,20 @@ type signRequest struct {
 // and do not contain the endpoint.
 func FromExternal(endpoint string, address [20]byte) (*External, error) {
 	name := endpoint
+	var service *outside.Service
 	if !filepath.IsAbs(endpoint) {
-		u, err := url.Parse(endpoint)
-		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
-			return nil, fmt.Errorf("%w: the endpoint must be an http or https URL with a host, or the absolute path of a socket", ErrConfig)
+		var err error
+		service, err = new(outside.Services).At(endpoint)
+		if err != nil {
+			return nil, fmt.Errorf("%w: the endpoint is not the absolute path of a socket: %w", ErrConfig, err)
 		}
-		name = u.Scheme + "://" + u.Host
+		name = service.Name
 	}
 	if address == ([20]byte{}) {
 		return nil, fmt.Errorf("%w: no funding account address", ErrConfig)
 	}
 	return &External{
-		endpoint: endpoint, name: name, address: address,
+		endpoint: endpoint, name: name, service: service, address: address,
 		timeout: signerTimeout, RefusalPause: refusalPause, slot: make(chan struct{}, 1),
 	}, nil
 }
@@ -178,8 +180,19 @@ func (f *External) failure(ctx context.Context, err error) error {
 		return fmt.Errorf("%w: no response from %s within %v: check that it is running and that --funding-signer is correct",
 			ErrUnavailable, f.name, f.timeout)
 	case errors.As(err, &answer) && answer.ErrorCode() != codeTimedOut:
-		return fmt.Errorf("%w for %s: %s responded %.200q", ErrRefused, f.address, f.name, answer.Error())
+		return fmt.Errorf("%w for %s: %s responded %.200q", ErrRefused, f.address, f.name, f.explain(answer).Error())
 	}
-	return fmt.Errorf("%w: %s: %.200s: check that it is running and that --funding-signer is correct",
-		ErrUnavailable, f.name, chain.WithoutURL(err).Error())
+	err = f.explain(err)
+	return fmt.Errorf("%w: %s: %s: %s", ErrUnavailable, f.name, err.Error(), outside.Advice(err, "--funding-signer"))
+}
+
+// explain removes the credentials from an error of go-ethereum's client.
+func (f *External) explain(err error) error {
+	if f.service == nil {
+		return outside.Secrets{}.Hide(err)
+	}
+	if response, ok := errors.AsType[rpc.HTTPError](err); ok {
+		return f.service.Refusal(response.StatusCode, response.Body)
+	}
+	return f.service.Explain(err)
 }

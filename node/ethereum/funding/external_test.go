@@ -155,7 +155,7 @@ func TestExternalSignerErrors(t *testing.T) {
 			func(context.Context, int, *types.Transaction) (*types.Transaction, error) {
 				return nil, errors.New(long)
 			},
-			ErrRefused, `responded "no\n\x1b[31mö`,
+			ErrRefused, `responded "no [31mö`,
 		},
 		"nothing": {
 			func(context.Context, int, *types.Transaction) (*types.Transaction, error) { return nil, nil },

@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // Planner checks stake operations and builds their contract calls. It sends nothing, and works without the deposit controller.
@@ -27,6 +28,8 @@ type Planner struct {
 	Allowed []common.Address
 	// RPC has the URLs of the execution clients.
 	RPC []string
+	// Services has the headers and rate limits of those clients. It may be nil.
+	Services *outside.Services
 }
 
 // Recorded describes a validator based only on the cluster's own transactions. It fails unless the cluster has made a final
@@ -62,12 +65,11 @@ func (p *Planner) CanSend(op *fsmpb.StakeOperation, v Validator) bool {
 func (p *Planner) Call(ctx context.Context, op *fsmpb.StakeOperation, v Validator) (Call, error) {
 	var failures []error
 	for _, url := range p.RPC {
-		client, err := chain.Dial(ctx, url)
+		client, err := chain.NewClient(p.Services, url)
 		if err != nil {
 			return Call{}, err
 		}
 		call, err := NewCall(ctx, client, p.Network, op, v.Credentials)
-		client.Close()
 		if err == nil || errors.Is(err, ErrImpossible) {
 			return call, err
 		}

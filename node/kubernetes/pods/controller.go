@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -250,12 +249,8 @@ func (r *run) wait(ctx context.Context, changed fsm.Changes) {
 	watching.Wait()
 }
 
-// pauseAfter returns the backoff after this many consecutive failures, counted from 1. The backoff doubles with each
-// failure up to RetryMax, and random jitter shortens it by up to half.
+// pauseAfter returns the backoff after this many consecutive failures, counted from 1.
 func (c *Config) pauseAfter(failures int) time.Duration {
-	pause := c.RetryMin << min(failures-1, maxRetrySteps)
-	if pause > c.RetryMax || pause <= 0 {
-		pause = c.RetryMax
-	}
-	return pause/2 + rand.N(pause/2+1) //nolint:gosec // no secret
+	backoff := sleep.Backoff{First: c.RetryMin, Max: c.RetryMax}
+	return sleep.Jitter(backoff.After(failures))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/signerproxy"
 	"github.com/keysteward/keysteward/node/logqueue"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 type signerProxyFlags struct {
@@ -100,7 +101,7 @@ func (f *signerProxyFlags) check(cmd *cobra.Command) error {
 	if err != nil {
 		return kit.Usagef("--listen %q: expected HOST:PORT", f.listen)
 	}
-	if ip := net.ParseIP(host); !f.anyAddress && host != "localhost" && !ip.IsLoopback() {
+	if !f.anyAddress && !outside.IsLoopback(host) {
 		return kit.Usagef("--listen %s: everyone who can reach this address could sign with the pod's keys: use a loopback address such as %s, "+
 			"or add --listen-any-address", f.listen, defaultSignerListen)
 	}

@@ -1,0 +1,82 @@
+package deposits
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// With Config.Off, an idle cluster reads the chain rarely, because providers charge for every call. These intervals keep five
+// nodes below 20,000 calls a day.
+//
+// A cluster that makes deposits never slows down. It would miss blocks that a reorg removes, and a third-party deposit in such
+// a block can be included again: see checkKey.
+const (
+	idlePassInterval  = 3 * time.Minute
+	idleIndexInterval = 15 * time.Minute
+	// maxIdleRetry limits the backoff while an idle cluster cannot read the chain.
+	maxIdleRetry = time.Minute
+)
+
+// waitWhileIdle extends the pause after a pass, for as long as the cluster is idle. The pass began with the state before.
+func (c *Controller) waitWhileIdle(ctx context.Context, s Session, before *fsm.View) {
+	if !c.cfg.Off || !c.cfg.Configured() || !c.isIdle(before) {
+		return
+	}
+	pause := idlePassInterval
+	if c.caughtUp && c.failures == 0 {
+		c.idleRetry.Reset()
+	} else {
+		pause = c.idleRetry.Next()
+	}
+	ctx, cancel := context.WithTimeout(ctx, pause-c.cfg.Poll)
+	defer cancel()
+	for ctx.Err() == nil {
+		view := s.View()
+		// The deposit status says whether the account is stopped, and whether requests wait.
+		statusOutdated := c.account(view) != c.account(before) || hasRequests(view) != hasRequests(before)
+		if statusOutdated || !c.isIdle(view) {
+			return
+		}
+		c.waitForWork(ctx, s, view, nil)
+	}
+}
+
+// noteCaughtUp is the last step of a pass.
+func (p *pass) noteCaughtUp(context.Context) error {
+	p.caughtUp = p.indexed && p.chain.headAge < stalledAfter
+	return nil
+}
+
+// isIdle reports whether nothing waits for the next pass.
+func (c *Controller) isIdle(view *fsm.View) bool {
+	if hasWorkOnChain(view) || view.RestoreOpen() || c.isSearching(view) {
+		return false
+	}
+	// A public network finalizes blocks less often than an idle cluster reads them. A custom one can do so at any time.
+	return isPublic(c.cfg.Network) || !awaitsFinalBlock(view)
+}
+
+// isSearching reports whether one of the searches that take several passes is unfinished.
+func (c *Controller) isSearching(view *fsm.View) bool {
+	if view.Secret(fsm.SecretSeed) == nil {
+		return false
+	}
+	return !c.searched(view, nil) || len(c.named) > 0 || !c.thirdParty.swept || needsOfferSearch(view)
+}
+
+// awaitsFinalBlock reports whether a key waits for another party's deposit, or a stake change for its result.
+func awaitsFinalBlock(view *fsm.View) bool {
+	withoutDeposit := view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING)
+	return hasAny(withoutDeposit) || hasAny(view.AwaitedKeys()) || hasAny(view.AwaitedStakeChanges())
+}
+
+func hasAny[T any](items iter.Seq[T]) bool {
+	for range items {
+		return true
+	}
+	return false
+}

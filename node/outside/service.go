@@ -1,0 +1,157 @@
+// Package outside calls services that are not part of the cluster, such as execution clients and beacon nodes. For every call:
+//
+//   - The credentials in the URL and in a file of headers are sent only to the service that they were given for.
+//   - An error has the service's own reason, and names the proxy if there was one. It never contains a credential, even if the
+//     service repeats it.
+//   - After a service has reported a rate limit, it gets no request until a pause has passed.
+//
+// The package never repeats a request, because only the caller knows whether that is safe. Libraries that build their own
+// requests use [Transport].
+package outside
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Services hands out one [Service] per URL, so that all callers in a process respect the same rate limit. A nil *Services is
+// valid: it has no headers and shares nothing.
+type Services struct {
+	// Headers may be nil.
+	Headers *Headers
+	// FirstPause follows the first rate limit that has no Retry-After. 0 means one second.
+	FirstPause time.Duration
+
+	byURL sync.Map
+}
+
+// At returns the service at a URL, without connecting. Its errors are those of [ParseURL].
+func (all *Services) At(address string) (*Service, error) {
+	if all == nil {
+		all = &Services{}
+	}
+	u, err := ParseURL(address)
+	if err != nil {
+		return nil, err
+	}
+	stored, _ := all.byURL.LoadOrStore(address, &Service{
+		Name: origin(u), Host: u.Host, url: u, headers: all.Headers, limit: newRateLimit(all.FirstPause), proxy: proxyOf(u),
+	})
+	s, _ := stored.(*Service)
+	return s, nil
+}
+
+// Service is an HTTP service that takes and returns JSON. It is safe for concurrent use.
+type Service struct {
+	// Name has the scheme and the host. Messages use only Name and Host, because the rest of the URL can hold credentials.
+	Name, Host string
+
+	url     *url.URL
+	proxy   *url.URL // proxy is nil for direct connections.
+	headers *Headers
+	limit   *rateLimit
+}
+
+// Request is a request to a [Service].
+type Request struct {
+	Method string
+	// Path is appended to the path of the service's URL. It can have a query, which is added to the URL's query.
+	Path string
+	Body []byte
+}
+
+// Answer is a response with status 200.
+type Answer struct {
+	Body io.Reader
+	// Secrets are the credentials of the request. They must be removed from any text that is taken from Body.
+	Secrets Secrets
+}
+
+// Call sends a request, and passes a response with status 200 to read. Any other response becomes a [*Refusal]. The function
+// read can return a *Refusal too, for a service that reports rate limits with status 200.
+//
+// During the pause after a rate limit, Call sends nothing, and returns the refusal that began the pause. If the pause is
+// brief, Call waits for its end instead.
+func (s *Service) Call(ctx context.Context, client *http.Client, q Request, read func(Answer) error) error {
+	if err := s.limit.admit(ctx); err != nil {
+		return err
+	}
+	header := s.headers.of(s.url)
+	secrets := secretsOf(header, s.url, s.proxy)
+	response, err := s.send(ctx, *client, q, header)
+	if err != nil {
+		return throughProxy(secrets.Hide(err), s.proxy)
+	}
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode == http.StatusOK {
+		err = secrets.Hide(read(Answer{Body: response.Body, Secrets: secrets}))
+	} else {
+		// A read error is ignored, because the status is the error to report.
+		body, _ := io.ReadAll(io.LimitReader(response.Body, maxRefusal))
+		err = s.refusal(response.StatusCode, body, secrets)
+	}
+	refusal, _ := errors.AsType[*Refusal](err)
+	s.limit.record(refusal, response.Header)
+	return err
+}
+
+// Explain removes the credentials from the error of a request that a library has sent to the service, and names the proxy.
+func (s *Service) Explain(err error) error {
+	return throughProxy(secretsOf(nil, s.url, s.proxy).Hide(err), s.proxy)
+}
+
+func (s *Service) send(ctx context.Context, client http.Client, q Request, header http.Header) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, q.Method, s.urlOf(q.Path), bytes.NewReader(q.Body))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Accept", "application/json")
+	if q.Body != nil {
+		request.Header.Set("Content-Type", "application/json")
+	}
+	maps.Copy(request.Header, header)
+	if host := header.Get("Host"); host != "" {
+		request.Host = host
+	}
+	if client.CheckRedirect == nil {
+		client.CheckRedirect = s.redirectWithout(header)
+	}
+	return client.Do(request)
+}
+
+const maxRedirects = 10
+
+// redirectWithout returns a redirect policy that keeps the credentials from other servers. The default policy would pass on
+// most headers, and the path and query as Referer.
+func (s *Service) redirectWithout(header http.Header) func(*http.Request, []*http.Request) error {
+	return func(next *http.Request, earlier []*http.Request) error {
+		if len(earlier) >= maxRedirects {
+			return http.ErrUseLastResponse
+		}
+		if origin(next.URL) != s.Name {
+			next.Header.Del("Referer")
+			for name := range header {
+				next.Header.Del(name)
+			}
+		}
+		return nil
+	}
+}
+
+func (s *Service) urlOf(pathAndQuery string) string {
+	if pathAndQuery == "" {
+		return s.url.String()
+	}
+	path, query, _ := strings.Cut(pathAndQuery, "?")
+	u := s.url.JoinPath(path)
+	u.RawQuery = strings.Trim(u.RawQuery+"&"+query, "&")
+	return u.String()
+}
