@@ -114,7 +114,8 @@ func (o *options) check() error {
 			return fmt.Errorf("--%s is required", required.flag)
 		}
 	}
-	if len(o.deposits.rpc) > 0 || o.deposits.network != "" && o.deposits.network != networkCustom {
+	publicNetwork := o.deposits.network != "" && o.deposits.network != networkCustom
+	if len(o.deposits.rpc) > 0 || publicNetwork {
 		if _, err := o.deposits.networkOf(); err != nil {
 			return err
 		}

@@ -249,7 +249,8 @@ func (c *Confirmer) isConfirmed(v Vote) bool {
 		// In the first two slots of an epoch, accept any target, because a late block can make honest nodes disagree on it.
 		// That is safe: only a wrong source locks a validator into a chain, and two slots have too few votes to justify a
 		// wrong target.
-		if c.isEarly(v.Slot) || known.target != nil && *known.target == v.Target {
+		sameTarget := known.target != nil && *known.target == v.Target
+		if c.isEarly(v.Slot) || sameTarget {
 			return true
 		}
 	}
@@ -403,7 +404,8 @@ func (c *Confirmer) compare(slot uint64) {
 }
 
 func (c *Confirmer) disagree(a, b Vote) bool {
-	return a.Source != b.Source || a.Target != b.Target && !c.isEarly(a.Slot) && !c.isEarly(b.Slot)
+	targetsConflict := a.Target != b.Target && !c.isEarly(a.Slot) && !c.isEarly(b.Slot)
+	return a.Source != b.Source || targetsConflict
 }
 
 func (c *Confirmer) confirmIfAgreed(v Vote, seen []Vote) {
@@ -427,7 +429,8 @@ func (c *Confirmer) confirmIfAgreed(v Vote, seen []Vote) {
 	// Drop redundant and old entries, but keep those of the previous epoch, which a late vote can still need.
 	list := slices.DeleteFunc(slices.Clone(*c.confirmed.Load()), func(old confirmedVote) bool {
 		sameSource := old.epoch == agreed.epoch && old.source == agreed.source
-		implied := sameSource && (old.target == nil || agreed.target != nil && *old.target == v.Target)
+		sameTarget := old.target != nil && agreed.target != nil && *old.target == v.Target
+		implied := sameSource && (old.target == nil || sameTarget)
 		return implied || old.epoch+1 < agreed.epoch
 	})
 	c.confirmed.Store(new(append(list, agreed)))

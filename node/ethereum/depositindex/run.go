@@ -141,14 +141,15 @@ func (k *updater) logProgress(ctx context.Context, complete bool, err error) {
 	}
 	s := x.Status()
 	first := max(x.cfg.StartBlock, x.cfg.Network.DepositContractBlock, x.Anchor())
-	switch paced := now.Sub(k.loggedAt) >= progressInterval; {
+	progressDue := !complete && now.Sub(k.loggedAt) >= progressInterval
+	switch {
 	case ctx.Err() != nil:
 		return
-	case err != nil && (code != k.loggedCode || paced && !complete):
+	case err != nil && (code != k.loggedCode || progressDue):
 		k.log.Warn("deposit indexing failed", "code", code, "reason", err, "next_block", s.NextBlock, "head", s.Head, "events", s.Events)
 	case err == nil && complete && (!k.complete || k.loggedCode != ""):
 		k.log.Info("deposit index up to date", "head", s.Head, "events", s.Events)
-	case err == nil && !complete && paced:
+	case err == nil && progressDue:
 		k.log.Info("indexing deposits", "next_block", s.NextBlock, "head", s.Head, "events", s.Events,
 			"done", percent(s.NextBlock-min(first, s.NextBlock), s.Head+1-min(first, s.Head)))
 	default:

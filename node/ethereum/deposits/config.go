@@ -172,7 +172,8 @@ func (c Config) check() error {
 	if c.MaxFeeWei < minTip {
 		return fmt.Errorf("%w: maximum fee of %d wei per gas, expected at least %d", ErrConfig, c.MaxFeeWei, uint64(minTip))
 	}
-	if c.Funding == nil || !c.Pays() && !c.Off {
+	cannotPay := !c.Pays() && !c.Off
+	if c.Funding == nil || cannotPay {
 		return fmt.Errorf("%w: no funding account", ErrConfig)
 	}
 	return nil
