@@ -122,7 +122,7 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"beacon without network": {[]string{"--beacon-api", "http://127.0.0.1:1"}, "--beacon-api needs --network"},
 		"beacon API":             {[]string{"--beacon-api", "127.0.0.1:1", "--network", "hoodi"}, "--beacon-api"},
 		"beacon on no network":   {[]string{"--beacon-api", "http://127.0.0.1:1", "--network", "ropsten"}, "ropsten"},
-		"beacon, custom":         {[]string{"--beacon-api", "http://127.0.0.1:1", "--network", "custom"}, "--chain-id is required"},
+		"beacon headers":         {[]string{"--beacon-api-headers-file", "headers"}, "--beacon-api is missing"},
 		"confirming, no signer":  {[]string{"--confirm-attestations", "1"}, "needs --signer-addr"},
 		"mode alone":             {[]string{"--confirm-mode", "strict"}, "needs --confirm-attestations"},
 		"minority confirms": {
