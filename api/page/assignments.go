@@ -116,8 +116,10 @@ func (v *visit) listPods(list *assignmentList, s *search, pods []pod) {
 		keys += len(p.holding.Keys)
 	}
 	open := v.openPods(s, pods, keys)
+	problems := v.cfg.Overview.PodProblems(v.call.Caller)
 	for _, p := range pods {
 		row := v.podRow(s, p, slices.Contains(open, podName(p.Pod)))
+		v.showSigning(&row, p, problems[row.FullName])
 		row.Toggle = v.Link("open", toggled(open, row.FullName))
 		row.Group = groups[p.GetNamespace()]
 		delete(groups, p.GetNamespace())

@@ -2,6 +2,7 @@ package page
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,13 +16,21 @@ func chartData(columns ...[]float64) (string, error) {
 	return string(data), err
 }
 
+// missedChart returns the data of a chart of missed duties, or "" if none was missed, because a chart without bars looks broken.
+func missedChart(times, missed []float64) (string, error) {
+	if !slices.ContainsFunc(missed, func(n float64) bool { return n > 0 }) {
+		return "", nil
+	}
+	return chartData(times, missed)
+}
+
 func (v *visit) DutyChart() (string, error) {
 	var times, missed []float64
 	for _, h := range v.Duties.Hours {
 		times = append(times, float64(h.Start.Unix()))
 		missed = append(missed, float64(h.Missed))
 	}
-	return chartData(times, missed)
+	return missedChart(times, missed)
 }
 
 func (v *visit) ChainChart() (string, error) {
@@ -30,7 +39,7 @@ func (v *visit) ChainChart() (string, error) {
 		times = append(times, float64(h.Start.Unix()))
 		missed = append(missed, float64(h.Counts.MissedAttestations+h.Counts.MissedProposals+h.Counts.LostPayloads))
 	}
-	return chartData(times, missed)
+	return missedChart(times, missed)
 }
 
 func (v *visit) PoolChart(day wire.PoolDay) (string, error) {
@@ -40,7 +49,7 @@ func (v *visit) PoolChart(day wire.PoolDay) (string, error) {
 		times = append(times, float64(start.Unix()))
 		missed = append(missed, float64(n))
 	}
-	return chartData(times, missed)
+	return missedChart(times, missed)
 }
 
 // Share returns the percentage of duties that were done. It rounds down, so that 100 % means that none was missed.

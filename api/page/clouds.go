@@ -46,13 +46,14 @@ type clusterRow struct {
 	Expires                       time.Time
 }
 
+// cloudSteps names the step that is next, as `keysteward clouds status` does.
 var cloudSteps = map[wire.CloudStep]status{
-	wire.CloudStepInstantiate: {"", "Not instantiated"}, wire.CloudStepUpdate: {"warn", "Needs update"},
-	wire.CloudStepKey: {"wait", "Wanted"}, wire.CloudStepRequest: {"wait", "Wanted"},
-	wire.CloudStepApproval: {"wait", "Requested"}, wire.CloudStepCertificate: {"wait", "Approved"},
-	wire.CloudStepApply: {"wait", "Issued"}, wire.CloudStepReady: {"", "Ready"},
+	wire.CloudStepInstantiate: {"off", "Not instantiated"}, wire.CloudStepUpdate: {"warn", "Needs update"},
+	wire.CloudStepKey: {"wait", "Waits for key"}, wire.CloudStepRequest: {"wait", "Waits for request"},
+	wire.CloudStepApproval: {"wait", "Waits for approval"}, wire.CloudStepCertificate: {"wait", "Waits for certificate"},
+	wire.CloudStepApply: {"wait", "Applying"}, wire.CloudStepReady: {"", "Ready"},
 	wire.CloudStepDenied: {"bad", "Denied"}, wire.CloudStepFailed: {"bad", "Failed"},
-	wire.CloudStepRemove: {"wait", "Removing"}, wire.CloudStepRemoved: {"", "Removed"},
+	wire.CloudStepRemove: {"wait", "Removing"}, wire.CloudStepRemoved: {"off", "Removed"},
 }
 
 func (v *visit) clouds() (any, error) {

@@ -20,7 +20,7 @@ func (v *visit) cluster() (any, error) {
 
 var memberStatuses = map[wire.MemberState]status{
 	wire.MemberStateLeader: {"lead", "Leader"}, wire.MemberStateInSync: {"", "In sync"},
-	wire.MemberStateLagging: {"warn", "Lags"}, wire.MemberStateJoining: {"wait", "Joining"},
+	wire.MemberStateLagging: {"warn", "Lagging"}, wire.MemberStateJoining: {"wait", "Joining"},
 	wire.MemberStateSealed: {"bad", "Sealed"}, wire.MemberStateNoLeader: {"warn", "No leader"},
 	wire.MemberStateUnreachable: {"bad", "Unreachable"},
 }

@@ -27,10 +27,10 @@ var formats = template.FuncMap{
 	"age":     func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
 	"join":    strings.Join, "list": func(s ...string) []string { return s },
 	"words":  words,
-	"member": memberStatus, "parts": parts,
+	"member": memberStatus, "poolPod": poolPodStatus, "state": stateWord, "parts": parts,
 }
 
-// status is a label with an icon. Shape is "" for healthy, or wait, lead, warn or bad.
+// status is a label with an icon. Shape is "" for healthy, off for what is not in use, or wait, lead, warn or bad.
 type status struct{ Shape, Word string }
 
 // number formats a non-negative integer with thousands separators.

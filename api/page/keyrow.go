@@ -29,9 +29,18 @@ var keyStates = [...]struct {
 	fsmpb.KeyState_KEY_STATE_FREE:       {"", "free", wire.KeyStateFree},
 	fsmpb.KeyState_KEY_STATE_HELD:       {"", "assigned", wire.KeyStateHeld},
 	fsmpb.KeyState_KEY_STATE_RESTING:    {"wait", "quarantined", wire.KeyStateResting},
-	fsmpb.KeyState_KEY_STATE_RETIRED:    {"", "retired", wire.KeyStateRetired},
+	fsmpb.KeyState_KEY_STATE_RETIRED:    {"off", "retired", wire.KeyStateRetired},
 	fsmpb.KeyState_KEY_STATE_OFFERED:    {"wait", "offered", wire.KeyStateOffered},
 	fsmpb.KeyState_KEY_STATE_SHARED:     {"", "shared", wire.KeyStateShared},
+}
+
+// stateWord returns the word of `keysteward status` for a value of the parameter state. Released links and CSV files have the value
+// "assigned".
+func stateWord(filter string) string {
+	if filter == "assigned" {
+		return "Held"
+	}
+	return capital(filter)
 }
 
 func (v *visit) keyRow(k *fsmpb.Key) keyRow {
@@ -40,7 +49,7 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 	state := keyStates[k.GetState()]
 	row := keyRow{
 		Pubkey: httpserver.Hex(k.GetPubkey()), Pods: pods, Pool: v.poolLabel(fsm.PoolID(k)),
-		Status:    status{state.shape, capital(state.filter)},
+		Status:    status{state.shape, stateWord(state.filter)},
 		Detail:    strings.TrimSuffix(k.GetRetiredReason()+": "+k.GetRetiredDetail(), ": "),
 		Validator: validatorStatus(k.GetValidatorStatus()), Balance: billions(k.GetEffectiveBalanceGwei()),
 		Signed:    v.epochText(v.signedEpoch(k.GetPubkey())),

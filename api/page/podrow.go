@@ -10,7 +10,9 @@ import (
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/validators"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 type podRow struct {
@@ -34,14 +36,13 @@ type podRow struct {
 func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	h := p.holding
 	row := podRow{
-		Name: p.GetName(), FullName: podName(p.Pod), UID: p.GetUid(), Node: h.Node, Status: podStatus(p), Open: open,
+		Name: p.GetName(), FullName: podName(p.Pod), UID: p.GetUid(), Node: h.Node, Status: v.podStatus(p), Open: open,
 		Signs: "Keystores", Since: httpserver.Time(cmp.Or(h.SinceWallMs, p.request.GetSinceWallMs())),
 	}
 	if h.Remote || h.Pod == nil && p.request.GetRemote() {
 		row.Signs = "Remote signer"
 	}
 	row.Pool = v.poolLabel(p.pool())
-	v.showSigning(&row, p)
 	var balance uint64
 	epoch := int64(-1)
 	statuses := make(map[string]int)
@@ -59,7 +60,10 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	}
 	row.Validators = validatorCounts(statuses)
 	row.Balance = billions(balance)
-	row.Signed = v.epochText(epoch)
+	// The history of a shared key does not say who asked. If this pod does not work, the last signature is another pod's.
+	if h.PoolPod == nil || v.poolPod(p).Working {
+		row.Signed = v.epochText(epoch)
+	}
 	if open {
 		row.More = len(h.Keys) - len(row.Keys)
 		v.explain(&row, p)
@@ -67,14 +71,25 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 	return row
 }
 
-var poolPodStatus = map[string]status{
-	"ready": {"", "Shares the pool"}, "failed": {"warn", "Failed"}, "leaving": {"wait", "Leaving"}, "silent": {"warn", "Silent"},
+// poolPod returns a pod of a shared pool as the view Pools has it. For a caller who does not see the pool, it uses the
+// replicated state, which notices later that a pod no longer works.
+func (v *visit) poolPod(p pod) wire.PoolPod {
+	for _, pool := range v.Keys.Pools {
+		for _, listed := range pool.Pods {
+			if listed.Namespace == p.GetNamespace() && listed.Pod == p.GetName() && listed.PodUID == p.GetUid() {
+				return listed
+			}
+		}
+	}
+	stored := p.holding.PoolPod
+	state := fsm.PoolPodState(stored)
+	return wire.PoolPod{State: state, Working: state != "silent" && stored.GetWork() == fsmpb.PoolPod_WORK_WORKING}
 }
 
-func podStatus(p pod) status {
+func (v *visit) podStatus(p pod) status {
 	switch a := p.holding.Allocation; {
 	case p.holding.PoolPod != nil:
-		return poolPodStatus[fsm.PoolPodState(p.holding.PoolPod)]
+		return poolPodStatus(v.poolPod(p))
 	case p.is("quarantined") && a.GetProof() == nil:
 		return status{"warn", "Quarantined"}
 	case p.is("quarantined"):
@@ -84,7 +99,7 @@ func podStatus(p pod) status {
 	case a.GetCode() != "":
 		return status{"warn", "Terminating"}
 	}
-	return status{"", "Assigned"}
+	return status{"", "Held"}
 }
 
 func (v *visit) explain(row *podRow, p pod) {

@@ -84,7 +84,7 @@ func (v *visit) poolSection(p wire.Pool, holders int) poolSection {
 	for _, state := range keyStates {
 		if n := p.Keys[string(state.inAPI)]; n > 0 {
 			link := "/assignments?" + url.Values{"by": {"key"}, "pool": {p.Name}, "state": {state.filter}}.Encode()
-			s.States = append(s.States, keyCount{capital(state.filter), link, n})
+			s.States = append(s.States, keyCount{stateWord(state.filter), link, n})
 			s.Total += n
 		}
 	}
@@ -106,13 +106,15 @@ func (v *visit) poolSection(p wire.Pool, holders int) poolSection {
 	return s
 }
 
-// PodStatus returns the state of a pod of a shared pool.
-func (poolSection) PodStatus(p wire.PoolPod) status {
+// poolPodStatus returns the state of a pod of a shared pool, in the words of `keysteward pools get`.
+func poolPodStatus(p wire.PoolPod) status {
 	switch {
+	case p.State == "leaving":
+		return status{"wait", "Leaving"}
 	case p.State != "ready":
-		return poolPodStatus[p.State]
+		return status{"warn", capital(p.State)}
 	case p.Working:
-		return status{"", "Attests"}
+		return status{"", "Working"}
 	}
-	return status{"wait", "No attestation yet"}
+	return status{"wait", "Ready, not working"}
 }

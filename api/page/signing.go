@@ -2,15 +2,30 @@ package page
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// showSigning adds two things to a pod's table row: whether its signing is paused, and how it performed its duties according
-// to the chain.
-func (v *visit) showSigning(row *podRow, p pod) {
+// podProblems has the states that attention items give their pod. The last one that applies is shown.
+var podProblems = []struct {
+	code   string
+	status status
+}{
+	{"client-outdated", status{"warn", "Client outdated"}},
+	{"block-lost", status{"warn", "Loses blocks"}},
+	{"duties-missed", status{"warn", "Misses duties"}},
+	{"signing-failed", status{"warn", "Signing failed"}},
+	{"fee-recipient", status{"bad", "Wrong fee recipient"}},
+	{"attestation-refused", status{"bad", "Attestation refused"}},
+	{"signature-refused", status{"bad", "Signature refused"}},
+}
+
+// showSigning adds to a pod's table row how it performed its duties according to the chain, what the codes of its attention items
+// say, and whether its signing is paused.
+func (v *visit) showSigning(row *podRow, p pod, codes []string) {
 	if !v.SignedIn() || !p.holding.Serves() {
 		return
 	}
@@ -23,6 +38,11 @@ func (v *visit) showSigning(row *podRow, p pod) {
 			count(g.Counts.Attested+g.Counts.MissedAttestations, "attestation", "attestations"))
 		if g.Failing+g.FailingSync > 0 {
 			row.Status = status{"warn", "Misses duties"}
+		}
+	}
+	for _, problem := range podProblems {
+		if slices.Contains(codes, problem.code) {
+			row.Status = problem.status
 		}
 	}
 	for _, next := range d.Upcoming {

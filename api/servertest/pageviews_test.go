@@ -9,11 +9,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -140,4 +143,27 @@ func TestPublicPageHasAssignmentsOnly(t *testing.T) {
 		require.Contains(t, w.Body.String(), held.Keys[0])
 		require.NotRegexp(t, "/actions/|node-a|"+free.Keys[0], w.Body.String())
 	}
+}
+
+func TestPageMarksEveryFailingPod(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		const failing = 25 // more than the attention items list of one kind
+		h.remoteKeys("healthy", "healthy", 1)
+		var refusals []wire.SigningRefusals
+		for i := range failing {
+			pod := fmt.Sprint("failing-", i)
+			h.remoteKeys(pod, pod, 1)
+			refusals = append(refusals, wire.SigningRefusals{
+				Namespace: "default", Pod: pod, Reason: "malformed", Count: 1, First: time.Now(), Last: time.Now(),
+			})
+		}
+		h.reporting()(overview.Report{Refusals: refusals})
+
+		page := h.pageText("/ui/assignments")
+		require.Equal(h, failing, strings.Count(page, `"s warn">Signing failed<`))
+		require.Equal(h, 1, strings.Count(page, `"s ">Held<`))
+		public := h.do("", http.MethodGet, "/assignments", "", header("Accept", browser)).Body.String()
+		require.Equal(h, failing+1, strings.Count(public, `"s ">Held<`), "problems are not public")
+	}, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
 }

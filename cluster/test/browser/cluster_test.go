@@ -197,11 +197,11 @@ func TestViewsWithSharedPool(t *testing.T) {
 	}
 	checkWideAndNarrow("shared", map[string][]string{
 		"overview": {"6 validator keys are in use", "shared by 3 pods"}, "pools": {"2 copies of each key", "shared-2"},
-		"assignments": {"shared-0"},
+		"assignments": {"shared-0", "Working"},
 	})
 
 	request := wire.AllocationRequest{Namespace: "default", Pod: "teku-0", PodUID: "uid-1", Keys: 2}
 	_, _, err := c.client.Allocate(t.Context(), request, 0)
 	require.NoError(t, err)
-	checkWideAndNarrow("both", map[string][]string{"overview": {"in 4 pods: 2 assigned, 6 shared"}, "assignments": {"shared-0", "teku-0"}})
+	checkWideAndNarrow("both", map[string][]string{"overview": {"in 4 pods: 2 held, 6 shared"}, "assignments": {"shared-0", "teku-0"}})
 }

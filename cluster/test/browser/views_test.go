@@ -40,10 +40,10 @@ func TestViews(t *testing.T) {
 	t.Parallel()
 	f, b := withData(t, "operator")
 	b.checkViews("operator", map[string][]string{
-		"overview":    {"need attention", "assigned to 3 pods", "4 of 6"},
+		"overview":    {"need attention", "held by 3 pods", "4 of 6"},
 		"assignments": {"4 active", "128.00", "Quarantined", markup},
 		"deposits":    {"Daily limit", "Not in a block yet", "Not finalized yet", "3.40"},
-		"clouds":      {"Approved", "Denied", "Expires", "Kubeconfig", markup},
+		"clouds":      {"Waits for certificate", "Denied", "Expires", "Kubeconfig", markup},
 		"cluster":     {"ks-0 leads"},
 		"activity":    {"retail/cache", "the-admin"},
 	})
@@ -51,9 +51,14 @@ func TestViews(t *testing.T) {
 	b.await(`document.querySelectorAll("#final + tbody .step time").length === 5`)
 	b.open("/ui/clouds")
 	require.Contains(t, b.value(`fetch(document.querySelector(".n [download]").href).then(r => r.text())`), "client-key-data")
+	for _, width := range []int64{375, 820, 1280} {
+		b.screen(width, "light")
+		b.await(`[...document.querySelectorAll("#clouds a")].every(a => a.getBoundingClientRect().right <= innerWidth)`)
+		b.check(fmt.Sprint("clouds-", width))
+	}
 	b.click("Request again")
 	b.click("Update cloud")
-	b.sees("is being updated", "Wanted")
+	b.sees("is being updated", "Waits for request")
 
 	b.signIn(f.token("viewer"))
 	b.screen(375, "dark")

@@ -14,7 +14,7 @@ const chartOptions = {
     height: 56,
     axes: [{ show: false }, { show: false }],
     scales: { x: { range: (_, first, last) => [first - 1800, last + 1800] }, y: { range: (_, __, most) => [0, Math.max(most, 5)] } },
-    series: [{}, { fill: () => color(element, "edge"), width: 0, paths: uPlot.paths.bars({ size: [0.8] }), points: { show: false } }],
+    series: [{}, { fill: () => color(element, "warn"), width: 0, paths: uPlot.paths.bars({ size: [0.8] }), points: { show: false } }],
   }),
   lines(element) {
     const paint = (name) => () => color(element, name);

@@ -1,0 +1,20 @@
+package overview
+
+import (
+	"time"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// PodProblems returns the codes of the attention items about keys that the caller sees, by their object, such as NAMESPACE/POD.
+// Unlike [Service.Attention], it omits none when many pods have the same problem. Its result can be up to a second old.
+func (s *Service) PodProblems(c access.Caller) map[string][]string {
+	codes := make(map[string][]string)
+	s.snapshot(time.Second).eachItem(&c, func(it *item) {
+		if kinds[it.code].area == wire.AreaKeys {
+			codes[it.object] = append(codes[it.object], it.code)
+		}
+	})
+	return codes
+}
