@@ -4,8 +4,8 @@ SHELL       := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 
-# Printed by `keysteward version`; "unknown" without git or commits.
-VERSION := $(shell git describe --always --dirty 2>/dev/null || echo unknown)
+# Printed by `keysteward version`. The number is in the file VERSION.
+VERSION := $(shell scripts/release/version)
 
 # BLS and the race detector need C. Go must not ask git for the version (-buildvcs=false): that fails if
 # another user owns the folder. Compiling without debug information (DWARF, gcc -g) is faster. With the same
@@ -85,7 +85,7 @@ freeze: setup ## on a commit that is being released: record its interfaces, whic
 		go test -tags integration -vet=off -run 'TestReleased.*Stay' ./cluster/server ./cluster/test/upgrade/interfaces
 
 .PHONY: generate
-generate: setup ## update generated files: from api/openapi.yaml, fsm/fsmpb/fsm.proto, cluster/deploy/chart
+generate: setup ## update generated files: from VERSION, api/openapi.yaml, fsm/fsmpb/fsm.proto, cluster/deploy/chart
 	@scripts/generate
 	@scripts/manifests
 
@@ -119,9 +119,17 @@ ARCHES := $(or $(ARCH),amd64)
 image: setup ## container images in bin/image, without registry or daemon; ARCHES="amd64 arm64"
 	@scripts/image '$(VERSION)' $(ARCHES)
 
+.PHONY: push
+push: setup ## build the image and push it to your registry; IMAGE=REGISTRY/NAME[:TAG] ARCHES="amd64 arm64", ARGS adds flags of skopeo copy
+	@ARGS='$(ARGS)' scripts/release/push '$(IMAGE)' '$(VERSION)' $(ARCHES)
+
 .PHONY: package
 package: setup ## Debian packages in bin/package; ARCHES="amd64 arm64"
 	@scripts/package '$(VERSION)' $(ARCHES)
+
+.PHONY: dist
+dist: setup ## the files of a release in bin/dist: images, charts, Debian packages and checksums; ARCHES="amd64 arm64"
+	@scripts/release/dist '$(VERSION)' $(ARCHES)
 
 KUBE_DIR := .kubernetes
 

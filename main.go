@@ -3,8 +3,11 @@
 package main
 
 import (
+	"cmp"
+	_ "embed"
 	"fmt"
 	"os"
+	"strings"
 
 	"k8s.io/klog/v2"
 
@@ -13,9 +16,11 @@ import (
 	"github.com/keysteward/keysteward/node/harden"
 )
 
-// version is set by the linker: -ldflags "-X main.version=…". If it is empty, the program reports the version that Go
-// recorded.
+// version is set by the linker: -ldflags "-X main.version=…". It is empty after a plain `go install`.
 var version string
+
+//go:embed VERSION
+var releaseNumber string
 
 func main() {
 	if err := harden.Process(); err != nil {
@@ -23,7 +28,7 @@ func main() {
 	}
 	// This silences client-go, which would log to standard error. The logger must be set before other goroutines use it.
 	klog.SetLogger(klog.Logger{})
-	version := cli.ProgramVersion(version)
+	version := cmp.Or(version, cli.BuildVersion(strings.TrimSpace(releaseNumber)))
 	root := cli.New(version)
 	server.AddCommands(root, version)
 	os.Exit(cli.Main(root))

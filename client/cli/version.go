@@ -1,6 +1,9 @@
 package cli
 
-import "runtime/debug"
+import (
+	"regexp"
+	"runtime/debug"
+)
 
 // revisionDigits is the length of an abbreviated commit hash, as in Go's pseudo-versions.
 const revisionDigits = 12
@@ -13,6 +16,26 @@ func ProgramVersion(stamped string) string {
 	}
 	info, _ := debug.ReadBuildInfo()
 	return recordedVersion(info)
+}
+
+// BuildVersion returns the version of a program whose source has the given release number, such as 0.5.0. That is the number itself
+// if Go built the program from the release's tag, and otherwise a version such as 0.5.0-dev.g1a2b3c4d, as the Makefile forms it.
+func BuildVersion(number string) string { return numberedVersion(number, ProgramVersion("")) }
+
+// recordedCommit matches the commit at the end of a recorded version, and captures its first eight digits.
+var recordedCommit = regexp.MustCompile(`([0-9a-f]{8})[0-9a-f]{4}([+-]dirty)?$`)
+
+func numberedVersion(number, recorded string) string {
+	commit := recordedCommit.FindStringSubmatch(recorded)
+	switch {
+	case recorded == "v"+number:
+		return number
+	case commit == nil:
+		return number + "-dev"
+	case commit[2] != "":
+		return number + "-dev.g" + commit[1] + ".dirty"
+	}
+	return number + "-dev.g" + commit[1]
 }
 
 // recordedVersion returns the main module's version, which `go install PACKAGE@VERSION` records. Without one it returns

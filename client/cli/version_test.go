@@ -35,3 +35,19 @@ func TestProgramVersion(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyTheTaggedBuildHasTheReleaseNumber(t *testing.T) {
+	t.Parallel()
+	for recorded, want := range map[string]string{
+		"v0.5.0":             "0.5.0",
+		"v0.5.0+dirty":       "0.5.0-dev",
+		"v0.4.0":             "0.5.0-dev",
+		"dev":                "0.5.0-dev",
+		"0123456789ab-dirty": "0.5.0-dev.g01234567.dirty",
+
+		"v0.0.0-20261229000000-0123456789ab":         "0.5.0-dev.g01234567",
+		"v0.4.1-0.20261229000000-0123456789ab+dirty": "0.5.0-dev.g01234567.dirty",
+	} {
+		require.Equal(t, want, numberedVersion("0.5.0", recorded), recorded)
+	}
+}
