@@ -26,7 +26,9 @@ func documentation(t *testing.T) map[string]string {
 	require.NoError(t, err)
 	require.NotEmpty(t, pages)
 	texts := make(map[string]string)
-	for _, page := range append(pages, filepath.Join(root, "README.md"), filepath.Join(root, "SECURITY.md")) {
+	atRoot, err := filepath.Glob(filepath.Join(root, "*.md"))
+	require.NoError(t, err)
+	for _, page := range append(pages, atRoot...) {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		name, err := filepath.Rel(root, page)

@@ -1,0 +1,135 @@
+//go:build integration
+
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/scripts/programs"
+)
+
+// firstTerminal starts `make run` with the programs that other tests have built. `make chaos` is only a dry run, because the
+// package chaos has a run of its own.
+const firstTerminal = `
+set -euo pipefail
+ip link set lo up
+make() {
+	if [[ $1 == chaos ]]; then set -- --dry-run "$@"; fi
+	command make --old-file=build --old-file=setup "$@"
+}
+touch run.log
+make run >run.log 2>&1 &
+until grep -q 'Ctrl-C stops everything' run.log; do
+	kill -0 $! || { cat run.log; exit 1; }
+	sleep 0.1
+done
+`
+
+const restartKilledNode = `
+$(sed -n 's/.*Restart it: //p' run.log)
+for port in 8200 8201 8202; do
+	until curl -sf "http://127.0.0.1:$port/readyz"; do sleep 0.1; done
+done
+`
+
+// TestTour runs the commands of the README's tour and of the page on the HTTP API, and compares their output with the pages.
+func TestTour(t *testing.T) {
+	t.Parallel()
+	takeSlot(t)
+	root, err := programs.Root()
+	require.NoError(t, err)
+	tour := regexp.MustCompile(`(?s)\n## A tour.*?\n## `).FindString(readText(t, filepath.Join(root, "README.md")))
+	commands := []printedCommand{{text: firstTerminal}}
+	commands = append(commands, printedCommands(t, tour)...)
+	commands = append(commands, printedCommand{text: restartKilledNode})
+	commands = append(commands, printedCommands(t, readText(t, filepath.Join(root, "docs/http-api.md")))...)
+
+	outputs := runInOneShell(t, linkedClone(t, root), commands)
+
+	for i, command := range commands {
+		require.Regexp(t, command.pattern(), outputs[i], command.text)
+	}
+}
+
+// printedCommand is a command of a page, with the lines that it must print in this order. In these, "…" stands for any text.
+type printedCommand struct {
+	text   string
+	output []string
+}
+
+func (c printedCommand) pattern() string {
+	var lines []string
+	for _, line := range c.output {
+		lines = append(lines, "^"+strings.ReplaceAll(regexp.QuoteMeta(line), "…", ".*")+`\r?$`)
+	}
+	return "(?m)" + strings.Join(lines, "(?s:.+)")
+}
+
+func printedCommands(t *testing.T, page string) (commands []printedCommand) {
+	t.Helper()
+	for line := range strings.SplitSeq(page, "\n") {
+		code, isCode := strings.CutPrefix(line, "    ")
+		output, isOutput := strings.CutPrefix(code, "# ")
+		last := len(commands) - 1
+		switch {
+		case !isCode:
+		case isOutput:
+			commands[last].output = append(commands[last].output, output)
+		case strings.HasPrefix(code, " "), code == "}":
+			commands[last].text += "\n" + code
+		default:
+			commands = append(commands, printedCommand{text: code})
+		}
+	}
+	require.Greater(t, len(commands), 10, "the page shows commands in another format")
+	return commands
+}
+
+// linkedClone returns a folder that looks like a built clone, so that the tour leaves the developer's own .local alone.
+func linkedClone(t *testing.T, root string) string {
+	t.Helper()
+	for _, tool := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kubectl"} {
+		programs.Path(t, tool) // The tour has no network to fetch them.
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "bin"), 0o700))
+	for _, name := range []string{"Makefile", "VERSION", "docs", "scripts", "bin/tools"} {
+		require.NoError(t, os.Symlink(filepath.Join(root, name), filepath.Join(dir, name)))
+	}
+	for _, name := range []string{"keysteward", "keysteward-local"} {
+		require.NoError(t, os.Symlink(programs.Path(t, name), filepath.Join(dir, "bin", name)))
+	}
+	return dir
+}
+
+// runInOneShell returns the output of each command. The shell has its own namespaces, so the printed ports are free, `kill` reaches
+// only its own processes, and all of them end with it.
+func runInOneShell(t *testing.T, dir string, commands []printedCommand) []string {
+	t.Helper()
+	const separator = "--- end of command ---"
+	var script strings.Builder
+	for _, command := range commands {
+		fmt.Fprintf(&script, "%s\necho %s\n", command.text, separator)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child",
+		"bash", "-c", script.String())
+	shell.Dir = dir
+	shell.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir}
+	out, err := shell.CombinedOutput()
+	t.Logf("the shell printed:\n%s", out)
+	outputs := strings.Split(string(out), separator+"\n")
+	require.NoError(t, err, commands[min(len(outputs), len(commands))-1].text)
+	return outputs
+}

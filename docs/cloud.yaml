@@ -1,0 +1,9 @@
+# The logical cloud of the README's tour: Alice may view the namespace "web" in the Kubernetes cluster acme/eu.
+apiVersion: keysteward.io/v1
+kind: LogicalCloud
+metadata: {project: shop, name: web}
+spec:
+  namespace: web
+  clusters: [acme/eu]
+  users: [alice]
+  clusterRoles: [view]
