@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
@@ -42,6 +43,10 @@ func chainSummary(now time.Time) *beacon.Summary {
 func TestMissedDutiesAndPauses(t *testing.T) {
 	t.Parallel()
 	report := overview.Report{ID: "ks-0", Signer: true, Chain: chainSummary(time.Now().UTC())}
+	for minutes := range 10 {
+		start := time.Now().Add(-time.Duration(minutes) * time.Minute)
+		report.Commits = append(report.Commits, wire.CommitMinute{Start: start, Entries: 12, MedianMs: 2, P99Ms: 5})
+	}
 	reports := overview.NewReports(func() overview.Report { return report }, http.DefaultTransport)
 	f := newFixture(t, func(c *api.Config) { c.Overview.Reports = reports })
 	go reports.Run(t.Context(), func() node.Status { return node.Status{NodeID: "ks-0", Peers: []node.Peer{{ID: "ks-0"}}} })
@@ -57,7 +62,10 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	b.signIn(f.token("operator"))
 	b.open("/ui/overview")
 	b.sees("core/remote-0 misses duties", "99.5 %", "Not asked", "proposes at")
+	b.await(`document.querySelector("#chain-duties canvas")`)
 	b.check("duties-missed")
+	b.open("/ui/cluster")
+	b.await(`document.querySelector("#commits canvas")`)
 
 	b.open("/assignments?open=core/remote-0")
 	b.sees("Misses duties", "0 of 4 attestations")

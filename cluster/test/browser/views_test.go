@@ -53,7 +53,7 @@ func TestViews(t *testing.T) {
 	require.Contains(t, b.value(`fetch(document.querySelector(".n [download]").href).then(r => r.text())`), "client-key-data")
 	for _, width := range []int64{375, 820, 1280} {
 		b.screen(width, "light")
-		b.await(`[...document.querySelectorAll("#clouds a")].every(a => a.getBoundingClientRect().right <= innerWidth)`)
+		b.await(`[...document.querySelectorAll("#clouds a, nav a")].every(a => a.getBoundingClientRect().right <= innerWidth)`)
 		b.check(fmt.Sprint("clouds-", width))
 	}
 	b.click("Request again")
