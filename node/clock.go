@@ -14,7 +14,7 @@ import (
 //
 // tick also detects a leader that keeps its leadership but cannot commit: after several failed ticks in a row, the node
 // stops. tick counts the failures instead of measuring how long they last, so that a node does not stop merely because its
-// process was paused.
+// process was paused. A leader that lacks processor time, or that has applied other entries meanwhile, is only slow.
 func (s *Session) tick(ctx context.Context) {
 	ticker := time.NewTicker(s.node.cfg.TickInterval)
 	defer ticker.Stop()
@@ -28,6 +28,7 @@ func (s *Session) tick(ctx context.Context) {
 		case <-ticker.C:
 		}
 		now := time.Now()
+		applied := s.node.replica.applied.Load()
 		err := s.logTick(ctx, now.Sub(last))
 		// Treat a tick with an unknown outcome as applied, so that the same time is never counted twice.
 		if err == nil || errors.Is(err, ErrUnknownOutcome) {
@@ -36,9 +37,9 @@ func (s *Session) tick(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err == nil:
+		case err == nil, s.node.replica.applied.Load() > applied:
 			failures = 0
-		case cannotCommit(err):
+		case cannotCommit(err) && !s.node.processor.starved():
 			failures++
 		}
 		if failures > allowed {

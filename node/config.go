@@ -43,7 +43,8 @@ type Config struct {
 	// TickInterval is the time between two log entries that advance cluster time.
 	TickInterval time.Duration
 	// CommitTimeout is the limit after which a stuck process exits. It applies to a leader that cannot commit, and to a
-	// controller (a control loop of the leader) that was told to stop but keeps running.
+	// controller (a control loop of the leader) that was told to stop but keeps running. It does not apply while the node
+	// lacks processor time.
 	CommitTimeout time.Duration
 
 	// Sealer decides whether this node may lead.

@@ -84,7 +84,8 @@ func (n *Node) watchLeader(ctx context.Context) {
 // case, abandonedIn is the term of the abandoned leader. Otherwise it is 0.
 func (n *Node) checkLeader(ctx context.Context, abandonedIn uint64) {
 	// The early election must begin before the heartbeat timeout makes Raft begin its own.
-	deadline := n.raft.LastContact().Add(n.cfg.HeartbeatTimeout * 3 / 4)
+	timeout := n.trans.patiently(n.cfg.HeartbeatTimeout)
+	deadline := n.raft.LastContact().Add(timeout * 3 / 4)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	term := n.raft.CurrentTerm()
@@ -98,7 +99,7 @@ func (n *Node) checkLeader(ctx context.Context, abandonedIn uint64) {
 	if !late && !n.link.Refuses(ctx, string(servers[i].Address)) {
 		return
 	}
-	r := n.trans.downTracker.record(n.ID(), term, n.lastEntry(), deadline, n.cfg.HeartbeatTimeout/4)
+	r := n.trans.downTracker.record(n.ID(), term, n.lastEntry(), deadline, timeout/4)
 	n.noteLeader()
 	voters, quorum := n.votersWithout(leader)
 	if _, usable := n.mayLead(); usable && n.unfitReason() == "" && n.gatherMajority(ctx, r, voters, quorum) {

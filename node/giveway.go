@@ -48,7 +48,9 @@ var errGaveWay = errors.New("this node has given up leadership because its disk 
 func (n *Node) giveWayIfDiskHangs(ctx context.Context) {
 	for sleep.For(ctx, n.cfg.HeartbeatTimeout/10) == nil {
 		term := n.raft.CurrentTerm()
-		if !n.waits.isStalled() || !n.othersCanWrite(ctx, term) {
+		// The time of a disk operation includes its waits for a processor.
+		excused := n.trans.isPatient() && n.waits.longest() < n.trans.patiently(n.cfg.HeartbeatTimeout)
+		if excused || !n.waits.isStalled() || !n.othersCanWrite(ctx, term) {
 			continue
 		}
 		waited := n.waits.longest()

@@ -20,17 +20,30 @@ const (
 // has been silent for the timeout.
 //
 // Time is counted in ticks of a goroutine that sleeps between them. If this process is stalled or slow, it makes fewer ticks,
-// and so does not blame the leader for its own delays.
+// and so does not blame the leader for its own delays. A patient node also makes fewer (patience.go).
 type heartbeats struct {
 	mu sync.Mutex
 	// newest is the last heartbeat of the highest term, or nil.
 	newest *raft.AppendEntriesRequest
 	// silent counts the ticks since the newest heartbeat arrived.
 	silent int
-	// lastLate and previousLate are countdowns, in ticks, for the two most recent late heartbeats. Each reaches 0 when its
-	// heartbeat is older than lateWindow.
-	lastLate, previousLate int
+	late   recentDelays
 }
+
+// recentDelays has a countdown, in ticks, for each of the last two delays. It reaches 0 when its delay is older than lateWindow.
+type recentDelays struct{ last, previous int }
+
+func (d *recentDelays) add() {
+	d.previous = d.last
+	d.last = lateWindow * ticksPerTimeout
+}
+
+func (d *recentDelays) tick() {
+	d.last = max(0, d.last-1)
+	d.previous = max(0, d.previous-1)
+}
+
+func (d *recentDelays) repeated() bool { return d.previous > 0 }
 
 // tick advances the time by one tick. It must be called ticksPerTimeout times per heartbeat timeout. After a stall, the caller
 // must not catch up on missed ticks, or the leader would be blamed for this node's delay.
@@ -38,8 +51,7 @@ func (h *heartbeats) tick() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.silent++
-	h.lastLate = max(0, h.lastLate-1)
-	h.previousLate = max(0, h.previousLate-1)
+	h.late.tick()
 }
 
 // received records a heartbeat.
@@ -48,13 +60,11 @@ func (h *heartbeats) received(q *raft.AppendEntriesRequest) {
 	defer h.mu.Unlock()
 	switch {
 	case h.newest == nil || q.Term > h.newest.Term:
-		h.lastLate = 0
-		h.previousLate = 0
+		h.late = recentDelays{}
 	case q.Term < h.newest.Term:
 		return
 	case h.silent >= ticksPerTimeout/2:
-		h.previousLate = h.lastLate
-		h.lastLate = lateWindow * ticksPerTimeout
+		h.late.add()
 	}
 	h.newest = q
 	h.silent = 0
@@ -68,10 +78,17 @@ func (h *heartbeats) lateLeader(term uint64) raft.ServerID {
 	if h.newest == nil || h.newest.Term != term || h.silent >= lateWindow*ticksPerTimeout {
 		return ""
 	}
-	if h.silent > ticksPerTimeout || h.previousLate > 0 {
+	if h.silent > ticksPerTimeout || h.late.repeated() {
 		return raft.ServerID(h.newest.ID)
 	}
 	return ""
+}
+
+// wasLate reports whether a heartbeat of the term has arrived late within lateWindow.
+func (h *heartbeats) wasLate(term uint64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.newest != nil && h.newest.Term == term && h.late.last > 0
 }
 
 // overdue reports whether the next heartbeat is late already.

@@ -14,7 +14,7 @@ import (
 // This file lets the followers replace a leader that is silent or late (heartbeats.go). T stands for the heartbeat timeout.
 // Raft alone notices a silent leader only after up to 3T. It never replaces one that lacks processor time or loses packets,
 // as long as a heartbeat gets through now and then, although each commit takes several such delays. The followers decide,
-// because such a leader cannot be relied on to do anything in time.
+// because such a leader cannot be relied on to do anything in time. Under overload, they give it more time (patience.go).
 //
 // With respect to the leader of its term, a follower is in one of these states:
 //
@@ -61,14 +61,7 @@ var errAbandoned = errors.New("a majority has found this leader late and elects 
 // watchHeartbeats runs until the context ends. Whenever a majority of the voters finds the leader late, it makes the followers
 // reject that leader's requests and begin an early election.
 func (n *Node) watchHeartbeats(ctx context.Context) {
-	// The heartbeat tracker measures time in ticks. Send them from a separate goroutine, because the loop below blocks while
-	// it asks the other voters.
 	interval := n.cfg.HeartbeatTimeout / ticksPerTimeout
-	n.running.Go(func() {
-		for sleep.For(ctx, interval) == nil {
-			n.trans.heartbeats.tick()
-		}
-	})
 	var doubtingSince time.Time
 	for sleep.For(ctx, interval) == nil {
 		term := n.raft.CurrentTerm()

@@ -15,8 +15,8 @@ func (m *member) findsLate() {
 	h := &m.trans.heartbeats
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.lastLate = lateWindow * ticksPerTimeout
-	h.previousLate = h.lastLate
+	h.late.add()
+	h.late.add()
 }
 
 // The leader's heartbeats keep coming, so Raft's own timeouts would never begin an election.

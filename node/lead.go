@@ -40,6 +40,25 @@ func followLeadership(ctx context.Context, leading <-chan bool, start func(conte
 
 var errStuck = errors.New("controller does not stop")
 
+// stuckChecks is the number of steps in which isStuck waits.
+const stuckChecks = 20
+
+// isStuck waits until stopped is closed, and returns true if that takes longer than CommitTimeout. Slow work is not stuck, so
+// time in which this node lacks processor time does not count, and a pause of the process counts as one step.
+func (n *Node) isStuck(stopped <-chan struct{}) bool {
+	for checks := 0; checks < stuckChecks; {
+		select {
+		case <-stopped:
+			return false
+		case <-time.After(n.cfg.CommitTimeout / stuckChecks):
+		}
+		if !n.processor.starved() {
+			checks++
+		}
+	}
+	return true
+}
+
 // startLeadership starts the leader's work in the background. The returned function stops that work and waits for it.
 func (n *Node) startLeadership(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -58,10 +77,7 @@ func (n *Node) startLeadership(ctx context.Context) (end func()) {
 	})
 	return func() {
 		cancel()
-		select {
-		case <-done:
-			return
-		case <-time.After(n.cfg.CommitTimeout):
+		if n.isStuck(done) {
 			// Stop the node. Raft could elect it again, but it cannot open a new session while the old one is stuck.
 			n.fail(fmt.Errorf("%w: %s", errStuck, n.activeControllers()))
 		}
@@ -110,9 +126,7 @@ func (n *Node) runSession(ctx context.Context, term uint64) {
 			return
 		}
 		cancel()
-		select {
-		case <-ended:
-		case <-time.After(n.cfg.CommitTimeout):
+		if n.isStuck(ended) {
 			n.fail(fmt.Errorf("%w: %s", errStuck, n.activeControllers()))
 		}
 	})
@@ -161,7 +175,8 @@ func (n *Node) commit(ctx context.Context, what string, op func() error) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if errors.Is(err, raft.ErrRaftShutdown) || time.Now().After(deadline) && cannotCommit(err) {
+		stuck := time.Now().After(deadline) && cannotCommit(err) && !n.processor.starved()
+		if stuck || errors.Is(err, raft.ErrRaftShutdown) {
 			return fmt.Errorf("commit %s: %w", what, err)
 		}
 		if err := sleep.For(ctx, n.cfg.LeaseTimeout/4); err != nil {

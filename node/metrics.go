@@ -26,6 +26,7 @@ type metrics struct {
 	leaderChanges prometheus.Counter
 	gaveWay       prometheus.Counter
 	lateLeaders   prometheus.Counter
+	processorWait prometheus.Counter
 	commits       commitTimes
 }
 
@@ -56,13 +57,14 @@ func newMetrics() *metrics {
 		leaderChanges: counter("leader_changes_total", "Leader changes that this node observed."),
 		gaveWay:       counter("leadership_given_up_total", "Times that this node gave up leadership because its disk was slow or hung."),
 		lateLeaders:   counter("late_leaders_total", "Elections that this node began because a majority found the leader silent or late."),
+		processorWait: counter("processor_wait_seconds_total", "Time that a periodic task of this node has waited for a processor."),
 	}
 }
 
 func (m *metrics) all() []prometheus.Collector {
 	return []prometheus.Collector{
 		m.commands, m.commandTook, m.entryCommands, m.commitTook, m.applyTook, m.barrierTook, m.snapshotTook, m.candidacies, m.leaderChanges,
-		m.gaveWay, m.lateLeaders,
+		m.gaveWay, m.lateLeaders, m.processorWait,
 	}
 }
 
@@ -127,6 +129,7 @@ func (n *Node) watchElections() {
 				n.noteLeader()
 				switch data := o.Data.(type) {
 				case raft.RaftState:
+					n.setRaftTimeouts()
 					if data == raft.Candidate {
 						n.metrics.candidacies.Inc()
 					}

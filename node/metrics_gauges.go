@@ -23,6 +23,7 @@ var (
 	descSnapTime  = gauge.Desc("snapshot_timestamp_seconds", "Unix time at which this node's newest snapshot was created.")
 	descFiles     = gauge.Desc("data_size_bytes", "Size of the data folder, by content: log, snapshots, deposit-events, other.", "file")
 	descHangs     = gauge.Desc("disk_hangs", "1 while the disk of the data folder does not answer.")
+	descPatience  = gauge.Desc("timeout_factor", "Factor by which this node has lengthened its heartbeat timeout because of overload.")
 	descMembers   = gauge.Desc("members", "Members in this node's Raft configuration, by vote: yes, no.", "vote")
 	descLag       = gauge.Desc("member_lag_entries", "Log entries that a member has not applied yet, on the leader.", "member")
 	descSilent    = gauge.Desc("member_silent", "1 if a member did not answer the leader's last request, on the leader.", "member")
@@ -40,7 +41,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	}
 	for _, d := range []*prometheus.Desc{
 		descTerm, descSession, descCommitted, descContact, descEntries, descSnapIndex, descSnapSize, descSnapTime, descFiles, descHangs,
-		descMembers, descLag, descSilent,
+		descMembers, descLag, descSilent, descPatience,
 	} {
 		ch <- d
 	}
@@ -56,6 +57,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	emit(descTerm, float64(s.Term))
 	emit(descSession, float64(c.n.View().Meta().GetSession()))
 	emit(descCommitted, float64(s.CommitIndex))
+	emit(descPatience, float64(c.n.trans.patience.Load()))
 	if s.LastContact >= 0 {
 		emit(descContact, s.LastContact.Seconds())
 	}

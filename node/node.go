@@ -40,6 +40,11 @@ type Node struct {
 	leader  leaderSignal
 	caught  atomic.Bool
 	leaving atomic.Bool
+	// processor notices when this node lacks processor time.
+	processor processorWaits
+	// shouldNotLead is true while this node is sealed or unfit. reloading serializes the changes of Raft's timeouts.
+	shouldNotLead atomic.Bool
+	reloading     sync.Mutex
 	// suspected is when this node last saw a sign that its own link or process is slow, or nil. See [Node.suspectSelf].
 	suspected atomic.Pointer[time.Time]
 	// transfers counts how many times in a row this node has tried to transfer leadership because it was not eligible to lead.
@@ -123,6 +128,7 @@ func (n *Node) Start(controllers ...Controller) {
 	n.running.Go(func() { followLeadership(n.ctx, n.raft.LeaderCh(), n.startLeadership) })
 	n.running.Go(func() { n.watchLeader(n.ctx) })
 	n.running.Go(func() { n.answerTestWrites(n.ctx) })
+	n.running.Go(func() { n.keepTime(n.ctx) })
 	n.running.Go(func() { n.watchHeartbeats(n.ctx) })
 	n.running.Go(func() { n.watchSeal(n.ctx) })
 	n.running.Go(func() { n.watchDisk(n.ctx) })

@@ -117,9 +117,7 @@ func (s *Session) runController(ctx context.Context, d Controller) {
 	}
 	defer s.node.working.Delete(d.Name())
 	defer context.AfterFunc(ctx, func() {
-		select {
-		case <-stopped:
-		case <-time.After(s.node.cfg.CommitTimeout):
+		if s.node.isStuck(stopped) {
 			s.node.fail(fmt.Errorf("%w: %s", errStuck, d.Name()))
 		}
 	})()

@@ -32,6 +32,7 @@ const (
 //   - It answers the pre-votes for an early election, and can start such an election: see failover.go.
 //   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose disk hangs: see giveway.go.
 //   - It times heartbeats, and can reject a leader that is late: see lateleader.go.
+//   - It extends the lease of a leader that lacks processor time: see patience.go.
 //   - It resumes replication as soon as an absent member answers again: see [absences].
 //   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
 type transport struct {
@@ -59,6 +60,10 @@ type transport struct {
 	// timeout limits the wait for another member's response.
 	timeout          time.Duration
 	heartbeatTimeout time.Duration
+	// patience is the factor by which this node lengthens its timeouts (patience.go). pendingHeartbeats has the IDs of the
+	// members whose answer to a heartbeat is awaited in the background.
+	patience          atomic.Int64
+	pendingHeartbeats sync.Map
 	// committed is the first commit index that a leader has sent to this node, or 0 if none has arrived.
 	committed atomic.Uint64
 	// awaitDisk waits until the log is on disk up to an index, and returns the error of that write.
@@ -90,6 +95,7 @@ func newTransportWithin(
 	}
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.absences.log = log
+	t.patience.Store(1)
 	t.running.Go(t.forward)
 	return t
 }
@@ -275,20 +281,15 @@ func (t *transport) AppendEntries(
 		t.absences.await(id, q.Term)
 		return errGaveWay
 	}
-	err := t.NetworkTransport.AppendEntries(id, t.at(id, to), q, a)
-	switch {
-	case isHeartbeat(q) && err == nil:
-		t.absences.answered(id)
-	case isHeartbeat(q) && t.absences.replicates(id, q.Term):
-		t.absences.unanswered(id, err)
-	case isHeartbeat(q):
-	case err == nil:
-		t.absences.replicated(id)
-		return t.awaitOwnCopy(q)
-	default:
-		t.absences.await(id, q.Term)
+	if isHeartbeat(q) {
+		return t.heartbeat(id, to, q, a)
 	}
-	return err
+	if err := t.NetworkTransport.AppendEntries(id, t.at(id, to), q, a); err != nil {
+		t.absences.await(id, q.Term)
+		return err
+	}
+	t.absences.replicated(id)
+	return t.awaitOwnCopy(q)
 }
 
 // awaitOwnCopy waits until the entries of a request are on this node's disk; see [backgroundLog].

@@ -18,7 +18,8 @@ const sealInterval = 500 * time.Millisecond
 func (n *Node) watchSeal(ctx context.Context) {
 	for sealed := 0; ; {
 		reason, usable := n.cfg.Sealer.Usable(n.View())
-		n.setElectionTimeout(usable && n.unfitReason() == "")
+		n.shouldNotLead.Store(!usable || n.unfitReason() != "")
+		n.setRaftTimeouts()
 		sealed++
 		if usable || n.session.Load() == nil {
 			sealed = 0
@@ -33,20 +34,5 @@ func (n *Node) watchSeal(ctx context.Context) {
 		if sleep.For(ctx, sealInterval) != nil {
 			return
 		}
-	}
-}
-
-func (n *Node) setElectionTimeout(usable bool) {
-	rc := n.raft.ReloadableConfig()
-	want := n.cfg.ElectionTimeout
-	if !usable {
-		want *= sealedTimeoutFactor
-	}
-	if rc.ElectionTimeout == want {
-		return
-	}
-	rc.ElectionTimeout = want
-	if err := n.raft.ReloadConfig(rc); err != nil {
-		n.log.Warn("cannot change election timeout", "error", err)
 	}
 }

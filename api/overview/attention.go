@@ -32,6 +32,7 @@ var kinds = map[string]kind{
 	"state-rolled-back":       {critical, wire.AreaCluster},
 	"restore-unconfirmed":     {critical, wire.AreaCluster},
 	"member-unreachable":      {warning, wire.AreaCluster},
+	"member-starved":          {warning, wire.AreaCluster},
 	"member-lagging":          {warning, wire.AreaCluster},
 	"member-sealed":           {warning, wire.AreaCluster},
 	"member-disk":             {warning, wire.AreaCluster},

@@ -112,6 +112,12 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 			text:   withReason("It cannot lead or sign", detail),
 			action: "Make one of its key-encryption keys available.", command: "keysteward seal verify",
 		}
+	case processorCheck:
+		return item{
+			code: "member-starved", object: m.ID, title: m.Name + " lacks processor time", grace: memberGrace,
+			text:   withReason("Its signatures can be late", detail),
+			action: "Raise its CPU request, remove its CPU limit, or move other work off its machine.",
+		}
 	case diskCheck:
 		return item{
 			code: "member-disk", object: m.ID, title: m.Name + " has a disk problem", text: withReason("It is not ready", detail),

@@ -15,8 +15,9 @@ const maxLag = 1000
 
 // These are names of readiness checks.
 const (
-	unsealedCheck = "unsealed"
-	diskCheck     = "disk"
+	unsealedCheck  = "unsealed"
+	diskCheck      = "disk"
+	processorCheck = "processor"
 )
 
 func nameOf(view *fsm.View, id string) string { return cmp.Or(view.Member(id).GetName(), id) }

@@ -200,14 +200,14 @@ func TestAttentionToMembers(t *testing.T) {
 		h.node.follow("node-b", "https://b.example:7400")
 		second.Store(&overview.Report{
 			ID: "node-b", CertificateWarning: "tomorrow",
-			Failing:   map[string]string{"unsealed": "no key", "disk": "full", "audit-file": "read-only"},
+			Failing:   map[string]string{"unsealed": "no key", "disk": "full", "audit-file": "read-only", "processor": "waits"},
 			Backups:   wire.Backups{Failures: 1},
 			Conflicts: []overview.Conflict{{Namespace: "team", Pod: "debug", UID: "u", First: time.Now(), Last: time.Now()}},
 		})
 		h.pass(3 * time.Second)
 		h.needs("signature-refused backup-failing member-disk")
 		h.pass(time.Minute)
-		h.needs("signature-refused backup-failing member-check member-disk member-sealed member-lagging certificate-expiring")
+		h.needs("signature-refused backup-failing member-check member-disk member-sealed member-starved member-lagging certificate-expiring")
 		h.needs("signature-refused", limited)
 
 		second.Store(nil)

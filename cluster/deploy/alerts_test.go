@@ -147,6 +147,7 @@ var causeOf = map[string]struct{ metric, labels string }{
 	"restore-unconfirmed":   {"keysteward_restore_open", ""},
 	"member-sealed":         {"keysteward_sealed", ""},
 	"member-disk":           {"keysteward_disk_low", ""},
+	"member-starved":        {"keysteward_processor_wait_seconds_total", ""},
 	"member-check":          {"keysteward_ready", `check="leader"`},
 	"certificate-expiring":  {"keysteward_tls_certificate_expiry_timestamp_seconds", ""},
 	"token-expiring":        {"keysteward_token_expiry_timestamp_seconds", ""},
@@ -167,7 +168,7 @@ func itemScenes(t *testing.T) (scenes []*scene) {
 		code := row[1]
 		s := newScene(code).withItem("a", code, row[2], throughout)
 		if cause, own := causeOf[code]; own {
-			values := map[string]string{"member-check": "0x240", "pod-waiting": "7200x240"}[code]
+			values := map[string]string{"member-check": "0x240", "pod-waiting": "7200x240", "member-starved": "0+15x240"}[code]
 			s.with(cause.metric, "a", cause.labels, cmp.Or(values, throughout))
 		}
 		switch {

@@ -301,6 +301,9 @@ func (c *components) checks() []node.Check {
 func (c *components) notes() []node.Check {
 	list := append([]node.Check{c.sealer.Check(c.node.View())}, memoryNotes()...)
 	list = append(list, c.hangNotes()...)
+	if check := c.node.ProcessorCheck(); !check.OK {
+		list = append(list, check)
+	}
 	if c.auditFile != nil {
 		list = append(list, c.auditFile.Check())
 	}

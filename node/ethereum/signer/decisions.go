@@ -64,6 +64,15 @@ func (s *Signer) permit(ctx context.Context, by Requester, pubkey validator.Publ
 	return s.retry(ctx, func(ctx context.Context) error { return queue.decide(ctx, by.Pod, pubkey, request) })
 }
 
+// decideVotes asks the leader about a batch of attestations, and records its size.
+func (s *Signer) decideVotes(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
+	list, err := s.leader.decide(ctx, c)
+	if err == nil {
+		s.metrics.batchSize.Observe(float64(len(list)))
+	}
+	return list, err
+}
+
 // requestOf returns the request that the state machine must decide about, or nil for a message that cannot be slashed.
 func requestOf(m *message.Message) *fsmpb.SigningRequest {
 	switch {

@@ -355,6 +355,15 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
     annotations:
       summary: '{{ "The disk of {{ $labels.pod }} hangs" }}'
       description: The node neither signs nor helps to commit. Signing stops unless a majority is healthy. Check its volume.
+  - alert: KeystewardProcessorStarved
+    runbook: nodes-lack-processor-time
+    covers: [member-starved]
+    expr: max by (namespace, pod) (rate(keysteward_processor_wait_seconds_total{ {{- $own -}} }[5m])) > 0.25
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ "{{ $labels.pod }} lacks processor time" }}'
+      description: Its signatures can be late. Raise its CPU request, remove its CPU limit, or move other work off its machine.
   - alert: KeystewardPodsNotFollowed
     expr: max by (namespace) (keysteward_pods_not_followed{ {{- $own -}} }) > 0
     for: 10m
