@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
@@ -19,6 +21,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
 // MaxBody is the maximum length of a request in bytes. It is so large because a proposer that builds its own payload sends
@@ -76,11 +79,14 @@ type Server struct {
 	handler http.Handler
 
 	attestation atomic.Pointer[parsed]
+	// lists and listPlaces admit the reports that list many keys.
+	lists      *semaphore.Weighted
+	listPlaces *ratelimit.Slots
 }
 
 // New creates a server. It does not listen until [Server.Serve] is called.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg}
+	s := &Server{cfg: cfg, lists: semaphore.NewWeighted(1), listPlaces: ratelimit.NewSlots(1)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /api/v1/eth2/sign/{identifier}", s.handle(s.sign))
 	mux.HandleFunc("POST "+wire.SignerBatchPath, s.handle(s.signBatch))

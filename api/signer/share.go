@@ -1,7 +1,9 @@
 package signer
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -15,6 +17,9 @@ import (
 // shareRequest is the request type that is recorded when the status report of a signer-proxy fails.
 const shareRequest = "SHARE"
 
+// shortReport is the length in bytes up to which a report waits for no other. It has room for about 160 keys.
+const shortReport = 16 << 10
+
 // share handles the status report of a signer-proxy, and answers with the keys that the proxy's validator client should
 // load.
 func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
@@ -27,22 +32,40 @@ func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Hol
 		return err
 	}
 	defer release()
-	var report shares.Report
-	if json.Unmarshal(body, &report) != nil || !isValid(&report) {
-		return &message.Error{Kind: message.Malformed, Detail: "expected a report with a state, and a pool's name or none"}
-	}
-	f.Pod, err = holder.PodIn(report.Pool)
+	share, err := s.passReport(r, holder, f, body)
 	if err != nil {
 		return err
 	}
+	return answerKeys(w, holder, len(share.Keys), share)
+}
+
+// passReport parses a report and gives it to the leader. Reports with a long list of keys pass one at a time, so each waits
+// until the leader has handled the last. All pods send their lists at once after an election, and parsing them concurrently
+// would leave no processor for Raft.
+func (s *Server) passReport(r *http.Request, holder access.Holder, f *signer.Failure, body []byte) (none shares.Share, err error) {
+	if len(body) > shortReport {
+		leave, err := s.admitList(r.Context(), holder)
+		if err != nil {
+			return none, fmt.Errorf("%w: other pods' lists of keys are waiting: %w", signer.ErrUnavailable, err)
+		}
+		defer leave()
+	}
+	var report shares.Report
+	if json.Unmarshal(body, &report) != nil || !isValid(&report) {
+		return none, &message.Error{Kind: message.Malformed, Detail: "expected a report with a state, and a pool's name or none"}
+	}
+	f.Pod, err = holder.PodIn(report.Pool)
+	if err != nil {
+		return none, err
+	}
 	if err := holder.LimitReports(f.Pod); err != nil {
-		return err
+		return none, err
 	}
 	admitted := false
 	if report.Joins() {
 		admitted, err = holder.AdmitJoin(r, f.Pod)
 		if err != nil {
-			return err
+			return none, err
 		}
 	}
 	caller := holder.Caller()
@@ -50,11 +73,21 @@ func (s *Server) share(w http.ResponseWriter, r *http.Request, holder access.Hol
 	report.Caller = caller.Proto()
 	report.MaxKeys = uint32(caller.MaxKeys) //nolint:gosec // at most fsm.MaxKeysPerPod
 	report.MustNotJoin = !admitted
-	share, err := s.cfg.Signer.Share(r.Context(), &report)
+	return s.cfg.Signer.Share(r.Context(), &report)
+}
+
+// admitList waits until no other long report is in progress. Each credential has one place in the queue, so that it cannot
+// keep others out.
+func (s *Server) admitList(ctx context.Context, holder access.Holder) (leave func(), err error) {
+	leavePlace, err := s.listPlaces.Enter(ctx, holder.Caller().Key())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return answerKeys(w, holder, len(share.Keys), share)
+	defer leavePlace()
+	if err := s.lists.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	return func() { s.lists.Release(1) }, nil
 }
 
 // These are the maximum lengths in bytes of the strings in a signer-proxy's status report. The name of the Kubernetes node

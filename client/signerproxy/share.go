@@ -215,6 +215,9 @@ func (s *sharer) report(ctx context.Context) {
 	s.current = hasShare && answer.LoadedVersion == r.LoadedVersion
 	if err != nil {
 		s.attested = s.attested || r.Attested
+		// A busy leader may have no time for the list of keys. The next report goes without it, so that the pod does not seem
+		// silent.
+		s.leaderVersion = s.loadedVersion
 		return
 	}
 	s.leaderVersion = answer.LoadedVersion

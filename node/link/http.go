@@ -15,6 +15,9 @@ import (
 // attempt timed out, or the listener has no member certificate for the address.
 var ErrVacant = errors.New("no member there")
 
+// idleConnections is how many connections to a member stay open. Each concurrent request beyond them needs a TLS handshake.
+const idleConnections = 32
+
 // Client returns an HTTP client for the peer protocol. idle is how long the client keeps an unused connection open. If idle
 // is 0, it does not reuse connections.
 func (k *Link) Client(idle time.Duration) *http.Client {
@@ -22,6 +25,7 @@ func (k *Link) Client(idle time.Duration) *http.Client {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
 			DialContext: k.dialHTTP, IdleConnTimeout: idle, DisableKeepAlives: idle == 0, DisableCompression: true,
+			MaxIdleConnsPerHost: idleConnections,
 		},
 	}
 }
@@ -34,7 +38,7 @@ func (k *Link) StreamTransport() http.RoundTripper {
 			AllowPauses(conn)
 			return conn, err
 		},
-		IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 32, ExpectContinueTimeout: helloTimeout, DisableCompression: true,
+		IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: idleConnections, ExpectContinueTimeout: helloTimeout, DisableCompression: true,
 	}
 }
 

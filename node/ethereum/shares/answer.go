@@ -1,6 +1,7 @@
 package shares
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -105,25 +106,55 @@ func versionOf(keys []validator.PublicKey) string {
 	return strconv.FormatUint(sum, 16)
 }
 
-func (t *tracker) answer(view *fsm.View, pool *fsmpb.Pool, r *Report) Share {
+// turnWait is how long a report waits for a processor to choose the pod's keys. It is shorter than the second after which a
+// proxy sends its report to all other nodes too.
+const turnWait = 500 * time.Millisecond
+
+// answer returns the pod's share. Choosing its keys takes time in proportion to their number, so that waits behind all duties.
+// If its turn does not come, the pod keeps its keys until a later report.
+func (t *tracker) answer(ctx context.Context, pool *fsmpb.Pool, r *Report) Share {
+	share, needsTurn := t.tryAnswer(pool, r, false)
+	if !needsTurn {
+		return share
+	}
+	ctx, cancel := context.WithTimeout(ctx, turnWait)
+	defer cancel()
+	leave, err := t.cfg.AwaitTurn(ctx, r.Pod)
+	if err != nil {
+		return share
+	}
+	defer leave()
+	share, _ = t.tryAnswer(pool, r, true)
+	return share
+}
+
+func (t *tracker) tryAnswer(pool *fsmpb.Pool, r *Report, hasTurn bool) (share Share, needsTurn bool) {
+	view := t.session.View()
 	m := view.PoolPod(r.Pod)
 	table := t.recent()[pool.GetId()]
-	if m == nil || table == nil {
-		return t.withoutKeys(pool, "the pod has left the pool")
+	if m == nil {
+		return t.withoutKeys(pool, "the pod has left the pool"), false
+	}
+	if table == nil {
+		return t.withoutKeys(pool, "the pool's keys are not divided yet"), false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.cfg.Now()
 	p := t.pod(m, now)
-	share := t.shareOf(pool)
+	share = t.shareOf(pool)
 	share.LoadedVersion = p.loadedVersion
 	share.ShareVersion = r.ShareVersion
 	// Leave the pod's keys unchanged while its validator client is down. After a leader change, also wait until the pod has
 	// reported which keys it has loaded.
-	if p.live && !p.inherited {
-		if t.mustDecide(view, table, m, p, now) {
-			p.answer = t.decide(view, table, m, p, now)
-		}
+	known := p.live && !p.inherited
+	stale := known && t.mustDecide(view, table, m, p, now)
+	needsTurn = stale && table.reflects(m)
+	if needsTurn && hasTurn {
+		p.answer = t.decide(view, table, m, p, now)
+		stale = false
+	}
+	if known && !stale {
 		share.ShareVersion = p.answer.version
 		share.Covered = p.answer.covered
 	}
@@ -132,7 +163,7 @@ func (t *tracker) answer(view *fsm.View, pool *fsmpb.Pool, r *Report) Share {
 	}
 	share.Reason = t.whyNotReady(view, table, m, p, r.Group)
 	share.Ready = share.Reason == ""
-	return share
+	return share, needsTurn
 }
 
 // mustDecide reports whether the cached choice of keys for a pod (p.answer) is stale. It is stale as soon as the pool's
@@ -211,7 +242,7 @@ func (t *tracker) whyNotReady(view *fsm.View, table *table, m *fsmpb.PoolPod, p 
 		return ""
 	case t.keyToLend(view, m.GetPool(), table, t.cfg.Now()) != nil:
 		return "the validator client has not attested yet; that can take two epochs"
-	case p.inherited, !p.hasLoadedAnswer():
+	case p.inherited, p.answer.table == nil, !p.hasLoadedAnswer():
 		return "the validator client has not loaded its keys yet"
 	}
 	return ""

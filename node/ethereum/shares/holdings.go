@@ -46,9 +46,14 @@ func (s *Shares) Holdings(view *fsm.View) iter.Seq[Holding] {
 				return
 			}
 		}
+		var tables map[uint32]*table
 		for m := range view.AllPoolPods() {
+			if tables == nil && s != nil {
+				tables = s.current()
+			}
 			share := Holding{
-				Pod: m.GetPod(), Pool: m.GetPool(), Node: m.GetNode(), SinceWallMs: m.GetSinceWallMs(), Keys: s.Of(m), Remote: true, PoolPod: m,
+				Pod: m.GetPod(), Pool: m.GetPool(), Node: m.GetNode(), SinceWallMs: m.GetSinceWallMs(), Remote: true, PoolPod: m,
+				Keys: tables[m.GetPool()].shareOf(m),
 			}
 			if !yield(share) {
 				return

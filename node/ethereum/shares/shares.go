@@ -3,6 +3,7 @@ package shares
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,9 @@ type Config struct {
 	SecondsPerSlot, SlotsPerEpoch int64
 	// Now is the clock; nil is the real one.
 	Now func() time.Time
+	// AwaitTurn waits until more urgent work leaves a processor for choosing a pod's keys. After a success, the caller calls
+	// leave. If it is nil, nothing waits.
+	AwaitTurn func(ctx context.Context, pod *fsmpb.Pod) (leave func(), err error)
 }
 
 // Shares is one node's view of which keys are assigned to which pods, for all shared pools. A nil *Shares assigns no keys.
@@ -36,9 +40,11 @@ type Shares struct {
 
 type tables struct {
 	byPool map[uint32]*table
-	// changes signals any state change that affects the assignment of keys. podChanges signals only changes of pods.
-	changes, podChanges fsm.Changes
-	// reusedUntil is the time until which [Shares.recent] reuses these tables, unless a pod changes.
+	// changes signals any state change that affects the assignment of keys.
+	changes    fsm.Changes
+	podChanges podChanges
+	// pause is the scanPause of all keys. reusedUntil is that long after the tables were computed.
+	pause       time.Duration
 	reusedUntil time.Time
 }
 
@@ -52,6 +58,9 @@ func scanPause(keys int) time.Duration { return time.Duration(keys/scannedPerSec
 func New(cfg Config) *Shares {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.AwaitTurn == nil {
+		cfg.AwaitTurn = func(context.Context, *fsmpb.Pod) (func(), error) { return func() {}, nil }
 	}
 	slot := time.Duration(cfg.SecondsPerSlot) * time.Second
 	epoch := slot * time.Duration(cfg.SlotsPerEpoch)
@@ -69,10 +78,19 @@ func (s *Shares) Update() time.Duration {
 	return s.tables.Load().reusedUntil.Sub(s.cfg.Now())
 }
 
-// recent returns each pool's table of key assignments. The tables reflect changes of pods at once, but can lag a few seconds
-// behind changes of keys and settings. That saves the leader from dividing a large pool again after every command.
+// recent returns each pool's table of key assignments. The tables of large pools can lag a few seconds behind the state. That
+// saves a node from dividing their keys again after every command.
 func (s *Shares) recent() map[uint32]*table {
-	if t := s.tables.Load(); t != nil && s.cfg.Now().Before(t.reusedUntil) && !t.podChanges.Happened() {
+	t := s.tables.Load()
+	if t == nil {
+		return s.current()
+	}
+	now := s.cfg.Now()
+	reusedUntil := t.reusedUntil
+	if settled, changed := t.podChanges.settledAt(s.cfg.View, now, t.pause); changed {
+		reusedUntil = settled
+	}
+	if now.Before(reusedUntil) {
 		return t.byPool
 	}
 	return s.current()
@@ -89,7 +107,7 @@ func (s *Shares) current() map[uint32]*table {
 		return old.byPool
 	}
 	view := s.cfg.View()
-	next := &tables{byPool: map[uint32]*table{}, changes: view.WatchShares(), podChanges: view.WatchPoolPods()}
+	next := &tables{byPool: map[uint32]*table{}, changes: view.WatchShares(), podChanges: podChanges{next: view.WatchPoolPods()}}
 	keys := 0
 	for pool := range view.Pools() {
 		if pods := slices.Collect(view.PoolPods(pool.GetId())); pool.GetSettings().GetCopies() > 0 || len(pods) > 0 {
@@ -97,7 +115,8 @@ func (s *Shares) current() map[uint32]*table {
 			keys += len(next.byPool[pool.GetId()].keys)
 		}
 	}
-	next.reusedUntil = s.cfg.Now().Add(scanPause(keys))
+	next.pause = scanPause(keys)
+	next.reusedUntil = s.cfg.Now().Add(next.pause)
 	s.tables.Store(next)
 	return next.byPool
 }
@@ -154,18 +173,19 @@ func (s *Shares) isOrWasInShare(m *fsmpb.PoolPod, key validator.PublicKey) bool 
 	}
 	// Try the cached table first, because recomputing a large table would delay the signature too long.
 	last := s.tables.Load()
-	return last != nil && allows(last.byPool[m.GetPool()]) || allows(s.current()[m.GetPool()])
+	if last != nil && allows(last.byPool[m.GetPool()]) {
+		return true
+	}
+	return allows(s.recent()[m.GetPool()])
 }
 
-// Of returns the keys that a shared pool assigns to the pod. Callers must not change them.
+// Of returns the keys that a shared pool assigns to the pod. Callers must not change them. In a large pool they can be a few
+// seconds old; those of [Shares.Holdings] are current.
 func (s *Shares) Of(m *fsmpb.PoolPod) [][]byte {
 	if s == nil || m == nil {
 		return nil
 	}
-	if t := s.current()[m.GetPool()]; t != nil {
-		return t.shares[idOf(m.GetPod())]
-	}
-	return nil
+	return s.recent()[m.GetPool()].shareOf(m)
 }
 
 func (s *Shares) slotAt(now time.Time) uint64 {

@@ -200,6 +200,23 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
+// shareOf returns the keys of a pod. The table can be nil.
+func (t *table) shareOf(m *fsmpb.PoolPod) [][]byte {
+	if t == nil {
+		return nil
+	}
+	return t.shares[idOf(m.GetPod())]
+}
+
+// reflects reports whether the table was computed with the pod in its present state.
+func (t *table) reflects(m *fsmpb.PoolPod) bool {
+	if isReady(m) {
+		return slices.ContainsFunc(t.ready, func(seated *fsmpb.PoolPod) bool { return sameSeat(seated, m) })
+	}
+	_, seated := t.ownCount[idOf(m.GetPod())]
+	return !seated
+}
+
 // ownersOf returns the pods to which the key is assigned.
 func (t *table) ownersOf(key validator.PublicKey) (pods []*fsmpb.PoolPod) {
 	o := t.owners[key]

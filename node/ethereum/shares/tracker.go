@@ -113,6 +113,9 @@ func recordsWork(view *fsm.View) bool { return view.Meta().GetFeatureLevel() >= 
 func (t *tracker) check(ctx context.Context) {
 	view := t.session.View()
 	for _, m := range t.advance(view) {
+		if ctx.Err() != nil {
+			return
+		}
 		_ = t.set(ctx, view, m, nil)
 	}
 }
@@ -246,7 +249,7 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 			return Share{}, err
 		}
 	}
-	return t.answer(t.session.View(), pool, r), nil
+	return t.answer(ctx, pool, r), nil
 }
 
 // join prepares for a pod to join its pool. It removes silent pods with the same name, and fails if the name is still taken.

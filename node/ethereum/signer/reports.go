@@ -80,6 +80,10 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 	return got, err
 }
 
+func (s *Signer) awaitReportTurn(ctx context.Context, p *fsmpb.Pod) (leave func(), err error) {
+	return s.turns.enter(ctx, nameOf(p), later, s.chain.slot(s.clock.now()))
+}
+
 // TrackPods records which pods of shared pools work, until the leadership session ends. The leader must run it.
 func (s *Signer) TrackPods(ctx context.Context, session shares.Session) error {
 	return s.shares.Run(ctx, limitedSession{session, s.changes})

@@ -87,7 +87,7 @@ func New(cfg Config) (*Signer, error) {
 	s.clock = newClock(failpoint.Now, s.readClocks, s.log)
 	s.shares = shares.New(shares.Config{
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
-		Now: s.clock.now,
+		Now: s.clock.now, AwaitTurn: s.awaitReportTurn,
 	})
 	s.proposals.log.Since = time.Now()
 	s.duties.byPod = s.metrics.byPod
@@ -97,7 +97,7 @@ func New(cfg Config) (*Signer, error) {
 		s.timeout = answerWithin
 	}
 	s.blocks = decisions{newBatches(s.leader.decide), ratelimit.NewSlots(blocksPerCredential)}
-	s.votes = decisions{newBatches(s.leader.decide), ratelimit.NewSlots(votesPerCredential)}
+	s.votes = decisions{newBatches(s.decideVotes), ratelimit.NewSlots(votesPerCredential)}
 	s.updates = newRounds(func(ctx context.Context, _ *fsmpb.KeysOfPod) (answer, error) { return answer{}, s.leader.update(ctx) })
 	s.shareChecks = s.leader.accessRounds(HolderPath, shares.OtherMessage)
 	s.blockChecks = s.leader.accessRounds(ProposerPath, shares.Block)
