@@ -189,3 +189,34 @@ func TestNodeWithWrongClockDoesNotCallATokenExpired(t *testing.T) {
 		require.Equal(t, http.StatusOK, h.do(http.MethodPost, signPath, syncMessage).Code)
 	})
 }
+
+// slowLeader takes a second for every report.
+type slowLeader struct{ *slowSigner }
+
+func (slowLeader) Share(context.Context, *shares.Report) (shares.Share, error) {
+	<-time.After(time.Second)
+	return shares.Share{}, nil
+}
+
+func TestLongReportsPassOneAtATimeAndDelayNoShortOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.server.cfg.Signer = slowLeader{h.slow()}
+		other := as("ns/p/1", h.podToken())
+		const short = `{"pool":"a","state":"up"}`
+		long := short + strings.Repeat(" ", shortReport)
+		began := time.Now()
+		var flood sync.WaitGroup
+		for i := range 10 {
+			flood.Go(func() { h.do(http.MethodPost, sharePath, long, as(fmt.Sprintf("ns/web-%d/1", i), h.tokens[access.RoleOperator])) })
+		}
+		synctest.Wait()
+		require.Equal(t, http.StatusOK, h.do(http.MethodPost, sharePath, short, other).Code)
+		require.Equal(t, time.Second, time.Since(began))
+		require.Equal(t, http.StatusOK, h.do(http.MethodPost, sharePath, long, other).Code)
+		require.LessOrEqual(t, time.Since(began), 4*time.Second, "it waits for the whole flood of another credential")
+		flood.Wait()
+		require.Equal(t, 11*time.Second, time.Since(began))
+	})
+}
