@@ -39,7 +39,8 @@ func (v *visit) podRow(s *search, p pod, open bool) podRow {
 		Name: p.GetName(), FullName: podName(p.Pod), UID: p.GetUid(), Node: h.Node, Status: v.podStatus(p), Open: open,
 		Signs: "Keystores", Since: httpserver.Time(cmp.Or(h.SinceWallMs, p.request.GetSinceWallMs())),
 	}
-	if h.Remote || h.Pod == nil && p.request.GetRemote() {
+	waitsForRemoteKeys := h.Pod == nil && p.request.GetRemote()
+	if h.Remote || waitsForRemoteKeys {
 		row.Signs = "Remote signer"
 	}
 	row.Pool = v.poolLabel(p.pool())

@@ -129,7 +129,8 @@ func (s *search) startsKey(pubkey []byte) bool {
 }
 
 func (s *search) namesKey(k *fsmpb.Key) bool {
-	return s.index >= 0 && httpserver.Int(k.GetValidatorIndex()) == s.index && k.GetValidatorStatus() != "" || s.startsKey(k.GetPubkey())
+	namesIndex := s.index >= 0 && httpserver.Int(k.GetValidatorIndex()) == s.index && k.GetValidatorStatus() != ""
+	return namesIndex || s.startsKey(k.GetPubkey())
 }
 
 // namedKeys returns the keys whose public key or validator index matches the search. Only a search for an index scans all
@@ -167,7 +168,9 @@ func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(visible), func(p pod) bool {
-		return !s.inNamespace(p.GetNamespace()) || !s.inPool(p.pool()) || !p.is(s.status) || !s.namesPod(p) && !owners[podName(p.Pod)]
+		passesFilters := s.inNamespace(p.GetNamespace()) && s.inPool(p.pool()) && p.is(s.status)
+		matchesText := s.namesPod(p) || owners[podName(p.Pod)]
+		return !passesFilters || !matchesText
 	})
 }
 

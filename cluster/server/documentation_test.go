@@ -94,7 +94,8 @@ func messages(t *testing.T) map[string]string {
 		require.NoError(t, fs.WalkDir(repository, folder, func(path string, _ fs.DirEntry, err error) error {
 			isCode := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
 			isTemplate := strings.HasSuffix(path, ".html") || strings.HasSuffix(path, "NOTES.txt") || strings.HasSuffix(path, "monitoring.yaml")
-			if err != nil || !isCode && !isTemplate {
+			hasMessages := isCode || isTemplate
+			if err != nil || !hasMessages {
 				return err
 			}
 			text, err := fs.ReadFile(repository, path)
@@ -130,7 +131,8 @@ func TestEveryListHasJSON(t *testing.T) {
 	for len(commands) > 0 {
 		cmd := commands[0]
 		commands = append(commands[1:], cmd.Commands()...)
-		if slices.Contains([]string{"list", "status", "show"}, cmd.Name()) && !cmd.HasSubCommands() || cmd.Flag("list") != nil {
+		isListing := slices.Contains([]string{"list", "status", "show"}, cmd.Name()) && !cmd.HasSubCommands()
+		if isListing || cmd.Flag("list") != nil {
 			assert.NotNil(t, cmd.Flags().ShorthandLookup("o"), cmd.CommandPath())
 			lists++
 		}
