@@ -44,6 +44,10 @@ linters:
           files: ["${config-path}/fsm/**.go"]
           allow: [github.com/keysteward/keysteward/fsm]
           deny: &ours [{pkg: github.com/keysteward/keysteward, desc: "not a package that this layer may import (.golangci.yml)"}]
+        below-the-member:
+          list-mode: lax
+          files: ["${config-path}/node/internal/**.go"]
+          deny: [{pkg: github.com/keysteward/keysteward/fsm, desc: "Raft's adaptations and the data folder do not know the state machine"}]
         # The client knows the API's types and leaf packages, not the server. So do those leaves.
         client:
           list-mode: lax

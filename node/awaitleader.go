@@ -57,8 +57,9 @@ func (n *Node) noteLeader() (left time.Duration, changed <-chan struct{}) {
 	defer s.mu.Unlock()
 	_, elected := n.raft.LeaderWithID()
 	status := Status{NodeID: n.ID(), IsLeader: n.Leads(), ElectedID: string(elected), Term: n.raft.CurrentTerm()}
-	known := inSession(n.View(), status) && !n.trans.downTracker.isDown(status.Term)
-	if known != s.known || known && status.Term != s.term {
+	known := inSession(n.View(), status) && !n.raft.LeaderIsDown(status.Term)
+	succeeded := known && status.Term != s.term
+	if known != s.known || succeeded {
 		s.change()
 		s.renew()
 		s.known = known

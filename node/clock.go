@@ -39,7 +39,7 @@ func (s *Session) tick(ctx context.Context) {
 			return
 		case err == nil, s.node.replica.applied.Load() > applied:
 			failures = 0
-		case cannotCommit(err) && !s.node.processor.starved():
+		case cannotCommit(err) && !s.node.starved():
 			failures++
 		}
 		if failures > allowed {

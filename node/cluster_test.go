@@ -177,12 +177,12 @@ func TestOneWayPartition(t *testing.T) {
 		c := newCluster(t, 3)
 		old := c.leader()
 		for _, m := range c.others(old) {
-			c.wires.set(old.address, m.address, true)
+			c.wires.Set(old.address, m.address, true)
 		}
 		fresh := c.leader(old)
 		require.NotSame(t, old, fresh)
 		for _, m := range c.others(old) {
-			c.wires.set(old.address, m.address, false)
+			c.wires.Set(old.address, m.address, false)
 		}
 		c.done("healed")
 		c.agree()
@@ -267,7 +267,7 @@ func TestManyLeadersInARow(t *testing.T) {
 }
 
 // HasMembers reports whether the node knows a Raft configuration.
-func (n *Node) HasMembers() bool { return len(n.servers()) > 0 }
+func (n *Node) HasMembers() bool { return len(n.raft.Servers()) > 0 }
 
 // Number returns the term of the log entry that began the session.
 func (s *Session) Number() uint64 { return s.term }

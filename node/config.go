@@ -11,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/internal/consensus"
 	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/tracing"
 )
@@ -66,10 +67,12 @@ type Config struct {
 
 	// Only tests set the following fields. free measures the free disk space, and diskInterval is the time between two
 	// measurements. rpcTimeout limits the wait for another member's response. wrapLog lets a test delay writes to the log.
+	// starved replaces the measurement of whether the node lacks processor time.
+	starved      func() bool
 	free         func(folder string) (datadir.Space, error)
 	diskInterval time.Duration
 	rpcTimeout   time.Duration
-	wrapLog      func(diskLog) diskLog
+	wrapLog      func(consensus.DiskLog) consensus.DiskLog
 }
 
 // Sealer reports whether this node has a usable key-encryption key.
@@ -86,10 +89,7 @@ const (
 	DefaultHeartbeatTimeout = 500 * time.Millisecond
 	defaultTickInterval     = 5 * time.Second
 	defaultCommitTimeout    = 20 * time.Second
-	// sealedTimeoutFactor multiplies the election timeout of a node that should not lead, so that other nodes tend to win
-	// elections. It applies if the node is sealed (it cannot decrypt the secrets) or is otherwise unfit to lead.
-	sealedTimeoutFactor = 4
-	maxNameBytes        = 200
+	maxNameBytes            = 200
 	// DefaultSnapshotsKept keeps a second snapshot in case the newest one is damaged.
 	DefaultSnapshotsKept = 2
 )
@@ -111,7 +111,6 @@ func (c *Config) complete() error {
 	fallback(&c.TickInterval, defaultTickInterval)
 	fallback(&c.CommitTimeout, defaultCommitTimeout)
 	fallback(&c.diskInterval, diskInterval)
-	fallback(&c.rpcTimeout, transportTimeout)
 	if c.SnapshotsKept == 0 {
 		c.SnapshotsKept = DefaultSnapshotsKept
 	}
@@ -119,7 +118,7 @@ func (c *Config) complete() error {
 		c.free = datadir.MeasureSpace
 	}
 	if c.wrapLog == nil {
-		c.wrapLog = func(l diskLog) diskLog { return l }
+		c.wrapLog = func(l consensus.DiskLog) consensus.DiskLog { return l }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"io"
 	"log/slog"
 	"testing"
 	"time"
@@ -12,7 +13,7 @@ import (
 // BenchmarkProposed measures the cost of a command's metrics without a tracer.
 func BenchmarkProposed(b *testing.B) {
 	n := &Node{
-		cfg: Config{Origins: tracing.NewOrigins(), RequestLevel: slog.LevelDebug}, log: slog.New(slog.NewTextHandler(discard{}, nil)),
+		cfg: Config{Origins: tracing.NewOrigins(), RequestLevel: slog.LevelDebug}, log: slog.New(slog.NewTextHandler(io.Discard, nil)),
 		metrics: newMetrics(),
 	}
 	s := newSession(n, 7)

@@ -90,7 +90,7 @@ func copyFolder(t *testing.T, path string) string {
 // openDamaged opens a node on the folder and returns why it refused.
 func openDamaged(t *testing.T, path string) error {
 	t.Helper()
-	m := newMember(t, &wires{}, "n1")
+	m := newMember(t, rafttest.NewWires(), "n1")
 	m.cfg.DataDir = path
 	n, err := Open(m.cfg, m.listen())
 	if err == nil {

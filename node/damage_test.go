@@ -212,7 +212,7 @@ func TestFilesWithoutDamageAreAccepted(t *testing.T) {
 			rafttest.Run(t, func(t *testing.T) {
 				path := copyFolder(t, whole)
 				change(t, path)
-				m := newMember(t, &wires{}, "n1")
+				m := newMember(t, rafttest.NewWires(), "n1")
 				m.cfg.DataDir = path
 				m.up()
 				eventually(t, "the log is applied", func() bool { return knows(m, probe) })
@@ -280,7 +280,7 @@ func TestUnreadableFilesAreNotDamaged(t *testing.T) {
 func TestRecoverWithDamagedEntriesBelowTheSnapshot(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		m := newMember(t, &wires{}, "n1")
+		m := newMember(t, rafttest.NewWires(), "n1")
 		m.cfg.DataDir = copyFolder(t, usedFolder(t))
 		snapshotIndex := m.inspect().SnapshotIndex
 		inLog(t, m.cfg.DataDir, func(db *pebble.DB) error {

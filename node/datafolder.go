@@ -40,6 +40,15 @@ func (n *Node) spaceCheck() Check {
 	return Check{Name: "disk", OK: ok, Detail: detail}
 }
 
+// DiskHangs returns an error while this node's disk has not answered for so long that the node should serve no client.
+func (n *Node) DiskHangs() error {
+	waited, hangs := n.raft.DiskHangs()
+	if !hangs {
+		return nil
+	}
+	return fmt.Errorf("disk of %s hangs: no answer for %v (docs/runbook.md#a-disk-hangs)", n.cfg.DataDir, waited.Round(100*time.Millisecond))
+}
+
 // FolderLost returns an error that wraps [ErrFolderLost] if the data folder was replaced
 // since the node opened it. Nothing may be written into the new folder.
 func (n *Node) FolderLost() error { return n.folder.Lost() }

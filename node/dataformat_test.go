@@ -60,7 +60,7 @@ func TestFormatIsRaisedAfterAnyCrash(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rafttest.Run(t, func(t *testing.T) {
-				m := newMember(t, &wires{}, "n1")
+				m := newMember(t, rafttest.NewWires(), "n1")
 				m.cfg.DataDir = copyFolder(t, whole)
 				asFormat1(t, m.cfg.DataDir)
 				for file, content := range left {
@@ -83,7 +83,7 @@ func TestFormatIsRaisedAfterAnyCrash(t *testing.T) {
 func TestVoteOfEarlierVersionIsKept(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		m := newMember(t, &wires{}, "n1")
+		m := newMember(t, rafttest.NewWires(), "n1")
 		m.cfg.DataDir = copyFolder(t, usedFolder(t))
 		const later = 70
 		inStore(t, m.cfg.DataDir, func(s *raftlog.Store) error {

@@ -9,12 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/internal/consensus"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
 
 // fillableLog fails while it is full, and reports that to its node as package raftlog does. TestDiskIsFull has a real disk.
 type fillableLog struct {
-	diskLog
+	consensus.DiskLog
 
 	member *member
 	full   *atomic.Pointer[member]
@@ -22,7 +23,7 @@ type fillableLog struct {
 
 func (f fillableLog) StoreLogs(logs []*raft.Log) error {
 	if f.full.Load() != f.member {
-		return f.diskLog.StoreLogs(logs)
+		return f.DiskLog.StoreLogs(logs)
 	}
 	f.member.diskFailed(syscall.ENOSPC)
 	return syscall.ENOSPC
@@ -33,7 +34,7 @@ func TestLeaderThatCannotWriteItsLogStops(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		var full atomic.Pointer[member]
 		c := newCluster(t, 3, func(m *member) {
-			m.cfg.wrapLog = func(l diskLog) diskLog { return fillableLog{l, m, &full} }
+			m.cfg.wrapLog = func(l consensus.DiskLog) consensus.DiskLog { return fillableLog{l, m, &full} }
 		})
 		c.done("before")
 		old := c.leader()

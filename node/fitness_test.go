@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/internal/consensus"
 	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
@@ -74,7 +75,7 @@ keysteward_disk_low 1
 		eventually(t, "the one with space leads", func() bool { return c.leader() == others[1] })
 		c.done("x")
 		eventually(t, "the other is patient", func() bool {
-			return old.raft.ReloadableConfig().ElectionTimeout == sealedTimeoutFactor*old.cfg.ElectionTimeout
+			return old.raft.ReloadableConfig().ElectionTimeout == consensus.UnfitTimeoutFactor*old.cfg.ElectionTimeout
 		})
 		disks[old.Name()].free.Store(500 * mib)
 		eventually(t, "it is well again", func() bool { return disk(t, old.Node).OK })
@@ -105,6 +106,40 @@ func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 		unfit[old.Name()].Store(true)
 		eventually(t, "another one leads", func() bool { return c.leader() != old })
 		require.True(t, old.journal.Has("tls-api: expired"))
+		c.done("x")
+	})
+}
+
+// A leader that becomes sealed transfers leadership to an unsealed member, and does not lead again until
+// it is unsealed.
+func TestSealedLeaderTransfersLeadership(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		old := c.leader()
+		old.sealer.seal("its key is gone")
+		c.leader(old)
+		require.True(t, old.journal.Has("its key is gone"))
+		c.done("x")
+		eventually(t, "the sealed one is patient", func() bool {
+			return old.raft.ReloadableConfig().ElectionTimeout == consensus.UnfitTimeoutFactor*old.cfg.ElectionTimeout
+		})
+		old.sealer.unseal()
+		eventually(t, "and as quick as the others again", func() bool {
+			return old.raft.ReloadableConfig().ElectionTimeout == old.cfg.ElectionTimeout
+		})
+	})
+}
+
+// If no member can replace it, a sealed leader keeps replicating.
+func TestLeaderStaysIfAllNodesAreSealed(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		m := c.leader()
+		m.sealer.seal("its key is gone")
+		eventually(t, "it tries to hand over", func() bool { return m.journal.Has("leadership transfer failed") })
+		require.Same(t, m, c.leader())
 		c.done("x")
 	})
 }

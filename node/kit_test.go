@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -46,64 +44,11 @@ func (v *fakeSealer) Usable(*fsm.View) (string, bool) {
 	return "", true
 }
 
-// wires are the connections between links; each direction can be cut.
-type wires struct {
-	mu    sync.Mutex
-	cut   map[[2]string]bool
-	conns map[[2]string][]net.Conn
-	hook  func(from, to string) error // fails a connection; may be nil
-}
-
-func (w *wires) onDial(hook func(from, to string) error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.hook = hook
-}
-
-var errCut = errors.New("wire is cut")
-
-func (w *wires) dialer(from string) func(context.Context, string) (net.Conn, error) {
-	return func(ctx context.Context, to string) (net.Conn, error) {
-		c, err := rafttest.Dial(ctx, to)
-		if err != nil {
-			return nil, err
-		}
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		way := [2]string{from, to}
-		if w.cut[way] {
-			_ = c.Close()
-			return nil, errCut
-		}
-		if w.hook != nil {
-			if err := w.hook(from, to); err != nil {
-				return nil, errors.Join(err, c.Close())
-			}
-		}
-		w.conns[way] = append(w.conns[way], c)
-		return c, nil
-	}
-}
-
-// set disconnects or reconnects one direction.
-func (w *wires) set(from, to string, cut bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	way := [2]string{from, to}
-	w.cut[way] = cut
-	if cut {
-		for _, c := range w.conns[way] {
-			_ = c.Close()
-		}
-		delete(w.conns, way)
-	}
-}
-
 // member is a member of a test's cluster. Its node can be stopped and restarted.
 type member struct {
 	*Node
 	t           *testing.T
-	wires       *wires
+	wires       *rafttest.Wires
 	cfg         Config
 	address     string
 	sealer      *fakeSealer
@@ -113,7 +58,7 @@ type member struct {
 	security *link.Security
 }
 
-func newMember(t *testing.T, w *wires, name string) *member {
+func newMember(t *testing.T, w *rafttest.Wires, name string) *member {
 	t.Helper()
 	m := &member{t: t, wires: w, sealer: &fakeSealer{}, journal: &logtest.Log{}, address: rafttest.Address()}
 	m.cfg = Config{
@@ -136,7 +81,7 @@ func newMember(t *testing.T, w *wires, name string) *member {
 func (m *member) listen() *link.Link {
 	m.t.Helper()
 	k := rafttest.Link(m.t, m.address, "", m.security)
-	k.Dialer = m.wires.dialer(m.address)
+	k.Dialer = m.wires.Dialer(m.address)
 	return k
 }
 
@@ -163,12 +108,12 @@ func (m *member) down() {
 type testCluster struct {
 	t       *testing.T
 	members []*member
-	wires   *wires
+	wires   *rafttest.Wires
 }
 
 func newCluster(t *testing.T, size int, options ...func(*member)) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, wires: &wires{cut: map[[2]string]bool{}, conns: map[[2]string][]net.Conn{}}}
+	c := &testCluster{t: t, wires: rafttest.NewWires()}
 	var servers []raft.Server
 	for i := range size {
 		m := newMember(t, c.wires, fmt.Sprintf("n%d", i+1))
@@ -219,8 +164,8 @@ members:
 func (c *testCluster) isolate(m *member, cut bool) {
 	for _, o := range c.members {
 		if o != m {
-			c.wires.set(m.address, o.address, cut)
-			c.wires.set(o.address, m.address, cut)
+			c.wires.Set(m.address, o.address, cut)
+			c.wires.Set(o.address, m.address, cut)
 		}
 	}
 }

@@ -82,14 +82,14 @@ func (n *Node) Configuration() (Configuration, error) {
 		return c, fmt.Errorf("read members: %w", err)
 	}
 	for _, s := range f.Configuration().Servers {
-		n.trans.moves.forgetOutdated(s)
+		n.raft.ForgetOutdatedAddress(s)
 		c.Members = append(c.Members, n.member(s))
 	}
 	return c, nil
 }
 
 func (n *Node) member(stored raft.Server) Member {
-	m := Member{ID: string(stored.ID), Address: string(n.trans.moves.address(stored.ID, stored.Address)), Voter: stored.Suffrage == raft.Voter}
+	m := Member{ID: string(stored.ID), Address: string(n.raft.AddressOf(stored)), Voter: stored.Suffrage == raft.Voter}
 	if m.Address != string(stored.Address) {
 		m.Stored = string(stored.Address)
 	}

@@ -124,7 +124,7 @@ func TestTransferLeadership(t *testing.T) {
 func TestClusterOfAFolder(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		m := newMember(t, &wires{}, "n1")
+		m := newMember(t, rafttest.NewWires(), "n1")
 		reopen := func() {
 			if m.Node != nil {
 				m.down()
@@ -192,7 +192,7 @@ func TestMemberWithANewAddressIsFound(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		n := &nameService{leads: map[string]string{}}
-		c := &testCluster{t: t, wires: &wires{cut: map[[2]string]bool{}, conns: map[[2]string][]net.Conn{}}}
+		c := &testCluster{t: t, wires: rafttest.NewWires()}
 		var servers []raft.Server
 		open := func(m *member) {
 			name := m.cfg.Name + ".test:8300"

@@ -129,7 +129,6 @@ func (n *Node) watchElections() {
 				n.noteLeader()
 				switch data := o.Data.(type) {
 				case raft.RaftState:
-					n.setRaftTimeouts()
 					if data == raft.Candidate {
 						n.metrics.candidacies.Inc()
 					}

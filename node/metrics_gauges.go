@@ -57,7 +57,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	emit(descTerm, float64(s.Term))
 	emit(descSession, float64(c.n.View().Meta().GetSession()))
 	emit(descCommitted, float64(s.CommitIndex))
-	emit(descPatience, float64(c.n.trans.patience.Load()))
+	emit(descPatience, float64(c.n.raft.Patience()))
 	if s.LastContact >= 0 {
 		emit(descContact, s.LastContact.Seconds())
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,37 +15,26 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/internal/consensus"
 	"github.com/keysteward/keysteward/node/internal/datadir"
 	"github.com/keysteward/keysteward/node/link"
 )
 
 // Node is one member of the cluster.
 type Node struct {
-	cfg      Config
-	log      *slog.Logger
-	folder   *datadir.Folder
-	link     *link.Link
-	replica  *replica
-	raft     *raft.Raft
-	waits    *diskWaits
-	timedLog timedLog
-	entries  *backgroundLog
-	cache    *logCache
-	disk     *Disk
-	metrics  *metrics
-	trans    *transport
+	cfg     Config
+	log     *slog.Logger
+	folder  *datadir.Folder
+	link    *link.Link
+	replica *replica
+	raft    *consensus.Raft
+	disk    *Disk
+	metrics *metrics
 
 	session atomic.Pointer[Session]
 	leader  leaderSignal
 	caught  atomic.Bool
 	leaving atomic.Bool
-	// processor notices when this node lacks processor time.
-	processor processorWaits
-	// shouldNotLead is true while this node is sealed or unfit. reloading serializes the changes of Raft's timeouts.
-	shouldNotLead atomic.Bool
-	reloading     sync.Mutex
-	// suspected is when this node last saw a sign that its own link or process is slow, or nil. See [Node.suspectSelf].
-	suspected atomic.Pointer[time.Time]
 	// transfers counts how many times in a row this node has tried to transfer leadership because it was not eligible to lead.
 	// lastTransfer is the time of the latest attempt.
 	transfers    int
@@ -68,14 +56,6 @@ type Node struct {
 	failed chan error
 }
 
-const (
-	// snapshotAfter is the number of new log entries after which Raft takes a snapshot.
-	snapshotAfter = 65_536
-	// trailingLogs is the number of entries kept after a snapshot, so that a follower can catch up from the log after an
-	// outage.
-	trailingLogs = 131_072
-)
-
 // Open opens the node's data folder and connects to the members that are listed in its log. The node then votes and
 // replicates, but opens no leadership session before Start. The node owns the link: Close closes it, and so does Open if it
 // fails.
@@ -91,7 +71,10 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	defer func() {
 		if err != nil {
 			n.stop()
-			err = errors.Join(datadir.WithNextStep(err), n.closeStores())
+			err = errors.Join(datadir.WithNextStep(err), link.Close())
+			if n.folder != nil {
+				err = errors.Join(err, n.folder.Close())
+			}
 		}
 	}()
 	if err := cfg.complete(); err != nil {
@@ -104,7 +87,7 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 		return nil, err
 	}
 	n.disk = datadir.NewDisk(cfg.DataDir, cfg.MinFreeDisk, cfg.free)
-	logger := raftLogger(n.log, n.leaving.Load)
+	logger := consensus.NewLogger(n.log, n.leaving.Load)
 	stores := datadir.StoreConfig{Logger: n.log, RaftLogger: logger, SnapshotsKept: cfg.SnapshotsKept, Failed: n.diskFailed}
 	if err := n.folder.OpenStores(stores); err != nil {
 		return nil, err
@@ -126,63 +109,24 @@ func (n *Node) Start(controllers ...Controller) {
 	n.begun = true
 	n.controllers = controllers
 	n.running.Go(func() { followLeadership(n.ctx, n.raft.LeaderCh(), n.startLeadership) })
-	n.running.Go(func() { n.watchLeader(n.ctx) })
-	n.running.Go(func() { n.answerTestWrites(n.ctx) })
-	n.running.Go(func() { n.keepTime(n.ctx) })
-	n.running.Go(func() { n.watchHeartbeats(n.ctx) })
+	n.running.Go(func() { n.raft.Run(n.ctx) })
 	n.running.Go(func() { n.watchSeal(n.ctx) })
 	n.running.Go(func() { n.watchDisk(n.ctx) })
 }
 
 func (n *Node) startRaft(logger hclog.Logger) (err error) {
-	n.waits = &diskWaits{slow: n.cfg.HeartbeatTimeout / 2}
-	n.timedLog = timedLog{n.cfg.wrapLog(n.folder.Log), n.waits}
-	n.trans = newTransportWithin(n.link, n.ID(), n.cfg.rpcTimeout, n.cfg.HeartbeatTimeout, n.waits, logger, n.log)
-	n.entries = n.newBackgroundLog()
-	n.cache = newLogCache(n.entries)
-	n.trans.awaitDisk = n.entries.await
-	n.trans.absences.replicates = n.replicates
-	c := n.raftConfig()
-	c.Logger = logger
-	n.raft, err = raft.NewRaft(c, n.replica, n.cache, stableStore{n.folder.Stable, n.entries, n.waits}, n.folder.Snapshots, n.trans)
+	n.raft, err = consensus.New(consensus.Config{
+		ID: n.ID(), Link: n.link, Host: raftHost{n}, Logger: n.log, RaftLogger: logger,
+		Machine: n.replica, Log: n.cfg.wrapLog(n.folder.Log), Stable: n.folder.Stable, Snapshots: n.folder.Snapshots,
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout, ElectionTimeout: n.cfg.ElectionTimeout, LeaseTimeout: n.cfg.LeaseTimeout,
+		RPCTimeout: n.cfg.rpcTimeout,
+	})
 	if err != nil {
-		return fmt.Errorf("start raft: %w", err)
+		return err
 	}
 	n.watchElections()
 	n.replica.live.Store(true)
-	n.link.ServeTerms(n.ID(), n.log, n.answerTerms)
-	n.link.Admit(n.memberAddresses)
 	return nil
-}
-
-func (n *Node) memberAddresses() []string {
-	var list []string
-	for _, s := range n.servers() {
-		list = append(list, string(s.Address))
-	}
-	return list
-}
-
-func (n *Node) raftConfig() *raft.Config {
-	c := raft.DefaultConfig()
-	c.LocalID = raft.ServerID(n.ID())
-	c.HeartbeatTimeout = n.cfg.HeartbeatTimeout
-	c.ElectionTimeout = n.cfg.ElectionTimeout
-	c.LeaderLeaseTimeout = n.cfg.LeaseTimeout
-	c.CommitTimeout = min(50*time.Millisecond, n.cfg.HeartbeatTimeout/10)
-	c.SnapshotThreshold = snapshotAfter
-	c.TrailingLogs = trailingLogs
-	if failpoint.FrequentSnapshots() {
-		c.SnapshotInterval = time.Second
-		c.SnapshotThreshold = 32
-		c.TrailingLogs = 64
-	}
-	if failpoint.KeepWholeLog() {
-		c.TrailingLogs = math.MaxInt64
-	}
-	c.BatchApplyCh = true
-	c.ShutdownOnRemove = false // A removed node must still answer pending requests.
-	return c
 }
 
 // ID returns the node's ID, which is created once and kept in its data folder.
@@ -240,10 +184,7 @@ func (n *Node) shutDown() error {
 	n.life.Unlock()
 	// Wait for the session to end before stopping Raft, because Raft never answers the requests that are pending when it stops.
 	err := n.awaitRunning()
-	down := n.raft.Shutdown()
-	err = errors.Join(err, n.link.Close()) // Closing the link unblocks pending requests.
-	n.trans.closePipelines()
-	return errors.Join(err, down.Error(), n.closeStores())
+	return errors.Join(err, n.raft.Close(), n.folder.Close())
 }
 
 func (n *Node) awaitRunning() error {
@@ -258,19 +199,4 @@ func (n *Node) awaitRunning() error {
 	case <-time.After(n.cfg.CommitTimeout):
 		return fmt.Errorf("%w: %s", errStuck, cmp.Or(n.activeControllers(), "none; Raft never answered a log entry"))
 	}
-}
-
-func (n *Node) closeStores() error {
-	var errs []error
-	if n.trans != nil {
-		errs = append(errs, n.trans.Close())
-	}
-	errs = append(errs, n.link.Close())
-	if n.entries != nil {
-		_ = n.entries.awaitAll() // The log store has already reported any error.
-	}
-	if n.folder != nil {
-		errs = append(errs, n.folder.Close())
-	}
-	return errors.Join(errs...)
 }

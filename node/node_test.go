@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -20,7 +21,7 @@ import (
 func TestStartAndCloseAtOnce(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		m := newMember(t, &wires{}, "n1")
+		m := newMember(t, rafttest.NewWires(), "n1")
 		m.open()
 		require.NoError(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
 		var all sync.WaitGroup
@@ -55,7 +56,7 @@ func TestOpenFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rafttest.Run(t, func(t *testing.T) {
-				m := newMember(t, &wires{}, "n1")
+				m := newMember(t, rafttest.NewWires(), "n1")
 				spoil(m)
 				k := m.listen()
 				_, err := Open(m.cfg, k)
@@ -70,9 +71,9 @@ func TestOpenFails(t *testing.T) {
 func TestTwoProcessesOnOneFolder(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		m := newMember(t, &wires{}, "n1")
+		m := newMember(t, rafttest.NewWires(), "n1")
 		m.open()
-		twin := newMember(t, &wires{}, "n1")
+		twin := newMember(t, rafttest.NewWires(), "n1")
 		twin.cfg.DataDir = m.cfg.DataDir
 		_, err := Open(twin.cfg, twin.listen())
 		require.ErrorIs(t, err, ErrFolderInUse)
@@ -160,4 +161,25 @@ func TestPersist(t *testing.T) {
 	b := &brokenSink{writeErr: full}
 	require.ErrorIs(t, snapshot{view: view}.Persist(b), full)
 	require.True(t, b.cancelled)
+}
+
+// An orderly stop logs no errors.
+func TestLeavingLogsNoErrors(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.done("x")
+		c.agree()
+		var all sync.WaitGroup
+		for _, m := range c.members {
+			m.leaving.Store(true) // as StepDown does
+		}
+		for _, m := range c.members {
+			all.Go(func() { assert.NoError(t, m.Close()) })
+		}
+		all.Wait()
+		for _, m := range c.members {
+			require.False(t, m.journal.Has("level=ERROR"), m.Name())
+		}
+	})
 }

@@ -71,6 +71,7 @@ func unprocessedSession(t *testing.T) (s *Session, end context.CancelFunc) {
 		log: slog.New(slog.DiscardHandler), metrics: newMetrics(), failed: make(chan error, 1),
 	}
 	n.stop = func() {}
+	n.cfg.starved = func() bool { return false }
 	s = newSession(n, 7)
 	s.done = ctx.Done()
 	return s, end
@@ -201,7 +202,7 @@ func TestOutcomes(t *testing.T) {
 		"leadership lost": {fakeFuture{err: raft.ErrLeadershipLost}, ErrUnknownOutcome},
 		"shut down":       {fakeFuture{err: raft.ErrRaftShutdown}, ErrUnknownOutcome},
 		"restored":        {fakeFuture{err: raft.ErrAbortedByRestore}, ErrUnknownOutcome},
-		"disk":            {fakeFuture{err: errCut}, ErrUnknownOutcome},
+		"disk":            {fakeFuture{err: rafttest.ErrCut}, ErrUnknownOutcome},
 		"not applied":     {fakeFuture{response: errBroken}, ErrUnknownOutcome},
 		"no answer":       {fakeFuture{}, ErrUnknownOutcome},
 		"too few answers": {fakeFuture{response: appliedEntry{results: []fsm.Result{{}}}}, ErrUnknownOutcome},
@@ -264,7 +265,7 @@ func TestBarrier(t *testing.T) {
 func TestWithdrawnCommandsAreNotWritten(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		c, leader, release := holdLeader(t, 1)
+		c, leader, release := holdProposals(t)
 		for _, id := range []string{"a", "b"} {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 			_, err := leader.Propose(ctx, write(id))
@@ -281,4 +282,18 @@ func TestWithdrawnCommandsAreNotWritten(t *testing.T) {
 		require.Nil(t, leader.View().Member("a"))
 		require.Nil(t, leader.View().Member("b"))
 	})
+}
+
+// holdProposals returns a cluster with an entry in flight that is not committed until release is called.
+func holdProposals(t *testing.T) (c *testCluster, leader *member, release func()) {
+	t.Helper()
+	c, freeze := freezableCluster(t)
+	leader = c.leader()
+	c.others(leader)[0].down()
+	release = freeze(c.others(leader)[0])
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_, err := leader.Propose(ctx, write("held"))
+	require.ErrorIs(t, err, ErrUnknownOutcome)
+	return c, leader, release
 }

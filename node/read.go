@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/internal/consensus"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
@@ -79,6 +80,40 @@ func serveInRounds(ctx context.Context, queue <-chan chan error, round func() er
 			r <- err
 		}
 	}
+}
+
+// serveReaders answers linearizable reads until the context ends. For each batch of reads, it verifies that this node still
+// leads by asking the voters for their terms. If no majority confirms the term, it falls back to committing a Raft barrier.
+// That happens when members run an older version, report another term, or answer too late.
+func (s *Session) serveReaders(ctx context.Context) {
+	reads := s.node.raft.NewReadIndex(s.term)
+	defer reads.Close()
+	serveInRounds(ctx, s.readers, func() error {
+		if s.confirmRead(ctx, reads) {
+			return nil
+		}
+		return s.barrier()
+	})
+}
+
+// confirmRead reports whether this node still leads, and has applied all that was committed before the call.
+func (s *Session) confirmRead(ctx context.Context, reads *consensus.ReadIndex) bool {
+	n := s.node
+	failpoint.BeforeRaft()
+	limit := time.NewTimer(n.cfg.LeaseTimeout)
+	defer limit.Stop()
+	index, confirmed := reads.Confirm(ctx, limit.C)
+	if !confirmed {
+		return false
+	}
+	for n.replica.applied.Load() < index {
+		select {
+		case <-n.replica.advanced:
+		case <-limit.C:
+			return false
+		}
+	}
+	return !n.replica.broken.Load()
 }
 
 func (s *Session) barrier() error {

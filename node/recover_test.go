@@ -131,7 +131,7 @@ func TestRecoverAgain(t *testing.T) {
 func TestWhatCanNotBeRecovered(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
-		m := newMember(t, &wires{}, "n1")
+		m := newMember(t, rafttest.NewWires(), "n1")
 		_, err := m.recover("")
 		require.ErrorIs(t, err, ErrNoData, "an empty folder")
 		m.open()

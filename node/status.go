@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -113,4 +116,95 @@ type Check struct {
 	Name   string
 	OK     bool
 	Detail string
+}
+
+// Status returns what this node knows about itself and its cluster.
+func (n *Node) Status() Status {
+	view := n.View()
+	s := Status{
+		NodeID: n.ID(), IsLeader: n.Leads(), Term: n.raft.CurrentTerm(),
+		AppliedIndex: n.appliedIndex(), CommitIndex: n.raft.CommitIndex(),
+		LastContact: n.LastContact(),
+	}
+	_, usable := n.cfg.Sealer.Usable(view)
+	s.Sealed = !usable
+	s.LowDisk = n.disk.IsLow()
+	s.DiskHangs = n.DiskHangs() != nil
+	s.Unfit = n.unfitReason() != ""
+	_, elected := n.raft.LeaderWithID()
+	s.ElectedID = string(elected)
+	if inSession(view, s) {
+		s.LeaderID = s.ElectedID
+		s.LeaderAPI = view.Member(s.LeaderID).GetApiUrl()
+	}
+	if s.IsLeader {
+		n.RecordReport(n.ID(), MemberReport{
+			Applied: s.AppliedIndex, Sealed: s.Sealed, LowDisk: s.LowDisk, DiskHangs: s.DiskHangs,
+			FeatureLevel: fsm.FeatureLevel, Mark: view.Meta().GetMark(),
+		})
+	}
+	for _, server := range n.raft.StoredServers() {
+		s.Peers = append(s.Peers, n.peer(server, s))
+	}
+	return s
+}
+
+// inSession reports whether the winner of the Raft election is ready to serve requests, as far as this node knows. The winner
+// must first open its leadership session, by committing a BeginSession command.
+func inSession(view *fsm.View, s Status) bool {
+	if s.ElectedID == s.NodeID {
+		return s.IsLeader
+	}
+	return s.ElectedID != "" && view.Meta().GetSessionNode() == s.ElectedID && view.Meta().GetSession() == s.Term
+}
+
+func (n *Node) peer(server raft.Server, s Status) Peer {
+	member := n.member(server)
+	p := Peer{ID: member.ID, Raft: member.Address, Voter: member.Voter, Moved: member.Stored != "", Lag: -1}
+	if m := n.View().Member(p.ID); m != nil {
+		p.API = m.GetApiUrl()
+		p.DepositSettings = m.GetDepositSettings()
+	}
+	if !s.IsLeader && (p.ID == s.NodeID || p.ID == s.ElectedID) {
+		p.Heard = n.raft.LastContact()
+	}
+	if heard, ok := n.lastReportOf(p.ID); ok && s.IsLeader {
+		// LowDisk is kept even if the member has stopped answering, because a full disk may be the reason.
+		p.Heard = heard.at
+		p.LowDisk = heard.LowDisk
+		p.Silent = heard.silent
+		if !heard.silent {
+			p.Sealed = heard.Sealed
+			p.DiskHangs = heard.DiskHangs
+			p.FeatureLevel = heard.FeatureLevel
+			p.Mark = heard.Mark
+			p.Lag = int64(max(s.AppliedIndex, heard.Applied) - heard.Applied) //nolint:gosec // log entries fit
+		}
+	}
+	return p
+}
+
+// Leads reports whether this node leads; it is cheaper than [Node.Status].
+func (n *Node) Leads() bool { return n.session.Load() != nil }
+
+// LastContact returns the time since the last message from the leader; see [Status].
+func (n *Node) LastContact() time.Duration {
+	if n.raft.State() == raft.Leader {
+		return 0
+	}
+	t := n.raft.LastContact()
+	if t.IsZero() {
+		return -1
+	}
+	return time.Since(t)
+}
+
+// LeaderAddress returns the Raft address of the elected leader, or "" if this node knows no leader.
+func (n *Node) LeaderAddress() string {
+	address, _ := n.raft.LeaderWithID()
+	return string(address)
+}
+
+func (n *Node) appliedIndex() uint64 {
+	return n.raft.AppliedThrough(func() uint64 { return n.View().Meta().GetAppliedIndex() })
 }

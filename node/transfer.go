@@ -77,29 +77,13 @@ func (n *Node) transferTo(ctx context.Context, accept func(raft.Server) bool) er
 		if !accept(candidate) {
 			continue
 		}
-		err := n.transferToServer(candidate)
+		err := n.raft.TransferTo(candidate)
 		if err == nil || ctx.Err() != nil || n.raft.State() != raft.Leader {
 			return ctx.Err()
 		}
 		failures = append(failures, fmt.Errorf("%s: %w", candidate.ID, err))
 	}
 	return errors.Join(failures...)
-}
-
-var errNotReplicated = errors.New("it has received no log entries since the last transfer to it failed")
-
-func (n *Node) transferToServer(to raft.Server) error {
-	absences := &n.trans.absences
-	term := n.raft.CurrentTerm()
-	if !absences.mayTransferTo(to.ID, term) {
-		return errNotReplicated
-	}
-	absences.transferTerm.Store(term)
-	err := n.raft.LeadershipTransferToServer(to.ID, to.Address).Error()
-	if err != nil {
-		absences.transferFailed(to.ID, term)
-	}
-	return err
 }
 
 // TransferLeadership transfers leadership to another voter for which accept returns true. It does nothing if this node does
@@ -120,7 +104,7 @@ func (n *Node) TransferLeadership(ctx context.Context, accept func(id string) bo
 // transfer to them blocks all commands until it times out. Equally good voters keep the order of the Raft configuration,
 // beginning after this node.
 func (n *Node) transferCandidates() []raft.Server {
-	servers := n.servers()
+	servers := n.raft.Servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == n.ID() })
 	var answering, notPolled, silent []raft.Server
 	for _, s := range slices.Concat(servers[i+1:], servers[:max(i, 0)]) {
@@ -128,7 +112,7 @@ func (n *Node) transferCandidates() []raft.Server {
 			continue
 		}
 		switch h, polled := n.lastReportOf(string(s.ID)); {
-		case !n.trans.absences.answeredWithin(s.ID, n.cfg.HeartbeatTimeout):
+		case !n.raft.AnswersHeartbeats(s.ID):
 			silent = append(silent, s)
 		case polled && !h.silent:
 			answering = append(answering, s)
@@ -179,8 +163,7 @@ func (n *Node) transferBeforeStop(ctx context.Context) error {
 	if len(n.transferCandidates()) == 0 {
 		return errNoCandidate
 	}
-	n.trans.absences.transferTerm.Store(n.raft.CurrentTerm())
-	if n.raft.LeadershipTransfer().Error() == nil {
+	if n.raft.TransferToNewest() == nil {
 		return nil
 	}
 	for {

@@ -1,12 +1,10 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net"
+	"io"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,8 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// These tests cover problems of the Raft library that this package works around. Each fails without its
-// workaround, which node/DESIGN.md names.
+// These tests show on whole members that problems of the Raft library do no harm. Each fails without its
+// workaround, which internal/consensus/DESIGN.md names.
 
 // A heartbeat of another leader must not raise the term concurrently with this leader's main loop, which
 // would then write entries in a term that it never led.
@@ -38,7 +36,7 @@ func TestTrapHeartbeatRaisesTheTerm(t *testing.T) {
 			term := led + 5
 			heartbeat := &raft.AppendEntriesRequest{RPCHeader: stranger(), Term: term}
 			var answer raft.AppendEntriesResponse
-			require.NoError(t, from.AppendEntries(raft.ServerID(m.ID()), raft.ServerAddress(m.address), heartbeat, &answer))
+			require.NoError(t, from.AppendEntries(raft.ServerID(m.ID()), at(m.ID(), m.address), heartbeat, &answer))
 			cmd := write(fmt.Sprint("late", trial))
 			cmd.Version = fsm.CommandVersion
 			entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{cmd}})
@@ -60,11 +58,10 @@ func stranger() raft.RPCHeader {
 }
 
 // newStranger returns a transport that sends forged requests.
-func newStranger(t *testing.T) *transport {
+func newStranger(t *testing.T) *raft.NetworkTransport {
 	t.Helper()
 	k := rafttest.Link(t, rafttest.Address(), "", nil)
-	j := &logtest.Log{}
-	s := newTransport(k, "x-1", raftLogger(logTo(j), func() bool { return false }), logTo(j))
+	s := raft.NewNetworkTransport(k.RaftLayer("x-1", logTo(&logtest.Log{})), 0, patience, io.Discard)
 	t.Cleanup(func() {
 		require.NoError(t, s.Close())
 		require.NoError(t, k.Close())
@@ -72,77 +69,8 @@ func newStranger(t *testing.T) *transport {
 	return s
 }
 
-// gate delays incoming data while it is shut, and drops outgoing data while it swallows.
-type gate struct {
-	mu       sync.Mutex
-	open     *sync.Cond
-	shut     bool
-	swallows bool
-	held     int // delayed reads that have data
-}
-
-func newGate() *gate {
-	g := &gate{}
-	g.open = sync.NewCond(&g.mu)
-	return g
-}
-
-func (g *gate) set(shut, swallows bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.shut = shut
-	g.swallows = swallows
-	g.open.Broadcast()
-}
-
-func (g *gate) holds() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.held
-}
-
-type gatedConn struct {
-	net.Conn
-
-	gate *gate
-}
-
-func (c *gatedConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	c.gate.mu.Lock()
-	defer c.gate.mu.Unlock()
-	c.gate.held++
-	for c.gate.shut && n > 0 {
-		c.gate.open.Wait()
-	}
-	c.gate.held--
-	return n, err
-}
-
-func (c *gatedConn) Write(p []byte) (int, error) {
-	c.gate.mu.Lock()
-	swallows := c.gate.swallows
-	c.gate.mu.Unlock()
-	if swallows {
-		return len(p), nil
-	}
-	return c.Conn.Write(p)
-}
-
-// gated adds a gate to a member's connections to another one.
-func (m *member) gated(to *member, g *gate) {
-	dial := m.link.Dialer
-	m.link.Dialer = func(ctx context.Context, address string) (net.Conn, error) {
-		c, err := dial(ctx, address)
-		if err != nil || address != to.address {
-			return c, err
-		}
-		return &gatedConn{Conn: c, gate: g}, nil
-	}
-	// Existing connections have no gate, so close them.
-	m.wires.set(m.address, to.address, true)
-	m.wires.set(m.address, to.address, false)
-}
+// at returns the address at which a stranger reaches the node with this ID.
+func at(id, address string) raft.ServerAddress { return raft.ServerAddress(id + "@" + address) }
 
 // slow sets election timeouts that no test reaches, so that leaders change only by crown.
 func slow(m *member) {
@@ -152,10 +80,10 @@ func slow(m *member) {
 }
 
 // electNow makes a member start an election immediately, as in a leadership transfer.
-func (c *testCluster) electNow(from *transport, m *member) {
+func (c *testCluster) electNow(from *raft.NetworkTransport, m *member) {
 	c.t.Helper()
 	eventually(c.t, "it is elected", func() bool {
-		_ = from.TimeoutNow(raft.ServerID(m.ID()), raft.ServerAddress(m.address), &raft.TimeoutNowRequest{RPCHeader: stranger()},
+		_ = from.TimeoutNow(raft.ServerID(m.ID()), at(m.ID(), m.address), &raft.TimeoutNowRequest{RPCHeader: stranger()},
 			&raft.TimeoutNowResponse{})
 		for range 100 {
 			if m.raft.State() == raft.Leader && m.session.Load() != nil {
@@ -193,20 +121,20 @@ func staleReadTrial(t *testing.T) {
 	third := c.members[2]
 	c.electNow(from, old)
 	c.done("before")
-	gates := map[*member]*gate{heir: newGate(), third: newGate()}
+	gates := map[*member]*rafttest.Gate{heir: rafttest.NewGate(), third: rafttest.NewGate()}
 	for m, g := range gates {
-		old.gated(m, g)
-		defer g.set(false, false)
+		c.wires.AddGate(old.address, m.address, g)
+		defer g.Set(false, false)
 	}
 	c.done("all are connected again")
 	c.agree()
 	for m, g := range gates {
-		g.set(true, false)
+		g.Set(true, false)
 		// Responses to log entries and, on a separate connection, to a heartbeat.
-		eventually(t, "word of "+m.cfg.Name+" is on its way", func() bool { return g.holds() > 1 })
+		eventually(t, "word of "+m.cfg.Name+" is on its way", func() bool { return g.Holds() > 1 })
 	}
 	for _, m := range c.others(old) { // the old leader does not learn about the new one
-		c.wires.set(m.address, old.address, true)
+		c.wires.Set(m.address, old.address, true)
 	}
 	c.electNow(from, heir)
 	_, err := heir.Propose(t.Context(), write("acknowledged"))
@@ -220,7 +148,7 @@ func staleReadTrial(t *testing.T) {
 	// A barrier is visible in the leader's log. Other kinds of reads are not, so they get some time.
 	eventually(t, "it was asked", func() bool { return old.raft.LastIndex() > before || time.Since(asked) > 100*time.Millisecond })
 	for _, g := range gates {
-		g.set(false, false)
+		g.Set(false, false)
 	}
 	if err := <-answer; err == nil {
 		require.NotNil(t, old.View().Member("acknowledged"), "a linearizable read was stale")
@@ -249,7 +177,7 @@ func TestTrapWipedDiskUnderTheSameName(t *testing.T) {
 			RPCHeader: stranger(), Term: 99, LastLogIndex: 1 << 40, LastLogTerm: 98,
 		}
 		var answer raft.RequestVoteResponse
-		require.Error(t, from.RequestVote(raft.ServerID(old), raft.ServerAddress(wiped.address), vote, &answer), "it answered for who it was")
+		require.Error(t, from.RequestVote(raft.ServerID(old), at(old, wiped.address), vote, &answer), "it answered for who it was")
 		require.False(t, answer.Granted)
 		require.False(t, wiped.HasState())
 		c.done("the others go on")
@@ -268,15 +196,15 @@ func TestTrapTransferThatHangs(t *testing.T) {
 		old := c.leader()
 		heir := c.others(old)[0]
 		third := c.others(old)[1]
-		g := newGate()
-		old.gated(heir, g)
-		defer g.set(false, false)
+		g := rafttest.NewGate()
+		c.wires.AddGate(old.address, heir.address, g)
+		defer g.Set(false, false)
 		c.done("all are connected again")
 		c.agree()
 		c.agree()
-		g.set(false, true) // the next leader receives nothing
-		c.wires.set(heir.address, third.address, true)
-		c.wires.set(heir.address, old.address, true)
+		g.Set(false, true) // the next leader receives nothing
+		c.wires.Set(heir.address, third.address, true)
+		c.wires.Set(heir.address, old.address, true)
 		hangs := make(chan error, 1)
 		go func() {
 			hangs <- old.raft.LeadershipTransferToServer(raft.ServerID(heir.ID()), raft.ServerAddress(heir.address)).Error()
@@ -285,11 +213,11 @@ func TestTrapTransferThatHangs(t *testing.T) {
 			return errors.Is(old.raft.AddNonvoter("x-1", "127.0.0.1:1", 1<<40, time.Second).Error(), raft.ErrLeadershipTransferInProgress)
 		})
 		// It loses leadership and is elected again.
-		c.wires.set(old.address, third.address, true)
-		c.wires.set(third.address, old.address, true)
+		c.wires.Set(old.address, third.address, true)
+		c.wires.Set(third.address, old.address, true)
 		eventually(t, "it has lost", func() bool { return old.raft.State() != raft.Leader })
-		c.wires.set(old.address, third.address, false)
-		c.wires.set(third.address, old.address, false)
+		c.wires.Set(old.address, third.address, false)
+		c.wires.Set(third.address, old.address, false)
 		eventually(t, "it has won, and gives up", func() bool {
 			if third.raft.State() == raft.Leader {
 				_ = third.raft.LeadershipTransferToServer(raft.ServerID(old.ID()), raft.ServerAddress(old.address)).Error()
@@ -304,5 +232,29 @@ func TestTrapTransferThatHangs(t *testing.T) {
 		})
 		require.Nil(t, old.session.Load(), "it leads nobody")
 		_ = <-hangs //nolint:staticcheck // of an error, which would have to be looked at
+	})
+}
+
+func TestSuccessorAtAnAddressGetsNoSecondVote(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		from := newStranger(t)
+		c.agree()
+		voter := c.others(c.leader())[0]
+		c.isolate(voter, true)
+		granted := func(candidate *member) bool {
+			header := stranger()
+			header.ID = []byte(candidate.ID())
+			q := &raft.RequestVoteRequest{RPCHeader: header, Term: 1000, LastLogTerm: 999, LastLogIndex: 1000, LeadershipTransfer: true}
+			var a raft.RequestVoteResponse
+			require.NoError(t, from.RequestVote(raft.ServerID(voter.ID()), at(voter.ID(), voter.address), q, &a))
+			return a.Granted
+		}
+		first := c.others(voter)[0]
+		second := c.others(voter)[1]
+		require.True(t, granted(first))
+		require.False(t, granted(second))
+		require.True(t, granted(first), "a repeated request")
 	})
 }

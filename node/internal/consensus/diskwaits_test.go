@@ -1,0 +1,38 @@
+package consensus
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDiskIsStalledByOneLongOperationOrTwoSlowOnesInARow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const ms = time.Millisecond
+		w := &diskWaits{slow: 250 * ms}
+		// stalls runs an operation, and reports whether the disk counted as stalled just before its end.
+		stalls := func(takes time.Duration) (stalled bool) {
+			require.NoError(t, w.timed(func() error {
+				<-time.After(takes)
+				stalled = w.isStalled()
+				return nil
+			}))
+			return stalled
+		}
+		require.False(t, stalls(455*ms))
+		require.True(t, stalls(250*ms))
+		require.False(t, stalls(249*ms))
+		<-time.After(time.Second)
+		require.True(t, stalls(500*ms))
+		<-time.After(time.Second)
+
+		var other sync.WaitGroup
+		other.Go(func() { stalls(300 * ms) })
+		require.False(t, stalls(310*ms), "both operations waited for one stall")
+		other.Wait()
+	})
+}

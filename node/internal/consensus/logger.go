@@ -1,0 +1,80 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// NewLogger passes messages of the Raft library to slog. The function leaving reports whether the node is shutting down.
+// Connection errors are expected then, so they are logged at debug level.
+func NewLogger(to *slog.Logger, leaving func() bool) hclog.Logger {
+	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Info, Output: discard{}})
+	l.RegisterSink(&sink{to.With("part", "raft"), leaving})
+	return l
+}
+
+// replicationFailures are the Raft library's log messages about failed replication to a member. The library repeats them for
+// as long as the member is down, like its messages about failed heartbeats. They are therefore lowered to debug level, and
+// [absences] logs a single line instead.
+var replicationFailures = []string{
+	"failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication to",
+}
+
+type discard struct{}
+
+// Write implements io.Writer.
+func (discard) Write(p []byte) (int, error) { return len(p), nil }
+
+type sink struct {
+	to      *slog.Logger
+	leaving func() bool
+}
+
+// Accept implements hclog.SinkAdapter.
+func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
+	levels := map[hclog.Level]slog.Level{
+		hclog.Info: slog.LevelDebug, hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelError,
+	}
+	to, ok := levels[level]
+	if !ok {
+		to = slog.LevelDebug - 4
+	}
+	expected := aboutConnections(args) && (s.leaving() || slices.Contains(replicationFailures, msg))
+	if expected || msg == "failed to heartbeat to" || msg == "failed to contact" {
+		to = min(to, slog.LevelDebug)
+	}
+	s.to.Log(context.Background(), to, msg, args...) //nolint:sloglint // messages of the library
+}
+
+// aboutConnections reports whether the arguments of a log message contain a connection error. Such errors are expected while
+// a node stops.
+func aboutConnections(args []any) bool {
+	for _, arg := range args {
+		err, ok := arg.(error)
+		if !ok {
+			continue
+		}
+		// The errors of msgpack have a Cause method instead of Unwrap.
+		var decoding interface{ Cause() error }
+		if errors.As(err, &decoding) {
+			err = decoding.Cause()
+		}
+		var network net.Error
+		if errors.As(err, &network) {
+			return true
+		}
+		for _, known := range []error{net.ErrClosed, io.EOF, context.Canceled, raft.ErrTransportShutdown, raft.ErrRaftShutdown} {
+			if errors.Is(err, known) {
+				return true
+			}
+		}
+	}
+	return false
+}

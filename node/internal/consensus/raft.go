@@ -1,0 +1,161 @@
+// Package consensus has all that adapts hashicorp/raft: the transport, the stores' wrappers, early elections, and reads that write
+// nothing. It knows neither the member that runs it nor the state machine.
+//
+// DESIGN.md in this folder lists what it assumes about the library.
+package consensus
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/link"
+)
+
+// Config configures a [Raft].
+type Config struct {
+	ID string
+	// Link belongs to the Raft once [New] has succeeded.
+	Link   *link.Link
+	Host   Host
+	Logger *slog.Logger
+	// RaftLogger gets the library's messages; see [NewLogger].
+	RaftLogger hclog.Logger
+
+	Machine   raft.FSM
+	Log       DiskLog
+	Stable    raft.StableStore
+	Snapshots raft.SnapshotStore
+
+	HeartbeatTimeout, ElectionTimeout, LeaseTimeout time.Duration
+	// RPCTimeout limits the wait for another member's response. 0 means the default.
+	RPCTimeout time.Duration
+}
+
+// Host is the member that runs a [Raft]. It is not called before [Raft.Run] or [Raft.GiveWayIfDiskHangs].
+type Host interface {
+	// MayStand reports whether this member should stand in an early election.
+	MayStand() bool
+	// IsUnsealed reports whether another member could work as the leader, as far as this one knows.
+	IsUnsealed(member raft.Server) bool
+
+	// LeaderFoundDown is called when [Raft.LeaderIsDown] has become true.
+	LeaderFoundDown()
+	// ReplacesLateLeader is called when this member begins an election because the leader is silent or late.
+	ReplacesLateLeader()
+	// GaveWay is called when this member has given up leadership, after it has waited so long for its disk.
+	GaveWay(term uint64, waited time.Duration)
+	// WaitedForProcessor is called with the delay of each tick.
+	WaitedForProcessor(delay time.Duration)
+}
+
+// Raft is the library's Raft with the adaptations of this package. Five of the library's methods must not be used:
+//
+//	instead of                   use
+//	VerifyLeader                 [Raft.NewReadIndex]
+//	AppliedIndex                 [Raft.AppliedThrough]
+//	LeadershipTransfer           [Raft.TransferToNewest]
+//	LeadershipTransferToServer   [Raft.TransferTo]
+//	Shutdown                     [Raft.Close]
+type Raft struct {
+	*raft.Raft
+
+	cfg   Config
+	log   *slog.Logger
+	trans *transport
+	// The library reaches its log through cache, entries and timedLog, in this order.
+	cache    *logCache
+	entries  *backgroundLog
+	timedLog timedLog
+	waits    *diskWaits
+	// started is true once the field Raft is set. The library's goroutines begin before that.
+	started atomic.Bool
+	// processor notices when this node lacks processor time.
+	processor processorWaits
+	// shouldNotLead is true while this node is sealed or unfit. reloading serializes the changes of Raft's timeouts.
+	shouldNotLead atomic.Bool
+	reloading     sync.Mutex
+	// suspected is when this node last saw a sign that its own link or process is slow, or nil. See [Raft.suspectSelf].
+	suspected atomic.Pointer[time.Time]
+}
+
+const (
+	// snapshotAfter is the number of new log entries after which Raft takes a snapshot.
+	snapshotAfter = 65_536
+	// trailingLogs is the number of entries kept after a snapshot, so that a follower can catch up from the log after an
+	// outage.
+	trailingLogs = 131_072
+)
+
+// New starts the library, which then votes and replicates.
+func New(cfg Config) (_ *Raft, err error) {
+	r := &Raft{cfg: cfg, log: cfg.Logger, waits: &diskWaits{slow: cfg.HeartbeatTimeout / 2}}
+	r.timedLog = timedLog{cfg.Log, r.waits}
+	r.entries = r.newBackgroundLog()
+	r.cache = newLogCache(r.entries)
+	rpcTimeout := cmp.Or(cfg.RPCTimeout, transportTimeout)
+	r.trans = newTransportWithin(cfg.Link, cfg.ID, rpcTimeout, cfg.HeartbeatTimeout, r.waits, cfg.RaftLogger, r.log)
+	r.trans.awaitDisk = r.entries.await
+	r.trans.absences.replicates = r.replicates
+	r.Raft, err = raft.NewRaft(r.raftConfig(), cfg.Machine, r.cache, stableStore{cfg.Stable, r.entries, r.waits}, cfg.Snapshots, r.trans)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("start raft: %w", err), r.trans.Close())
+	}
+	r.started.Store(true)
+	cfg.Link.ServeTerms(cfg.ID, r.log, r.answerTerms)
+	cfg.Link.Admit(r.memberAddresses)
+	return r, nil
+}
+
+// Run watches the leader and this process until the context ends. Without it, only the library's timeouts begin elections.
+func (r *Raft) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	for _, work := range []func(context.Context){r.watchLeader, r.watchHeartbeats, r.watchRole, r.keepTime, r.answerTestWrites} {
+		running.Go(func() { work(ctx) })
+	}
+	running.Wait()
+}
+
+// Close stops the library, closes the link, and waits for the last write. The library never answers the requests that are still
+// pending, so their callers must have returned before.
+func (r *Raft) Close() error {
+	down := r.Shutdown()
+	err := r.cfg.Link.Close() // Closing the link unblocks pending requests.
+	r.trans.closePipelines()
+	err = errors.Join(err, down.Error(), r.trans.Close())
+	_ = r.entries.awaitAll() // The log store has already reported any error.
+	return err
+}
+
+func (r *Raft) raftConfig() *raft.Config {
+	c := raft.DefaultConfig()
+	c.LocalID = raft.ServerID(r.cfg.ID)
+	c.HeartbeatTimeout = r.cfg.HeartbeatTimeout
+	c.ElectionTimeout = r.cfg.ElectionTimeout
+	c.LeaderLeaseTimeout = r.cfg.LeaseTimeout
+	c.CommitTimeout = min(50*time.Millisecond, r.cfg.HeartbeatTimeout/10)
+	c.SnapshotThreshold = snapshotAfter
+	c.TrailingLogs = trailingLogs
+	if failpoint.FrequentSnapshots() {
+		c.SnapshotInterval = time.Second
+		c.SnapshotThreshold = 32
+		c.TrailingLogs = 64
+	}
+	if failpoint.KeepWholeLog() {
+		c.TrailingLogs = math.MaxInt64
+	}
+	c.BatchApplyCh = true
+	c.ShutdownOnRemove = false // A removed node must still answer pending requests.
+	c.Logger = r.cfg.RaftLogger
+	return c
+}

@@ -1,0 +1,35 @@
+package consensus
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
+
+var errNotReplicated = errors.New("it has received no log entries since the last transfer to it failed")
+
+// TransferTo transfers leadership to a voter. It refuses a transfer that could block the library: see [absences.mayTransferTo].
+func (r *Raft) TransferTo(to raft.Server) error {
+	absences := &r.trans.absences
+	term := r.CurrentTerm()
+	if !absences.mayTransferTo(to.ID, term) {
+		return errNotReplicated
+	}
+	absences.transferTerm.Store(term)
+	err := r.LeadershipTransferToServer(to.ID, to.Address).Error()
+	if err != nil {
+		absences.transferFailed(to.ID, term)
+	}
+	return err
+}
+
+// TransferToNewest transfers leadership to the voter with the newest log.
+func (r *Raft) TransferToNewest() error {
+	r.trans.absences.transferTerm.Store(r.CurrentTerm())
+	return r.LeadershipTransfer().Error()
+}
+
+// AnswersHeartbeats reports whether a member has answered this leader within the heartbeat timeout.
+func (r *Raft) AnswersHeartbeats(id raft.ServerID) bool {
+	return r.trans.absences.answeredWithin(id, r.cfg.HeartbeatTimeout)
+}

@@ -1,0 +1,328 @@
+package consensus
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/link"
+)
+
+const (
+	transportPool    = 4
+	transportTimeout = 5 * time.Second
+)
+
+// transport carries Raft requests between members. It differs from the library's transport:
+//   - It never installs the library's fast path for heartbeats. On that path, a connection's goroutine can raise the term
+//     while the leader's loop is running. A deposed leader would then write commands in a term that it never led.
+//   - Each connection begins with the ID of the intended recipient, and a node accepts only connections with its own ID.
+//   - It adds a candidate's ID to the candidate's address, because the library remembers a vote by the address alone.
+//     Otherwise a member that took over the address of another could get a second vote in the same term.
+//   - It records the first commit index that a leader sends.
+//   - It answers the pre-votes for an early election, and can start such an election: see failover.go.
+//   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose disk hangs: see giveway.go.
+//   - It times heartbeats, and can reject a leader that is late: see lateleader.go.
+//   - It extends the lease of a leader that lacks processor time: see patience.go.
+//   - It resumes replication as soon as an absent member answers again: see [absences].
+//   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
+type transport struct {
+	*raft.NetworkTransport
+	rpcs        chan raft.RPC
+	closed      chan struct{}
+	once        sync.Once
+	running     sync.WaitGroup
+	moves       moves
+	downTracker downTracker
+	heartbeats  heartbeats
+	absences    absences
+	// campaigns passes requests for an early election from [transport.campaign] to the goroutine that runs [transport.forward].
+	campaigns chan func() bool
+	// testWrites carries the requests in which the leader asks this node to test whether its disk is fast; see giveway.go.
+	testWrites chan raft.RPC
+	// These fields let a follower reject a leader whose heartbeats arrive late (lateleader.go). To start the rejection, send
+	// the leader's term on abandon. [transport.forward] stores the rejection in abandoning, and acknowledges on abandoned.
+	// Only the goroutine of forward uses abandoning.
+	abandon, abandoned chan uint64
+	abandoning         abandonment
+	// silenced is the last term in which this node gave up leadership because its disk hung, or 0.
+	silenced atomic.Uint64
+	waits    *diskWaits
+	// timeout limits the wait for another member's response.
+	timeout          time.Duration
+	heartbeatTimeout time.Duration
+	// patience is the factor by which this node lengthens its timeouts (patience.go). pendingHeartbeats has the IDs of the
+	// members whose answer to a heartbeat is awaited in the background.
+	patience          atomic.Int64
+	pendingHeartbeats sync.Map
+	// committed is the first commit index that a leader has sent to this node, or 0 if none has arrived.
+	committed atomic.Uint64
+	// awaitDisk waits until the log is on disk up to an index, and returns the error of that write.
+	awaitDisk func(index uint64) error
+
+	mu sync.Mutex
+	// pipelines is the set of open pipelines.
+	pipelines map[*pipeline]bool
+}
+
+var (
+	_ raft.WithPreVote = (*transport)(nil)
+	_ raft.WithClose   = (*transport)(nil)
+)
+
+// newTransportWithin returns a transport whose requests have the given timeout.
+func newTransportWithin(
+	k *link.Link, nodeID string, timeout, heartbeatTimeout time.Duration, waits *diskWaits, logger hclog.Logger, log *slog.Logger,
+) *transport {
+	t := &transport{
+		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+			Stream:  k.RaftLayer(nodeID, log),
+			MaxPool: transportPool, Timeout: timeout, Logger: logger,
+		}),
+		rpcs: make(chan raft.RPC), closed: make(chan struct{}), pipelines: make(map[*pipeline]bool),
+		awaitDisk: func(uint64) error { return nil }, campaigns: make(chan func() bool),
+		testWrites: make(chan raft.RPC), abandon: make(chan uint64), abandoned: make(chan uint64, 1),
+		waits: waits, timeout: timeout, heartbeatTimeout: heartbeatTimeout,
+	}
+	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
+	t.absences.log = log
+	t.patience.Store(1)
+	t.running.Go(t.forward)
+	return t
+}
+
+// forward passes requests of other members to Raft, one after another.
+func (t *transport) forward() {
+	for {
+		var rpc raft.RPC
+		select {
+		case <-t.closed:
+			return
+		case may := <-t.campaigns:
+			if !may() {
+				continue
+			}
+			rpc.Command = &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+			rpc.RespChan = make(chan raft.RPCResponse, 1)
+		case term := <-t.abandon:
+			t.startAbandoning(term)
+			continue
+		case rpc = <-t.NetworkTransport.Consumer():
+			if t.interceptPreVote(rpc) || t.interceptLeader(rpc) || t.downTracker.intercept(rpc) {
+				continue
+			}
+			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
+				t.committed.CompareAndSwap(0, r.LeaderCommitIndex)
+			}
+			if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
+				r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
+				// Raft denies votes until its own timer finds the leader silent, except during a leadership transfer. So if
+				// the leader's heartbeat is overdue, mark the request as a transfer. The candidate already has a majority of
+				// pre-votes, and denying the vote would only waste an election.
+				r.LeadershipTransfer = r.LeadershipTransfer || t.heartbeats.overdue()
+			}
+		}
+		t.deliver(rpc)
+	}
+}
+
+// busyCheck is how often deliver checks for a blocked disk while it waits for Raft to accept a request.
+const busyCheck = 20 * time.Millisecond
+
+// deliver passes a request to Raft's main loop. If the request is a heartbeat and that loop waits for the disk, deliver
+// answers in its place. Otherwise slow disks on the followers would depose the leader, and no successor could do better. The
+// answer acknowledges nothing and changes no state: it only renews the leader's lease.
+//
+// Once the disk has been silent for the transport's timeout, all requests fail. Their senders have given up by then, and
+// each waiting request would keep a connection open.
+func (t *transport) deliver(rpc raft.RPC) {
+	check := time.NewTicker(busyCheck)
+	defer check.Stop()
+	for {
+		select {
+		case t.rpcs <- rpc:
+			return
+		case <-t.closed: // The Raft library answers the request.
+			return
+		case <-check.C:
+		}
+		switch waited := t.waits.longest(); {
+		case waited >= t.timeout:
+			rpc.Respond(nil, errDiskHangs)
+			return
+		case waited > 0 && isHeartbeat(rpc.Command):
+			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, nil)
+			return
+		}
+	}
+}
+
+func isHeartbeat(request any) bool {
+	q, ok := request.(*raft.AppendEntriesRequest)
+	return ok && len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
+}
+
+// interceptPreVote handles the pre-vote requests that must not reach Raft, and reports whether rpc was one of them. Members
+// send their own messages about slow disks (giveway.go) and late leaders (lateleader.go) as pre-votes with a special sender
+// address. Those are always intercepted. Real pre-votes are intercepted, and denied, only while this node's disk hangs.
+func (t *transport) interceptPreVote(rpc raft.RPC) (taken bool) {
+	q, ok := rpc.Command.(*raft.RequestPreVoteRequest)
+	if !ok {
+		return false
+	}
+	switch string(q.Addr) {
+	case testWriteAddress:
+		select {
+		case t.testWrites <- rpc:
+		default: // The previous test write has not ended.
+			respondToPreVote(rpc, false)
+		}
+	case doubtAddress:
+		respondToPreVote(rpc, t.doubts(q.Term) != "")
+	case abandonAddress:
+		respondToPreVote(rpc, true)
+		t.startAbandoning(q.Term)
+	default:
+		// Deny the pre-vote if the disk hangs. This node could not store its vote, so a candidate that counted on it would
+		// begin an election that it cannot win.
+		if t.waits.longest() < t.heartbeatTimeout {
+			return false
+		}
+		respondToPreVote(rpc, false)
+	}
+	return true
+}
+
+// interceptLeader rejects a leader's entries and heartbeats if the followers have agreed to replace that leader because its
+// heartbeats arrive late. It reports whether it rejected rpc. For any other leader, it records when heartbeats arrive.
+func (t *transport) interceptLeader(rpc raft.RPC) (rejected bool) {
+	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	if ok && t.abandoning.covers(q.Term) {
+		rpc.Respond(nil, errAbandoned)
+		return true
+	}
+	if isHeartbeat(rpc.Command) {
+		t.heartbeats.received(q)
+	}
+	return false
+}
+
+func respondToPreVote(rpc raft.RPC, granted bool) {
+	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Granted: granted}, nil)
+}
+
+// silenceTerm stops this node from sending as the leader of the term. All further heartbeats, entries and snapshots of that
+// term fail.
+func (t *transport) silenceTerm(term uint64) { t.silenced.Store(term) }
+
+func (t *transport) isSilenced(term uint64) bool { return term > 0 && term == t.silenced.Load() }
+
+// campaign makes Raft begin an election immediately, skipping Raft's own pre-votes. It does so only if the given callback
+// returns true. No other request reaches Raft between that callback and the start of the election.
+func (t *transport) campaign(ctx context.Context, may func() bool) {
+	select {
+	case t.campaigns <- may:
+	case <-ctx.Done():
+	}
+}
+
+// Consumer implements raft.Transport.
+func (t *transport) Consumer() <-chan raft.RPC { return t.rpcs }
+
+// SetHeartbeatHandler implements raft.Transport. It does nothing: see [transport].
+func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// Close implements raft.WithClose.
+func (t *transport) Close() error {
+	err := t.NetworkTransport.Close()
+	t.CloseStreams()
+	t.once.Do(func() { close(t.closed) })
+	t.running.Wait()
+	if err != nil {
+		return fmt.Errorf("close transport: %w", err)
+	}
+	return nil
+}
+
+// at returns the dial target for a member, in the form ID@ADDRESS, with the member's present address.
+func (t *transport) at(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
+	return raft.ServerAddress(id) + "@" + t.moves.address(id, stored)
+}
+
+// DecodePeer implements raft.Transport. It removes the candidate's ID, which [transport.forward] adds to the address in a
+// vote request.
+func (t *transport) DecodePeer(peer []byte) raft.ServerAddress {
+	return raft.ServerAddress(peer[bytes.IndexByte(peer, '@')+1:])
+}
+
+// AppendEntriesPipeline implements raft.Transport.
+func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
+	p, err := t.NetworkTransport.AppendEntriesPipeline(id, t.at(id, to))
+	if err != nil {
+		return nil, err
+	}
+	return t.watched(id, p), nil
+}
+
+// AppendEntries implements raft.Transport.
+func (t *transport) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) error {
+	if t.isSilenced(q.Term) {
+		t.absences.await(id, q.Term)
+		return errGaveWay
+	}
+	if isHeartbeat(q) {
+		return t.heartbeat(id, to, q, a)
+	}
+	if err := t.NetworkTransport.AppendEntries(id, t.at(id, to), q, a); err != nil {
+		t.absences.await(id, q.Term)
+		return err
+	}
+	t.absences.replicated(id)
+	return t.awaitOwnCopy(q)
+}
+
+// awaitOwnCopy waits until the entries of a request are on this node's disk; see [backgroundLog].
+func (t *transport) awaitOwnCopy(q *raft.AppendEntriesRequest) error {
+	if len(q.Entries) == 0 {
+		return nil
+	}
+	return t.awaitDisk(q.Entries[len(q.Entries)-1].Index)
+}
+
+// RequestVote implements raft.Transport.
+func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
+	return t.NetworkTransport.RequestVote(id, t.at(id, to), q, a)
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t *transport) RequestPreVote(
+	id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse,
+) error {
+	return t.NetworkTransport.RequestPreVote(id, t.at(id, to), q, a)
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t *transport) InstallSnapshot(
+	id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	if t.isSilenced(q.Term) {
+		return errGaveWay
+	}
+	return t.NetworkTransport.InstallSnapshot(id, t.at(id, to), q, a, data)
+}
+
+// TimeoutNow implements raft.Transport.
+func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
+	return t.NetworkTransport.TimeoutNow(id, t.at(id, to), q, a)
+}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
+)
+
+func TestSlowControllerEndsOnlyNodeWithProcessorTime(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		release := make(chan struct{})
+		defer close(release)
+		slow := ControllerFunc("slow", func(context.Context, *Session) error { <-release; return nil })
+		var starved atomic.Bool
+		c := newCluster(t, 3, func(m *member) {
+			m.controllers = []Controller{slow}
+			m.cfg.starved = starved.Load
+		})
+		old := c.leader()
+		starved.Store(true)
+		c.isolate(old, true)
+		<-time.After(3 * old.cfg.CommitTimeout)
+		require.Empty(t, old.Failed())
+		starved.Store(false)
+		require.ErrorIs(t, <-old.Failed(), errStuck)
+	})
+}
+
+func TestSlowLeaderSurvivesFailedTicks(t *testing.T) {
+	t.Parallel()
+	for name, meanwhile := range map[string]func(*Node){
+		"lacks processor time":  func(n *Node) { n.cfg.starved = func() bool { return true } },
+		"commits other entries": func(n *Node) { n.replica.applied.Add(1) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, end := unprocessedSession(t)
+			defer end()
+			go s.tick(t.Context())
+			for range 10 {
+				<-s.queue
+				meanwhile(s.node)
+				<-time.After(s.node.cfg.CommitTimeout)
+				require.Empty(t, s.node.failed, name)
+			}
+		})
+	}
+}
