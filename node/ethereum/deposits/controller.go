@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/ethereum/go-ethereum/common"
@@ -189,6 +190,8 @@ func (c *Controller) pass(ctx context.Context, s Session) error {
 			if ctx.Err() != nil {
 				return fmt.Errorf("deposit pass interrupted: %w", ctx.Err())
 			}
+			// A cluster with only imported keys never gets a seed. That must not hide why the pass has ended.
+			p.reasons = slices.DeleteFunc(p.reasons, func(r *waiting.Reason) bool { return r.Code == waiting.SeedMissing })
 			p.addReason(w)
 			break
 		}

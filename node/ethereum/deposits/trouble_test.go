@@ -13,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
@@ -116,6 +117,18 @@ func TestSeedIsUnavailable(t *testing.T) {
 			require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
 			require.Equal(t, string(want), s.Status())
 		})
+	}
+}
+
+func TestMissingSeedDoesNotHideAnUnreachableClient(t *testing.T) {
+	t.Parallel()
+	s := freshScene(t, chaintest.NewChain(t), 1)
+	s.State = fsmtest.New("c")
+	s.Caller = &fsmpb.Caller{Name: "leader"}
+	for want, answers := range map[waiting.Code]bool{waiting.SeedMissing: true, waiting.ChainUnreachable: false} {
+		s.Front.Hook(func([]string) bool { return answers }, nil)
+		require.NoError(t, s.controller().pass(t.Context(), s.Begin()))
+		require.Equal(t, string(want), s.Status())
 	}
 }
 
