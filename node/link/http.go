@@ -44,10 +44,10 @@ func (k *Link) StreamTransport() http.RoundTripper {
 
 func (k *Link) dialHTTP(ctx context.Context, _, address string) (net.Conn, error) {
 	conn, err := k.Dial(ctx, address)
-	if err != nil {
+	if err != nil && !errors.Is(err, errDropped) {
 		return nil, vacant{err}
 	}
-	return conn, nil
+	return conn, err
 }
 
 // AllowPauses lifts [AckTimeout] from a connection of a link, and ignores any other value. Linux applies that timeout also to a

@@ -321,6 +321,10 @@ type linkConn struct {
 	target string
 }
 
+// errDropped says that a listener has ended a connection that was already established. A member does that if it rejects the
+// client's certificate, which TLS 1.3 checks only after the client has finished its handshake.
+var errDropped = errors.New("the member dropped the connection")
+
 // sendHello completes the TLS handshake, if any, and sends hello, the first message, which selects the connection's protocol.
 func (c *linkConn) sendHello(ctx context.Context, hello []byte) error {
 	if secured, ok := c.Conn.(*tls.Conn); ok {
@@ -330,8 +334,10 @@ func (c *linkConn) sendHello(ctx context.Context, hello []byte) error {
 			return err
 		}
 	}
-	_, err := c.Write(hello)
-	return err
+	if _, err := c.Write(hello); err != nil {
+		return fmt.Errorf("%w: %w", errDropped, err)
+	}
+	return nil
 }
 
 // Close implements net.Conn. It sends no TLS close_notify, which could block if the other
