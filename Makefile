@@ -32,15 +32,15 @@ run: build ## start three nodes and a development chain until Ctrl-C; ARGS="--ap
 
 .PHONY: demo
 demo: build ## like run, but in a temporary folder, and stop when done; exit code 0 if successful
-	@exec scripts/demo $(ARGS)
+	@exec scripts/local/demo $(ARGS)
 
 .PHONY: build
 build: setup ## bin/keysteward and bin/keysteward-local
-	@scripts/build '$(VERSION)'
+	@scripts/local/build '$(VERSION)'
 
 .PHONY: test-fast
 test-fast: setup ## the tests of packages that start no process and write no file; ARGS=-v adds flags
-	@scripts/test-fast $(ARGS)
+	@scripts/test/fast $(ARGS)
 
 .PHONY: test
 test: setup ## go test ./...: needs no root, network or installed program; ARGS="-count=1 ./api/..." selects
@@ -52,7 +52,7 @@ test: setup ## go test ./...: needs no root, network or installed program; ARGS=
 
 .PHONY: test-more
 test-more: setup ## the long tests (root, Linux): crashes, chaos, upgrades, Kubernetes, the browser, data races; STEPS=race selects
-	@scripts/test-more $(STEPS)
+	@scripts/test/more $(STEPS)
 
 .PHONY: test-release
 test-release: ## what a release must pass beyond CI (root, Linux): e2e, fuzz, crash, chaos for DURATION (30m), chaos-broken, model
@@ -60,9 +60,9 @@ test-release: ## what a release must pass beyond CI (root, Linux): e2e, fuzz, cr
 
 .PHONY: lint
 lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS
-	@scripts/shellcheck
-	@scripts/generate --check
-	@scripts/manifests --check
+	@scripts/source/shellcheck
+	@scripts/source/generate --check
+	@scripts/source/manifests --check
 	@go run ./scripts/onestep .
 	@echo "linting (first run: several minutes to compile the linter)"
 	@$(GOLANGCI) run --build-tags integration,e2e,devnet,broken
@@ -86,8 +86,8 @@ freeze: setup ## on a commit that is being released: record its interfaces, whic
 
 .PHONY: generate
 generate: setup ## update generated files: from VERSION, api/openapi.yaml, fsm/fsmpb/fsm.proto, cluster/deploy/chart
-	@scripts/generate
-	@scripts/manifests
+	@scripts/source/generate
+	@scripts/source/manifests
 
 .PHONY: bench
 bench: build ## run benchmarks; BENCH_JSON=file also writes the figures as JSON; ARGS="--only clouds" runs some; DIRK=program adds it
@@ -111,13 +111,13 @@ model: setup ## play HISTORIES (100000) incidents against the model of restores,
 
 .PHONY: fuzz
 fuzz: setup ## run every fuzz target for FUZZTIME (10s)
-	@scripts/fuzz '$(or $(FUZZTIME),10s)'
+	@scripts/test/fuzz '$(or $(FUZZTIME),10s)'
 
 ARCHES := $(or $(ARCH),amd64)
 
 .PHONY: image
 image: setup ## container images in bin/image, without registry or daemon; ARCHES="amd64 arm64"
-	@scripts/image '$(VERSION)' $(ARCHES)
+	@scripts/release/image '$(VERSION)' $(ARCHES)
 
 .PHONY: push
 push: setup ## build the image and push it to your registry; IMAGE=REGISTRY/NAME[:TAG] ARCHES="amd64 arm64", ARGS adds flags of skopeo copy
@@ -125,7 +125,7 @@ push: setup ## build the image and push it to your registry; IMAGE=REGISTRY/NAME
 
 .PHONY: package
 package: setup ## Debian packages in bin/package; ARCHES="amd64 arm64"
-	@scripts/package '$(VERSION)' $(ARCHES)
+	@scripts/release/package '$(VERSION)' $(ARCHES)
 
 .PHONY: dist
 dist: setup ## the files of a release in bin/dist: images, charts, Debian packages and checksums; ARCHES="amd64 arm64"
@@ -173,7 +173,7 @@ devnet-test: setup ## walk a stake's life there, and judge the duties that the b
 
 .PHONY: setup
 setup: ## check the required programs
-	@scripts/setup
+	@scripts/local/setup
 
 .PHONY: clean
 clean: ## remove bin/ and the data of `make run` and `make devnet`

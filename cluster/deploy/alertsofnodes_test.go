@@ -27,7 +27,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/sleep"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // TestAlertsOfRealNodes causes one fault after another in a cluster of real processes. After each, it scrapes the nodes and has

@@ -22,7 +22,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // job returns the init job's key in templates.

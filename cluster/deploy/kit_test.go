@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/yaml"
 
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 const (

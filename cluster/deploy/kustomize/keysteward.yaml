@@ -1,4 +1,4 @@
-# Written by scripts/manifests from cluster/deploy/chart with its default values: change it there.
+# Written by scripts/source/manifests from cluster/deploy/chart with its default values: change it there.
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -19,7 +19,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/local"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // cluster is that of `make run`: three nodes and a chain.

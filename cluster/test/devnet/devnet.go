@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/local"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // The validators of the genesis state have Prysm's well-known interop keys.

@@ -31,7 +31,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/sleep"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // world is a devnet with the steps that tests are made of. A step fails the test that it is given.

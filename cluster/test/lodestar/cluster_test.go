@@ -19,7 +19,7 @@ import (
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // Lodestar's epochs have 32 slots. In an even one a validator attests, if there are 16.

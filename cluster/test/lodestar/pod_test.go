@@ -19,7 +19,7 @@ import (
 
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 //go:embed *.mjs

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/failpoint"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // cloudCrashTest is a cluster whose leaders stop at failpoints of cloud actions.

@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // cloudTest is a cluster with logical clouds in real Kubernetes clusters, which kubectl checks.

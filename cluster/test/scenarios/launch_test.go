@@ -18,7 +18,7 @@ import (
 
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/node/logtest"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // This file starts the processes of end-to-end tests: real binaries on free ports.

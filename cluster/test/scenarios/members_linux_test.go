@@ -31,7 +31,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 	"github.com/keysteward/keysteward/node/kubernetes/leaderlabel"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 // statefulSetTest is five nodes that are configured as pods ks-0 to ks-4 of a StatefulSet, each with

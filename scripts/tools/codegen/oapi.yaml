@@ -1,5 +1,5 @@
 # oapi-codegen: the types of the API, for the server and for the client. Handlers are written by
-# hand. scripts/generate names the output file.
+# hand. scripts/source/generate names the output file.
 package: wire
 generate:
   models: true

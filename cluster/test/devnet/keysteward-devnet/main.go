@@ -14,7 +14,7 @@ import (
 
 	"github.com/keysteward/keysteward/cluster/test/devnet"
 	"github.com/keysteward/keysteward/node/sleep"
-	"github.com/keysteward/keysteward/scripts/programs"
+	"github.com/keysteward/keysteward/node/test/programs"
 )
 
 const summary = `

@@ -31,7 +31,7 @@ func Released(t testing.TB, commit string, tag ...string) string {
 	t.Helper()
 	root, err := Root()
 	require.NoError(t, err)
-	out, err := run(root, filepath.Join(root, "scripts", "older"), append([]string{commit}, tag...)...)
+	out, err := run(root, filepath.Join(root, "scripts", "test", "older"), append([]string{commit}, tag...)...)
 	require.NoError(t, err, "the released version cannot be built")
 	return out
 }
