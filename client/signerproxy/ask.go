@@ -46,12 +46,13 @@ func newPost(ctx context.Context, path string, content any) (r *http.Request, bo
 
 // ask repeats a request until a node answers or ctx ends.
 func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
-	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+	pauses := sleep.Backoff{First: firstPause, Max: maxPause}
+	for {
 		a, err := p.askAll(ctx, r, body, m)
 		if err == nil {
 			return a, nil
 		}
-		if sleep.For(ctx, pause) != nil {
+		if sleep.For(ctx, pauses.Next()) != nil {
 			return nil, err
 		}
 	}

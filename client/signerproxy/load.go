@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/node/outside"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -113,8 +113,8 @@ func (l *loader) isProxy(signer string) bool {
 	if err != nil || u.Port() != l.signer.Port() {
 		return false
 	}
-	loopback := func(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
-	return strings.EqualFold(u.Hostname(), l.signer.Hostname()) || loopback(u.Hostname()) && loopback(l.signer.Hostname())
+	bothLoopback := outside.IsLoopback(u.Hostname()) && outside.IsLoopback(l.signer.Hostname())
+	return strings.EqualFold(u.Hostname(), l.signer.Hostname()) || bothLoopback
 }
 
 func (l *loader) load(ctx context.Context) (changed bool, err error) {

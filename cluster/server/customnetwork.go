@@ -48,7 +48,7 @@ func (o *options) learnNetwork(ctx context.Context) error {
 	case err != nil && o.needsNetworkParameters():
 		return fmt.Errorf("cannot read the parameters of the custom network from a beacon node: %w", err)
 	case err != nil:
-		return nil
+		return nil //nolint:nilerr // The flags already describe the network.
 	}
 	d.learned = map[string]string{
 		"chain-id": p.ChainID, "deposit-contract": p.DepositContract, "fork-version": p.GenesisForkVersion,
