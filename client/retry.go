@@ -27,6 +27,10 @@ const (
 	quickPause  = 2 * time.Millisecond
 )
 
+// ErrDialDenied can be wrapped by an error of [Config.Dial] to say that the caller has no permission to connect to a server.
+// The client then does not try that server again during the call.
+var ErrDialDenied = errors.New("permission denied")
+
 // fatal marks an error that ends a call: neither another server nor a retry helps.
 type fatal struct{ error }
 
@@ -327,13 +331,13 @@ func neverSent(err error) bool {
 }
 
 // failsAlways reports whether a server will fail every time: because of its certificate, its
-// protocol, or a redirect to an untrusted server.
+// protocol, a missing permission to connect, or a redirect to an untrusted server.
 func failsAlways(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	op, ok := errors.AsType[*net.OpError](err)
 	alert := ok && op.Op == "remote error" // The server sent a TLS alert, for example because it lacks TLS 1.3.
 	_, noTLS := errors.AsType[tls.RecordHeaderError](err)
-	return untrusted || alert || noTLS || errors.Is(err, ErrRedirect) || errors.Is(err, ErrAnswer)
+	return untrusted || alert || noTLS || errors.Is(err, ErrDialDenied) || errors.Is(err, ErrRedirect) || errors.Is(err, ErrAnswer)
 }
 
 // retryAfter returns the delay in the Retry-After header, up to maxRetryAfter. It returns 0 if the header is missing or invalid.

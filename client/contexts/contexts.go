@@ -36,7 +36,8 @@ type Context struct {
 
 // Kubernetes says where Keysteward's chart is installed.
 type Kubernetes struct {
-	// Kubeconfig is the path of a file, and Context the name of one of its contexts.
+	// Kubeconfig is the path of a file, or a list of absolute paths in the format of KUBECONFIG. Context is the name of one
+	// of their contexts.
 	Kubeconfig string `json:"kubeconfig" yaml:"kubeconfig"`
 	Context    string `json:"context"    yaml:"context"`
 	Namespace  string `json:"namespace"  yaml:"namespace"`

@@ -1,11 +1,6 @@
 package kubefile
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"io/fs"
-	"path/filepath"
 	"strings"
 
 	core "k8s.io/api/core/v1"
@@ -17,34 +12,6 @@ import (
 
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
-
-// Locate finds the first file in paths that defines the given context. It returns the file's absolute path and the context's
-// name. As with kubectl, an empty context means the current-context of the first file that sets one.
-func Locate(paths []string, context string) (path, name string, err error) {
-	fileOf := map[string]string{}
-	for _, path := range paths {
-		config, err := readWrapped(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return "", "", fmt.Errorf("read kubeconfig %s: %w", path, err)
-		}
-		context = cmp.Or(context, config.CurrentContext)
-		for name := range config.Contexts {
-			fileOf[name] = cmp.Or(fileOf[name], path)
-		}
-	}
-	if fileOf[context] == "" {
-		missing := "no current context"
-		if context != "" {
-			missing = fmt.Sprintf("no context %q", context)
-		}
-		return "", "", fmt.Errorf("%s in %s: choose one with --kubeconfig and --kube-context", missing, strings.Join(paths, ", "))
-	}
-	path, err = filepath.Abs(fileOf[context])
-	return path, context, err
-}
 
 // ClientConfig builds a REST client configuration from a kubeconfig that [Flatten] returned. If the kubeconfig names an exec
 // plugin, the client runs it.

@@ -1,9 +1,11 @@
 package kubefile
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -20,28 +22,39 @@ const maxToken = 64 << 10
 // files that they refer to. Paths are relative to the kubeconfig's folder, as for kubectl. An empty context means the
 // current one. The caller must clear the result, which contains a credential.
 func Flatten(path, context string) ([]byte, error) {
-	config, err := readWrapped(path)
+	return FlattenAll([]string{path}, context)
+}
+
+// FlattenAll is like [Flatten] for several files, which it combines as kubectl combines those of KUBECONFIG.
+func FlattenAll(paths []string, context string) ([]byte, error) {
+	config, err := readAll(paths)
 	if err != nil {
-		return nil, fmt.Errorf("read kubeconfig %s: %w", path, err)
+		return nil, err
 	}
+	files := strings.Join(paths, ", ")
 	if context != "" {
 		config.CurrentContext = context
 	}
 	if _, _, err := kubeconfig.Current(config, "--kube-context"); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", files, err)
 	}
 	if err := clientcmdapi.MinifyConfig(config); err != nil {
-		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
+		return nil, fmt.Errorf("kubeconfig %s: %w", files, err)
 	}
-	if err := embedFiles(config, filepath.Dir(path)); err != nil {
-		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
+	if err := embedFiles(config); err != nil {
+		return nil, fmt.Errorf("kubeconfig %s: %w", files, err)
 	}
 	flat, err := clientcmd.Write(*config)
 	if err != nil {
-		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
+		return nil, fmt.Errorf("kubeconfig %s: %w", files, err)
 	}
 	return flat, nil
 }
+
+var (
+	errEmpty     = errors.New("empty: provide the file that kubectl uses for the cluster")
+	onlyComments = regexp.MustCompile(`^(\s|#[^\r\n]*)*$`)
+)
 
 // readWrapped reads a kubeconfig. Unlike kubectl, it also accepts one that is encoded in base64 or wrapped in the manifest of
 // a Secret (see [kubeconfig.Unwrap]). Do not use it for a file that is written back, because the wrapping would be lost.
@@ -51,6 +64,9 @@ func readWrapped(path string) (*clientcmdapi.Config, error) {
 		return nil, err
 	}
 	defer clear(raw)
+	if onlyComments.Match(raw) {
+		return nil, errEmpty
+	}
 	text, err := kubeconfig.Unwrap(raw)
 	if err != nil {
 		return nil, err
@@ -59,18 +75,16 @@ func readWrapped(path string) (*clientcmdapi.Config, error) {
 	return kubeconfig.Load(text)
 }
 
-func embedFiles(config *clientcmdapi.Config, folder string) error {
-	folder, err := filepath.Abs(folder)
-	if err != nil {
-		return err
-	}
+func embedFiles(config *clientcmdapi.Config) error {
 	for name, c := range config.Clusters {
+		folder := filepath.Dir(c.LocationOfOrigin)
 		path := c.CertificateAuthority
 		if err := clientcmdapi.FlattenContent(&c.CertificateAuthority, &c.CertificateAuthorityData, folder); err != nil {
 			return unreadable(fmt.Sprintf("cluster %q: certificate-authority", name), path, false, err)
 		}
 	}
 	for name, u := range config.AuthInfos {
+		folder := filepath.Dir(u.LocationOfOrigin)
 		if u.Exec != nil && strings.ContainsRune(u.Exec.Command, filepath.Separator) {
 			u.Exec.Command = clientcmdapi.ResolvePath(u.Exec.Command, folder)
 		}

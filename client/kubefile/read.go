@@ -22,7 +22,12 @@ func readConfig(path string) (*clientcmdapi.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Paths in entries are relative to this file's folder.
+	setLocation(config, path)
+	return config, nil
+}
+
+// setLocation records in each entry which file it is from. Paths in an entry are relative to that file's folder.
+func setLocation(config *clientcmdapi.Config, path string) {
 	for _, c := range config.Clusters {
 		c.LocationOfOrigin = path
 	}
@@ -32,7 +37,6 @@ func readConfig(path string) (*clientcmdapi.Config, error) {
 	for _, u := range config.AuthInfos {
 		u.LocationOfOrigin = path
 	}
-	return config, nil
 }
 
 // maxShownPath bounds the length of a path in an error. A longer value is probably a certificate or key that was entered in

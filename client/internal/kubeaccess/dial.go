@@ -9,9 +9,12 @@ import (
 	"strings"
 
 	core "k8s.io/api/core/v1"
+	legacystream "k8s.io/apimachinery/pkg/util/httpstream" //nolint:staticcheck // spdy.Upgrader returns its Connection
 	"k8s.io/client-go/tools/portforward"
 	"k8s.io/client-go/transport/spdy"
 	"k8s.io/streaming/pkg/httpstream"
+
+	"github.com/keysteward/keysteward/client"
 )
 
 // dial connects to a member through a port forward to its pod. The pod's name is the part of the host name before the first
@@ -64,10 +67,23 @@ func (r *Release) dialer(pod string) (httpstream.Dialer, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain := spdy.NewDialerForStreaming(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
+	plain := spdy.NewDialerForStreaming(denialReporter{upgrader}, &http.Client{Transport: transport}, http.MethodPost, url)
 	return portforward.NewFallbackDialerForStreaming(webSocket, plain, func(err error) bool {
 		return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
 	}), nil
+}
+
+// denialReporter marks a forbidden port forward, so that the client does not retry it. The error of client-go has only the
+// text of the answer, and not its status.
+type denialReporter struct{ spdy.Upgrader }
+
+// NewConnection implements [spdy.Upgrader].
+func (d denialReporter) NewConnection(response *http.Response) (legacystream.Connection, error) {
+	conn, err := d.Upgrader.NewConnection(response)
+	if err != nil && response.StatusCode == http.StatusForbidden {
+		return nil, fmt.Errorf("%w: %w; ask for a role with get and create on pods/portforward", client.ErrDialDenied, err)
+	}
+	return conn, err
 }
 
 // forward returns a connection to a port of a pod.

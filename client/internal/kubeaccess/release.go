@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"path/filepath"
 	"strings"
 
 	apps "k8s.io/api/apps/v1"
@@ -34,7 +35,7 @@ type Release struct {
 
 // Open reads the kubeconfig. It sends no request.
 func Open(at contexts.Kubernetes) (*Release, error) {
-	flat, err := kubefile.Flatten(at.Kubeconfig, at.Context)
+	flat, err := kubefile.FlattenAll(filepath.SplitList(at.Kubeconfig), at.Context)
 	if err != nil {
 		return nil, err
 	}
