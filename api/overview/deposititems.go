@@ -40,7 +40,27 @@ func (c *census) podsWait(caller *access.Caller) bool {
 	return slices.ContainsFunc(c.byKeys, func(n *namespaceCounts) bool { return n.waitingPods > 0 && caller.Sees(n.name, "") })
 }
 
-func (c *census) depositItems(view *fsm.View) (items []item) {
+// awaitsSetup reports whether a cluster is meant for validators, because it has a network or a pool, but has no key yet. A
+// cluster whose keys are all imported works without a seed.
+func awaitsSetup(view *fsm.View, network string) bool {
+	for range view.Keys(nil) {
+		return false
+	}
+	// A node that has not received the cluster's state yet cannot know what is missing.
+	hasState := view.Meta().GetClusterId() != ""
+	forValidators := network != "" || view.PoolByID(1) != nil
+	return hasState && forValidators
+}
+
+func (c *census) seedItem(text string) item {
+	return item{
+		code: "seed-missing", title: "The cluster has no seed", text: text, concerns: c.podsWait,
+		action:  "If this cluster replaces a lost one, restore a backup. Otherwise set the seed and keep its mnemonic, or import keys.",
+		command: "keysteward init",
+	}
+}
+
+func (c *census) depositItems(view *fsm.View, network string) (items []item) {
 	for a := range view.Accounts() {
 		if stop := a.GetStop(); stop != nil {
 			items = append(items, item{
@@ -61,14 +81,13 @@ func (c *census) depositItems(view *fsm.View) (items []item) {
 	}
 	status := view.DepositStatus()
 	podsWait := c.podsWait(&access.Caller{})
+	seeded := view.Secret(fsm.SecretSeed) != nil
 	switch code := waiting.Code(status.GetCode()); {
 	case view.RestoreOpen(), code == waiting.Stopped:
-	case view.Secret(fsm.SecretSeed) == nil && view.Shortfall() > 0:
-		items = append(items, item{
-			code: "seed-missing", title: "The cluster has no seed", text: "Pods wait for keys, which are derived from the seed.",
-			concerns: c.podsWait,
-			action:   "Set the seed and keep its mnemonic, or import keys.", command: "keysteward init",
-		})
+	case !seeded && view.Shortfall() > 0:
+		items = append(items, c.seedItem("Pods wait for keys, which are derived from the seed."))
+	case !seeded && awaitsSetup(view, network):
+		items = append(items, c.seedItem("It has no validator keys, and cannot generate any."))
 	case code == "", code == waiting.SeedMissing, depositAdvice[code].intended && !podsWait:
 	default:
 		items = append(items, c.waitingItem(status))

@@ -131,7 +131,8 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 	next.tokens = s.cfg.Gate.ExpiringTokens(view, now)
 	next.items = s.due(now, slices.Concat(
 		next.leaderItems(status), next.memberItems(), next.backupItems(), restoreItems(view),
-		next.depositItems(view), next.conflictItems(), next.refusalItems(view, s.cfg.Epoch), next.unconfirmedItems(), s.history.events,
+		next.depositItems(view, s.cfg.Network), next.conflictItems(),
+		next.refusalItems(view, s.cfg.Epoch), next.unconfirmedItems(), s.history.events,
 		next.poolItems(view, s.cfg.Epoch), slashedItems(view), next.beaconItems(),
 		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
 		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(),

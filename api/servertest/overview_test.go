@@ -107,6 +107,13 @@ func TestAttentionToDeposits(t *testing.T) {
 	})
 }
 
+func TestClusterForValidatorsNeedsASeed(t *testing.T) {
+	t.Parallel()
+	onHoodi := func(c *api.Config) { c.Overview.Network = "hoodi" }
+	require.Contains(t, newHarness(t, onHoodi).needs("seed-missing")[0].Action, "restore a backup")
+	seeded(t, onHoodi).needs("")
+}
+
 func TestAttentionToKeys(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {

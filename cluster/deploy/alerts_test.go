@@ -153,7 +153,6 @@ var causeOf = map[string]struct{ metric, labels string }{
 	"token-expiring":        {"keysteward_token_expiry_timestamp_seconds", ""},
 	"funds-low":             {"keysteward_deposits_waiting", `reason="insufficient-funds"`},
 	"deposits-waiting":      {"keysteward_deposits_waiting", `reason="chain-unreachable"`},
-	"seed-missing":          {"keysteward_deposits_waiting", `reason="no-seed"`},
 	"pod-waiting":           {"keysteward_oldest_request_age_seconds", ""},
 	"kubernetes-cluster":    {"keysteward_kubernetes_cluster_state", `state="unreachable"`},
 	"kubernetes-credential": {"keysteward_kubernetes_cluster_credential_expiry_timestamp_seconds", ""},

@@ -141,7 +141,7 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
       summary: Funding account balance is too low
       description: Deposits wait. `keysteward deposits list` shows the missing amount.
   - alert: KeystewardDepositsWait
-    covers: [deposits-waiting, seed-missing]
+    covers: [deposits-waiting]
     expr: max by (namespace, reason) (keysteward_deposits_waiting{ {{- $own }},reason!~"insufficient-funds|daily-limit|deposits-off|deposits-unconfigured"}) == 1
     for: 1h
     labels: {severity: warning}
