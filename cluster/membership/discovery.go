@@ -18,6 +18,12 @@ const (
 	noLeaderDelay = 2 * time.Second
 )
 
+// rolloutAdvisor is an optional part of a [Scale].
+type rolloutAdvisor interface {
+	// RolloutAdvice says how to continue a stalled update of the replicas. It is empty if there is none.
+	RolloutAdvice() string
+}
+
 type discovery struct {
 	*peers
 	// noLeaderSince is when this node noticed that it has no leader. It is zero while there is a leader.
@@ -38,6 +44,7 @@ func discover(ctx context.Context, p *peers) error {
 		if err != nil {
 			return err
 		}
+		reason = s.withRolloutAdvice(reason)
 		if ctx.Err() == nil && p.report.set(reason) && reason != "" {
 			p.log.Info("no working cluster found", "reason", reason)
 		}
@@ -49,6 +56,20 @@ func discover(ctx context.Context, p *peers) error {
 			return err
 		}
 	}
+}
+
+// withRolloutAdvice appends the remedy if a stalled update can be why this node waits.
+func (s *discovery) withRolloutAdvice(reason string) string {
+	advisor, ok := s.scale.(rolloutAdvisor)
+	if !ok || reason == "" {
+		return reason
+	}
+	advice := advisor.RolloutAdvice()
+	// A step can repeat the previous reason, which has the advice already.
+	if advice == "" || strings.HasSuffix(reason, advice) {
+		return reason
+	}
+	return reason + ". " + advice
 }
 
 // step makes one attempt to bootstrap the cluster, join it, or find out why it has no leader. It returns a description of

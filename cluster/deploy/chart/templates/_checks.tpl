@@ -125,3 +125,11 @@ lookup, which returns nothing in `helm template` and other renderers.
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{- /* "true" if this upgrade finds pods, but no ready one. A rolling update then stalls after its first pod. */ -}}
+{{- define "keysteward.noPodReady" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "keysteward.fullname" .) -}}
+{{- if and (dig "status" "replicas" 0 $set) (not (dig "status" "readyReplicas" 0 $set)) -}}
+true
+{{- end -}}
+{{- end -}}

@@ -10,7 +10,12 @@ spec:
   serviceName: {{ $name }}-peers
   # Bootstrapping needs all founders at the same time.
   podManagementPolicy: Parallel
+  {{- if include "keysteward.noPodReady" . }}
+  # Without a partition, a pod that is deleted during the update can return with its old settings.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
+  {{- else }}
   updateStrategy: {type: RollingUpdate}
+  {{- end }}
   minReadySeconds: {{ .Values.minReadySeconds }}
   # Deleting the StatefulSet keeps the cluster's data. For whenScaled see persistence.whenScaled.
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: {{ .Values.persistence.whenScaled }}}
