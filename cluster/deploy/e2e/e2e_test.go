@@ -30,6 +30,7 @@ func TestWholeLife(t *testing.T) { //nolint:paralleltest // there is one Kuberne
 	}{
 		{"install", install},
 		{"validators get deposited keys", firstKeys},
+		{"followers forward with a pod's token", followersForward},
 		{"the leader's process is killed", leaderKilled},
 		{"the leader's pod is deleted", leaderDeleted},
 		{"a validator is deleted", validatorDeleted},

@@ -7,11 +7,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,72 +25,55 @@ import (
 const firstPageKeys = 16
 
 // TestFirstPage runs the commands of docs/run-validators.md as they are printed. Only the values are edited, as the page asks. The
-// execution client is real. There is no beacon node, and the validator client is simulated.
-func TestFirstPage(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
+// execution client is real. There is no beacon node, and the validator client is simulated. The same installation then goes through the
+// recipes of docs/kubernetes.md.
+//
+//nolint:paralleltest // there is one Kubernetes
+func TestFirstPage(t *testing.T) {
 	s := openSite(t)
 	s.clear(t)
-	r := &reader{site: s, dir: t.TempDir()}
-	defer func() {
-		if t.Failed() {
-			s.tell(t)
-			t.Logf("the reader's last command: %s", r.last.Load())
-		}
-	}()
+	r := newReader(t, s)
+	defer r.logFailure(t)
 	s.loadBox(t)
-	b := s.startBeacon(t)
+	b := s.startBeacon(t, firstPageKeys)
 	keys := writeKeystores(t, filepath.Join(r.dir, "keystores"))
 	r.editValues(t, s.startChainWithStakes(t, keys), b.url)
 
 	page, err := os.ReadFile(filepath.Join(s.root, "docs/run-validators.md"))
 	require.NoError(t, err)
-	commands := regexp.MustCompile(`(?m)^ {4}(\S.*)$`).FindAllStringSubmatch(string(page), -1)
+	commands := commandsIn(string(page))
 	require.LessOrEqual(t, len(commands), 10)
 	require.LessOrEqual(t, len(strings.Fields(string(page))), 600)
-	for _, command := range commands[:len(commands)-1] {
-		out, err := r.types(t, command[1])
-		require.NoError(t, err, "%s\n%s", command[1], out)
-		t.Logf("$ %s\n%s", command[1], out)
-	}
+	r.runs(t, commands[:len(commands)-1]...)
+	require.Equal(t, "600\n600\n", r.runs(t, "stat -c %a kek.txt mnemonic.txt"))
 	kek, err := os.ReadFile(filepath.Join(r.dir, "kek.txt"))
 	require.NoError(t, err)
 	require.Regexp(t, "^[0-9a-f]{64}\n?$", string(kek))
 	await(t, commandTime, "all keys attest", func(c *assert.CollectT) { require.Equal(c, firstPageKeys, b.attested(b.epoch()-1)) })
-	r.awaitHealthy(t, commands[len(commands)-1][1])
+	r.awaitHealthy(t, commands[len(commands)-1])
 
-	var leader corev1.Pod
+	s.kill(t, s.labeledLeader(t), "keysteward")
+	r.runs(t, "keysteward tokens create after-the-kill --role viewer --out token")
+	r.awaitHealthy(t, "keysteward status")
+
+	t.Run("certificates are renewed", r.renewCertificates)
+	t.Run("the leader's node is drained", func(t *testing.T) { r.drain(t, b) })
+	t.Run("everything is lost", func(t *testing.T) { r.loseEverything(t, b) })
+	if !t.Failed() {
+		s.kubectl(t, "delete", "deployment", "main", "-n", validators)
+		s.kubectl(t, "delete", "pods", "--all", "-n", validators, "--grace-period=1", "--wait=false")
+	}
+}
+
+func (s *site) labeledLeader(t *testing.T) (leader corev1.Pod) {
+	t.Helper()
 	await(t, commandTime, "one pod has the leader's label", func(c *assert.CollectT) {
 		labeled, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", system, "-l", "keysteward.io/role=leader")
 		require.NoError(c, err)
 		require.Len(c, labeled.Items, 1)
 		leader = labeled.Items[0]
 	})
-	s.kill(t, leader, "keysteward")
-	out, err := r.types(t, "keysteward tokens create after-the-kill --role viewer --out token")
-	require.NoError(t, err, out)
-	s.kubectl(t, "delete", "deployment", "main", "-n", validators)
-	s.kubectl(t, "delete", "pods", "--all", "-n", validators, "--grace-period=1", "--wait=false")
-}
-
-// reader follows the page in a folder of their own.
-type reader struct {
-	*site
-
-	dir string
-	// last is the last command with its output.
-	last atomic.Value
-}
-
-func (r *reader) types(t *testing.T, command string) (string, error) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "bash", "-o", "pipefail", "-c", command)
-	cmd.Dir = r.dir
-	cmd.Env = []string{
-		"HOME=" + r.dir, "KUBECONFIG=" + filepath.Join(r.site.dir, "kubeconfig"),
-		"PATH=" + strings.Join([]string{r.dir, filepath.Join(r.root, "bin/tools"), os.Getenv("PATH")}, ":"),
-	}
-	out, err := cmd.CombinedOutput()
-	r.last.Store(command + "\n" + string(out))
-	return string(out), err
+	return leader
 }
 
 func (r *reader) awaitHealthy(t *testing.T, status string) {
@@ -108,14 +88,10 @@ func (r *reader) awaitHealthy(t *testing.T, status string) {
 	t.Log(out)
 }
 
-// editValues links the program and the charts into the reader's folder, and writes edited copies of the three files.
+// editValues writes edited copies of the three files into the reader's folder.
 func (r *reader) editValues(t *testing.T, chain *devchain.Chain, beaconURL string) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "cluster/deploy/start"), 0o700))
-	require.NoError(t, os.Symlink(r.program(), filepath.Join(r.dir, "keysteward")))
-	for _, chart := range []string{"cluster/deploy/chart", "cluster/deploy/validators"} {
-		require.NoError(t, os.CopyFS(filepath.Join(r.dir, chart), os.DirFS(filepath.Join(r.root, chart))))
-	}
 	simulated, err := os.ReadFile("testdata/shared.yaml")
 	require.NoError(t, err)
 	r.edit(t, "pool.yaml", "")

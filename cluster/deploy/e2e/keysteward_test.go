@@ -28,11 +28,9 @@ func (s *site) access(file string) string { return filepath.Join(s.dir, "e2e", f
 // fetchAccess reads the admin's certificate from the Secret of the chart's job.
 func (s *site) fetchAccess(t *testing.T) {
 	t.Helper()
-	secret, err := read[corev1.Secret](t.Context(), s, "get", "secret", "keysteward-admin", "-n", system)
-	require.NoError(t, err)
 	require.NoError(t, os.MkdirAll(s.access(""), 0o700))
 	s.life.Cleanup(func() { require.NoError(s.life, os.RemoveAll(s.access(""))) })
-	for name, content := range secret.Data {
+	for name, content := range s.secret(t, "keysteward-admin") {
 		require.NoError(t, os.WriteFile(s.access(name), content, 0o600))
 	}
 	s.kubectl(t, "create", "configmap", "keysteward-ca", "-n", validators, "--from-file="+s.access("ca.crt"))

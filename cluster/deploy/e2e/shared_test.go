@@ -42,7 +42,7 @@ func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubern
 			s.beacon.GenesisTime, s.beacon.GenesisValidatorsRoot, s.beacon.SecondsPerSlot, s.beacon.SlotsPerEpoch))
 	s.awaitAll(t, system, "keysteward")
 	s.kubectl(t, "uncordon", "node-2")
-	b := s.startBeacon(t)
+	b := s.startBeacon(t, poolKeys)
 	s.sharePool(t, 1)
 	helm := func(values string) {
 		s.run(t, "bin/tools/helm", "upgrade", "--install", "shared", "cluster/deploy/validators/chart", "-n", validators, "--force-conflicts",
@@ -118,6 +118,7 @@ type beacon struct {
 	duties.Chain
 
 	url          string
+	keys         int   // in the pool
 	checked      int64 // epoch
 	brokenHasKey atomic.Bool
 
@@ -126,9 +127,9 @@ type beacon struct {
 	firstSlot map[string]int64          // of each pod's attestations
 }
 
-func (s *site) startBeacon(t *testing.T) *beacon {
+func (s *site) startBeacon(t *testing.T, keys int) *beacon {
 	t.Helper()
-	b := &beacon{Chain: s.beacon, signed: map[int64]map[string]bool{}, firstSlot: map[string]int64{}}
+	b := &beacon{Chain: s.beacon, keys: keys, signed: map[int64]map[string]bool{}, firstSlot: map[string]int64{}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/next-slot", func(w http.ResponseWriter, r *http.Request) {
 		slot := b.Slot(time.Now()) + 1
@@ -193,8 +194,8 @@ func (b *beacon) requireAllAttested(t *testing.T, step string) {
 	for b.checked < last {
 		b.checked++
 		// A pod's report of the epoch's last slot can arrive after the epoch has ended.
-		require.EventuallyWithT(t, func(c *assert.CollectT) { require.Equal(c, poolKeys, b.attested(b.checked)) },
+		require.EventuallyWithT(t, func(c *assert.CollectT) { require.Equal(c, b.keys, b.attested(b.checked)) },
 			5*time.Second, tick, "%s: keys that attested in its epoch %d", step, b.checked-first+1)
 	}
-	t.Logf("%s: all %d keys attested in each of %d epochs", step, poolKeys, last-first+1)
+	t.Logf("%s: all %d keys attested in each of %d epochs", step, b.keys, last-first+1)
 }
