@@ -61,6 +61,9 @@ func TestInvalidValuesAreRejectedWithReason(t *testing.T) {
 		"signer without chain":    {"signer.enabled=true", "signer.enabled needs network.name"},
 		"no key at all":           {"withoutKek=true", "withoutKek needs extraSeal"},
 		"memory in other units":   {"resources.limits.memory=1G", "expected Mi or Gi"},
+		"Secret without a key":    {"beaconApiSecret.name=b", "beaconApiSecret: set name together with urlsKey"},
+		"key without a Secret":    {"deposits.executionRpcSecret.urlsKey=u", "deposits.executionRpcSecret: set name together"},
+		"Secret without nodes":    {"beaconApiSecret.name=b,beaconApiSecret.urlsKey=u", "beaconApiSecret needs beaconApi"},
 		"no network for money":    {"deposits.executionRpc={http://geth:8545}", "needs network.name"},
 		"no withdrawals": {
 			"network.name=hoodi,deposits.executionRpc={http://geth:8545}", "set either deposits.withdrawalAddress or deposits.blsWithdrawal",

@@ -69,3 +69,24 @@ func TestValidatorsTakeTheUsualValues(t *testing.T) {
 	require.Equal(t, *deployment.Spec.Selector, policy.PodSelector)
 	require.Equal(t, []int32{8210, 8008}, []int32{policy.Ingress[0].Ports[0].Port.IntVal, policy.Ingress[1].Ports[0].Port.IntVal})
 }
+
+func TestCredentialsOfOutsideServicesComeFromSecrets(t *testing.T) {
+	t.Parallel()
+	objects, text := rendered(t, "-f", everything, "--set", "beaconApiSecret.headersKey=,deposits.executionRpcSecret.urlsKey=")
+	pod := only[appsv1.StatefulSet](t, objects, "StatefulSet").Spec.Template.Spec
+	server := pod.Containers[0]
+	urls := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "beacon"}, Key: "urls"}
+	require.Contains(t, server.Env, corev1.EnvVar{Name: "KEYSTEWARD_BEACON_API", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: urls}})
+	require.NotContains(t, text, "KEYSTEWARD_BEACON_API_HEADERS_FILE")
+
+	const folder = "/var/run/keysteward/execution-rpc"
+	headers := &corev1.SecretVolumeSource{
+		SecretName: "execution", Items: []corev1.KeyToPath{{Key: "lines", Path: "headers"}}, DefaultMode: new(int32(0o440)),
+	}
+	require.Contains(t, server.Env, corev1.EnvVar{Name: "KEYSTEWARD_EXECUTION_RPC_HEADERS_FILE", Value: folder + "/headers"})
+	require.Contains(t, server.VolumeMounts, corev1.VolumeMount{Name: "execution-rpc", MountPath: folder, ReadOnly: true})
+	require.Contains(t, pod.Volumes, corev1.Volume{Name: "execution-rpc", VolumeSource: corev1.VolumeSource{Secret: headers}})
+
+	_, text = rendered(t, "--set", "beaconApiSecret=null,deposits.executionRpcSecret=null")
+	require.NotContains(t, text, "secretKeyRef", "the values of earlier charts lack both")
+}

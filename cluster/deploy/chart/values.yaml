@@ -106,6 +106,13 @@ network:
 # URL of a beacon node, or a list of URLs for failover and signer.confirmAttestations. With it, duties are read from the chain,
 # and exited validators are retired.
 beaconApi: ""
+# Secret with the credentials of hosted beacon nodes (docs/outside-services.md). beaconApi lists the same nodes without them.
+beaconApiSecret:
+  name: ""
+  # Key of the URLs with their credentials, separated by commas. They replace beaconApi. A change needs a restart.
+  urlsKey: ""
+  # Key of HTTP headers, as lines of `Name: value`. A change needs no restart.
+  headersKey: ""
 
 deposits:
   # false: no new deposits, and no need for withdrawal credentials or a funding account. Requests beyond the free keys are
@@ -113,6 +120,8 @@ deposits:
   enabled: true
   # JSON-RPC URLs of execution clients. Without one, no deposits are made and the values below have no effect.
   executionRpc: []
+  # Secret with their credentials, like beaconApiSecret.
+  executionRpcSecret: {name: "", urlsKey: "", headersKey: ""}
   # Withdrawal credentials: executionRpc needs one of these two.
   withdrawalAddress: ""
   blsWithdrawal: false

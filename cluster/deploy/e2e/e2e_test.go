@@ -94,6 +94,8 @@ func install(t *testing.T, s *site) {
 	s.kubectl(t, "create", "namespace", system)
 	s.kubectl(t, "apply", "-f", "cluster/deploy/e2e/testdata/validators/namespace.yaml")
 	chain := s.startChain(t, s.createFundingAccount(t))
+	s.kubectl(t, "create", "secret", "generic", "execution", "-n", system,
+		"--from-literal=urls="+chain.RPC()+"\n", "--from-literal=headers=X-Api-Key: only-for-this-test\n")
 	// The members are on node-1, so that the other can be lost without them.
 	s.kubectl(t, "cordon", "node-2")
 	values := filepath.Join(t.TempDir(), "values.yaml")
@@ -112,7 +114,7 @@ func (s *site) values(t *testing.T, chain *devchain.Chain) string {
 	template, err := os.ReadFile("testdata/values.yaml")
 	require.NoError(t, err)
 	return strings.NewReplacer("@CHAIN_ID@", strconv.FormatUint(chain.ChainID(), 10), "@CONTRACT@", chain.DepositContract().Hex(),
-		"@FORK@", fmt.Sprintf("0x%x", devchain.ForkVersion), "@RPC@", chain.RPC(),
+		"@FORK@", fmt.Sprintf("0x%x", devchain.ForkVersion),
 		"@GENESIS@", strconv.FormatInt(s.beacon.GenesisTime, 10)).Replace(string(template))
 }
 

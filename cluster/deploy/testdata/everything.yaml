@@ -7,7 +7,9 @@ network: {name: hoodi}
 signer: {enabled: true, operations: true, confirmAttestations: 2, confirmMode: strict}
 maxFeatureLevel: 5
 beaconApi: [http://beacon-0:5052, http://beacon-1:5052]
+beaconApiSecret: {name: beacon, urlsKey: urls, headersKey: lines}
 deposits:
+  executionRpcSecret: {name: execution, urlsKey: urls, headersKey: lines}
   executionRpc: [http://geth-0:8545, http://geth-1:8545]
   withdrawalAddress: "0x00000000219ab540356cBB839Cbe05303d7705Fa"
   allowedWithdrawalAddresses: ["0x000000000000000000000000000000000000dEaD"]

@@ -27,6 +27,15 @@ containers:
       {{- with include "keysteward.goMemLimit" . }}
       - {name: GOMEMLIMIT, value: {{ . }}}
       {{- end }}
+      {{- range include "keysteward.credentials" . | fromYamlArray }}
+      {{- if .urlsKey }}
+      # This overrides the URLs in the ConfigMap, which have no credentials.
+      - {name: {{ .variable }}, valueFrom: {secretKeyRef: {name: {{ .name | quote }}, key: {{ .urlsKey | quote }}}}}
+      {{- end }}
+      {{- if .headersKey }}
+      - {name: {{ .variable }}_HEADERS_FILE, value: /var/run/keysteward/{{ .flag }}/headers}
+      {{- end }}
+      {{- end }}
       {{- with .Values.extraEnv }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
@@ -121,6 +130,11 @@ readinessProbe:
 - {name: oidc, mountPath: /var/run/keysteward/oidc, readOnly: true}
 {{- end }}
 {{- end }}
+{{- range include "keysteward.credentials" . | fromYamlArray }}
+{{- if .headersKey }}
+- {name: {{ .flag }}, mountPath: /var/run/keysteward/{{ .flag }}, readOnly: true}
+{{- end }}
+{{- end }}
 {{- with .Values.extraVolumeMounts }}
 {{ toYaml . }}
 {{- end }}
@@ -156,6 +170,12 @@ readinessProbe:
 {{- with .Values.oidc.secret }}
 - name: oidc
   secret: {secretName: {{ . }}, defaultMode: 0440}
+{{- end }}
+{{- end }}
+{{- range include "keysteward.credentials" . | fromYamlArray }}
+{{- if .headersKey }}
+- name: {{ .flag }}
+  secret: {secretName: {{ .name | quote }}, items: [{key: {{ .headersKey | quote }}, path: headers}], defaultMode: 0440}
 {{- end }}
 {{- end }}
 {{- with .Values.extraVolumes }}

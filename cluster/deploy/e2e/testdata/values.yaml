@@ -8,7 +8,9 @@ network:
     forkVersion: "@FORK@"
     confirmations: 1
 deposits:
-  executionRpc: ["@RPC@"]
+  # Nothing listens here, so deposits show that the URL in the Secret is used.
+  executionRpc: ["http://127.0.0.1:1"]
+  executionRpcSecret: {name: execution, urlsKey: urls, headersKey: headers}
   withdrawalAddress: "0x000000000000000000000000000000000000dEaD"
   funding: {secret: funding}
   maxPerDay: 1000
