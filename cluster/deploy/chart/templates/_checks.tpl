@@ -41,15 +41,15 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
-{{- if and $.Values.signer.enabled (not $.Values.network.name) -}}
+{{- if and ($.Values.signer).enabled (not $.Values.network.name) -}}
 {{- fail "signer.enabled needs network.name: slashing protection depends on the chain's clock" -}}
 {{- end -}}
-{{- if and $.Values.signer.operations (not $.Values.signer.enabled) -}}
+{{- if and ($.Values.signer).operations (not ($.Values.signer).enabled) -}}
 {{- fail "signer.operations needs signer.enabled" -}}
 {{- end -}}
-{{- with int $.Values.signer.confirmAttestations -}}
+{{- with int ($.Values.signer).confirmAttestations -}}
 {{- $nodes := len (regexFindAll "(^|,)https?://" (join "," $.Values.beaconApi) -1) -}}
-{{- if not $.Values.signer.enabled -}}
+{{- if not ($.Values.signer).enabled -}}
 {{- fail "signer.confirmAttestations needs signer.enabled" -}}
 {{- end -}}
 {{- if or (gt . $nodes) (le (mul 2 .) $nodes) -}}

@@ -33,14 +33,14 @@ KEYSTEWARD_ALLOWED_NAMESPACES: {{ join "," . | quote }}
 {{- if ne .Values.witness.leaseDuration "0" }}
 KEYSTEWARD_LEASE_DURATION: {{ .Values.witness.leaseDuration | quote }}
 {{- end }}
-{{- if .Values.signer.enabled }}
+{{- if (.Values.signer).enabled }}
 KEYSTEWARD_SIGNER_ADDR: ":9000"
-{{- if .Values.signer.operations }}
+{{- if (.Values.signer).operations }}
 KEYSTEWARD_SIGNER_OPERATIONS: "true"
 {{- end }}
-{{- with .Values.signer.confirmAttestations }}
+{{- with (.Values.signer).confirmAttestations }}
 KEYSTEWARD_CONFIRM_ATTESTATIONS: {{ . | quote }}
-KEYSTEWARD_CONFIRM_MODE: {{ $.Values.signer.confirmMode | default "enforce" | quote }}
+KEYSTEWARD_CONFIRM_MODE: {{ ($.Values.signer).confirmMode | default "enforce" | quote }}
 {{- end }}
 {{- end }}
 {{- if .Values.logicalClouds.disabled }}

@@ -42,7 +42,7 @@ containers:
     ports:
       - {name: api, containerPort: 8200}
       - {name: raft, containerPort: 8300}
-      {{- if .Values.signer.enabled }}
+      {{- if (.Values.signer).enabled }}
       - {name: signer, containerPort: 9000}
       {{- end }}
     # Keeps listening until the Services no longer route to the pod.

@@ -13,7 +13,7 @@ spec:
   ingress:
     - ports:
         - {port: api, protocol: TCP}
-        {{- if .Values.signer.enabled }}
+        {{- if (.Values.signer).enabled }}
         - {port: signer, protocol: TCP}
         {{- end }}
       {{- with .Values.networkPolicy.apiFrom }}

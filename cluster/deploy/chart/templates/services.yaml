@@ -33,7 +33,7 @@ spec:
     app.kubernetes.io/component: server
   ports:
     - {name: api, port: 8200, targetPort: api}
-    {{- if .Values.signer.enabled }}
+    {{- if (.Values.signer).enabled }}
     - {name: signer, port: 9000, targetPort: signer}
     {{- end }}
 ---
