@@ -80,6 +80,7 @@ func (s *site) tell(t *testing.T) {
 		{"get", "events", "-A", "--sort-by=.lastTimestamp", "--field-selector=type=Warning"},
 		{"logs", "-n", system, "-l", "app.kubernetes.io/component=server", "--tail=15", "--prefix"},
 		{"logs", "-n", validators, "-l", "app.kubernetes.io/name=validators", "-c", "keys", "--tail=10", "--prefix"},
+		{"logs", "-n", validators, "-l", "app.kubernetes.io/name=validators", "-c", "hold", "--tail=20", "--prefix"},
 	} {
 		out, err := s.try(t.Context(), "", "bin/tools/kubectl", args...)
 		t.Logf("kubectl %s\n%s %v", strings.Join(args, " "), out, err)
