@@ -1,0 +1,102 @@
+package keys
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/keystore"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+func (f *allocateFlags) progress(m *kit.Meter) func(client.Progress) {
+	retrying := f.RetryReport(m.Say)
+	return func(p client.Progress) {
+		switch {
+		case p.Trouble != nil:
+			retrying(p.Trouble)
+		case p.Pending != nil:
+			m.Say(fmt.Sprintf("waiting: %s (%s)", p.Pending.Reason.Detail, p.Pending.Reason.Code))
+			m.Show("keys ready", p.Pending.Held+p.Pending.Ready, p.Pending.Keys)
+		}
+	}
+}
+
+// reportKeptSettings tells the user if the existing keystores use a different key derivation function or password than the
+// flags ask for.
+func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p plan, podUID string, m *kit.Meter) {
+	if !cmd.Flags().Changed("kdf") {
+		p.kdf = ""
+	}
+	kdf, password, err := keystore.Unlike(f.out, p.kdf, p.password)
+	what := "key derivation and password"
+	unchanged := !kdf && !password
+	switch {
+	case err != nil || unchanged:
+		return
+	case !password:
+		what = "key derivation"
+	case !kdf:
+		what = "password"
+	}
+	m.Say(fmt.Sprintf("existing keystores in %s keep their %s; to replace them, stop the validator, move the folder away, "+
+		"and repeat the command with --pod-uid %s", f.out, what, podUID))
+}
+
+func (f *allocateFlags) heldText(a wire.Allocation) string {
+	held := fmt.Sprintf("pod %s/%s holds %s, fence %d", a.Namespace, a.Pod, format.Plural(len(a.Keys), "key"), a.Fence)
+	if a.Pool != "" {
+		held = kit.OneLine(held + ", pool " + a.Pool)
+	}
+	if int64(len(a.Keys)) > f.keys {
+		held += fmt.Sprintf(" (%d requested: a pod gets all keys that it holds)", f.keys)
+	}
+	return held
+}
+
+// otherChanges says what a run has changed that neither wrote nor removed a keystore.
+func (f *allocateFlags) otherChanges(result keystore.Result, settingsWritten bool) string {
+	var changes []string
+	if result.Repaired {
+		changes = append(changes, "files repaired in "+f.out)
+	}
+	if f.slashingProtection != "" {
+		changes = append(changes, "slashing protection written to "+f.slashingProtection)
+	}
+	if settingsWritten {
+		changes = append(changes, "the pool's fee recipient and gas limit written to "+f.out+": restart the validator if it is running")
+	}
+	if len(changes) == 0 {
+		return f.out + " is up to date"
+	}
+	return strings.Join(changes, "; ")
+}
+
+func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.Result, settingsWritten bool) {
+	if f.importsIntoPrysm() {
+		fmt.Fprintf(w, "give Prysm --datadir=%s --enable-minimal-slashing-protection, for the import and for the start: "+
+			"otherwise it ignores the file or can disable keys\n", filepath.Join(f.out, keystore.PrysmData))
+	}
+	if result.Ended > 0 {
+		fmt.Fprintf(w, "%s of exited validators kept in %s\n", format.Plural(result.Ended, "key"), f.out)
+	}
+	if result.Revoked > 0 {
+		fmt.Fprintf(w, "%s retired and removed from %s: restart the validator if it uses them\n", format.Plural(result.Revoked, "key"), f.out)
+	}
+	held := f.heldText(a)
+	if result.Written+result.Revoked == 0 {
+		fmt.Fprintf(w, "%s; %s\n", held, f.otherChanges(result, settingsWritten))
+		return
+	}
+	fmt.Fprintf(w, "%s; %s written to %s for %s", held, format.Plural(result.Written, "keystore"), f.out, f.layout)
+	if result.Kept > 0 {
+		fmt.Fprintf(w, ", %d kept", result.Kept)
+	}
+	fmt.Fprintln(w)
+}
