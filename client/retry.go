@@ -326,8 +326,8 @@ func neverSent(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return true
 	}
-	refusedLocally := failsAlways(err) && !errors.Is(err, ErrAnswer)
-	return errors.Is(err, errLoop) || errors.Is(err, errNoConnection) || refusedLocally
+	failedBeforeProcessing := failsAlways(err) && !errors.Is(err, ErrAnswer)
+	return errors.Is(err, errLoop) || errors.Is(err, errNoConnection) || failedBeforeProcessing
 }
 
 // failsAlways reports whether a server will fail every time: because of its certificate, its

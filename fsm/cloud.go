@@ -332,11 +332,3 @@ func planWithSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudPlan {
 // LiveChanges reports whether the feature level allows changing the users, labels and references of a live cloud, and
 // recording the health of Kubernetes clusters.
 func LiveChanges(m *fsmpb.Meta) bool { return liveCloudsChange.holdsIn(m) }
-
-// isForEMCO reports whether a command uses a kind, field or action that exists for compatibility with EMCO.
-func isForEMCO(cmd *fsmpb.Command) bool {
-	o := cmp.Or(cmd.GetPutObject().GetObject(), cmd.GetDeleteObject().GetObject())
-	return o.GetClusterLabel() != nil || o.GetClusterKeyValues() != nil || o.GetController() != nil ||
-		o.GetProvider().GetRsync() != nil || o.GetCluster().GetMonitor() ||
-		o.GetCloud().GetAdmin() || cmd.GetActOnCloud().GetAction() == fsmpb.ActOnCloud_ACTION_STOP
-}

@@ -96,3 +96,11 @@ func recordsOfExits(c *fsmpb.AllowExits) []*fsmpb.Command {
 	}
 	return commands
 }
+
+// isForEMCO reports whether a command uses a kind, field or action that exists for compatibility with EMCO.
+func isForEMCO(cmd *fsmpb.Command) bool {
+	o := cmp.Or(cmd.GetPutObject().GetObject(), cmd.GetDeleteObject().GetObject())
+	return o.GetClusterLabel() != nil || o.GetClusterKeyValues() != nil || o.GetController() != nil ||
+		o.GetProvider().GetRsync() != nil || o.GetCluster().GetMonitor() ||
+		o.GetCloud().GetAdmin() || cmd.GetActOnCloud().GetAction() == fsmpb.ActOnCloud_ACTION_STOP
+}

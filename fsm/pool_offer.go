@@ -154,7 +154,7 @@ func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 func (w *entryTxn) checkOffer(c *fsmpb.OfferKeys, pool *fsmpb.Pool, o *fsmpb.Offer) *Refusal {
 	offers := w.meta.GetOffers()
 	amountDiffers := c.GetAmountGwei() != 0 && c.GetAmountGwei() != termsOf(w.txn, o.GetTerms()).GetAmountGwei()
-	seedWasUsed := w.meta.GetSeedSearch().GetFound() > 0 && !offers.GetConfirmed()
+	usedSeedUnconfirmed := w.meta.GetSeedSearch().GetFound() > 0 && !offers.GetConfirmed()
 	switch {
 	case w.secret(SecretSeed) == nil:
 		return refuseSeedMissing()
@@ -169,7 +169,7 @@ func (w *entryTxn) checkOffer(c *fsmpb.OfferKeys, pool *fsmpb.Pool, o *fsmpb.Off
 		return nil
 	case !pool.GetSettings().GetExternal():
 		return refusePoolNotExternal(cmp.Or(pool.GetName(), DefaultPool))
-	case offers.GetUnknown() || seedWasUsed:
+	case offers.GetUnknown() || usedSeedUnconfirmed:
 		return refuseOffersUnknown()
 	case c.GetFirstIndex()+uint64(c.GetCount()) > maxIndex || w.meta.GetNextIndex() > FirstOfferedIndex:
 		return refuseSeedExhausted(c.GetFirstIndex())

@@ -265,9 +265,9 @@ func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningReques
 	}
 	pool := PoolID(first[*fsmpb.Key](txn, tableKeys, h.GetPubkey()))
 	a := r.GetAttestation()
-	sameBlock := a == nil && r.GetBlock().GetSlot() == h.GetBlock().GetSlot()
-	sameVote := a != nil && a.GetTarget() == h.GetAttestation().GetTarget() && a.GetSource() <= a.GetTarget()
-	sameDuty := sameBlock || sameVote
+	sameSlot := a == nil && r.GetBlock().GetSlot() == h.GetBlock().GetSlot()
+	sameTarget := a != nil && a.GetTarget() == h.GetAttestation().GetTarget() && a.GetSource() <= a.GetTarget()
+	sameDuty := sameSlot || sameTarget
 	if sameDuty && pool != 0 && firstWith[*fsmpb.PoolPod](txn, tablePoolPods, indexOfPool, poolKey(pool)) != nil {
 		return refuseLostRace(h.GetPubkey())
 	}

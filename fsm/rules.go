@@ -5,7 +5,7 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 // A rule is a decision that some feature level has changed. Its value is that level.
 //
 // In a cluster that is up to date every rule holds, so read w.follows(rule) as true. The other side decides the entries that
-// were written at a lower level. It must never change, and whatever only it needs is in the files legacy_*.go.
+// were written at a lower level. It must never change, and the functions that only it needs are in the files legacy_*.go.
 type rule uint32
 
 func (r rule) holdsAt(level uint32) bool { return level >= uint32(r) }
@@ -94,7 +94,7 @@ const (
 	retiringRefillsThePod rule = SafeguardLevel
 	// A restore keeps later pools, bans, moves, counted exits and uses elsewhere.
 	restoresKeepSafeguards rule = SafeguardLevel
-	// After a restore all keystores wait, but shared keys sign at once.
+	// After a restore all keystores wait, but shared keys sign at once. [restoresEndInABarrier] replaces this rule.
 	restoresDelayKeystores rule = SafeguardLevel
 )
 
@@ -112,7 +112,7 @@ const (
 	rehearsalsPayNothing rule = GateLevel
 	// An export waits for the last user of the key, like a keystore.
 	exportsWait rule = GateLevel
-	// A retired key of the seed can be imported again if it was paid for.
+	// A paid key that an operator has retired can be imported again. So can an exported key whose deposit a restore forgot.
 	paidKeysReturn rule = GateLevel
 	// An imported key waits until its deposit is found, even if the cluster only reads the chain.
 	allImportsNeedADeposit rule = GateLevel

@@ -58,8 +58,8 @@ func (n *Node) noteLeader() (left time.Duration, changed <-chan struct{}) {
 	_, elected := n.raft.LeaderWithID()
 	status := Status{NodeID: n.ID(), IsLeader: n.Leads(), ElectedID: string(elected), Term: n.raft.CurrentTerm()}
 	known := inSession(n.View(), status) && !n.raft.LeaderIsDown(status.Term)
-	succeeded := known && status.Term != s.term
-	if known != s.known || succeeded {
+	termChanged := known && status.Term != s.term
+	if known != s.known || termChanged {
 		s.change()
 		s.renew()
 		s.known = known

@@ -124,8 +124,8 @@ func (n *Node) startRaft(logger hclog.Logger) (err error) {
 	if err != nil {
 		return err
 	}
-	n.watchElections()
 	n.replica.live.Store(true)
+	n.watchElections()
 	return nil
 }
 
@@ -182,7 +182,7 @@ func (n *Node) shutDown() error {
 	n.life.Lock()
 	n.stop()
 	n.life.Unlock()
-	// Wait for the session to end before stopping Raft, because Raft never answers the requests that are pending when it stops.
+	// Wait for the session to end before stopping Raft, because Raft may never answer the requests that are pending when it stops.
 	err := n.awaitRunning()
 	return errors.Join(err, n.raft.Close(), n.folder.Close())
 }

@@ -106,7 +106,8 @@ const maxWaitShare = 0.25
 
 // ProcessorCheck fails while this node lacks processor time. It must not decide readiness, because the other nodes would then
 // get this node's clients too.
-func (n *Node) ProcessorCheck() Check {
-	share := n.raft.ProcessorWaitShare()
+func (n *Node) ProcessorCheck() Check { return processorCheck(n.raft.ProcessorWaitShare()) }
+
+func processorCheck(share float64) Check {
 	return Check{Name: "processor", OK: share <= maxWaitShare, Detail: fmt.Sprintf("waits for a processor %.0f %% of the time", 100*share)}
 }

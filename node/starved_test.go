@@ -52,3 +52,9 @@ func TestSlowLeaderSurvivesFailedTicks(t *testing.T) {
 		})
 	}
 }
+
+func TestLackOfProcessorTimeIsReported(t *testing.T) {
+	t.Parallel()
+	require.True(t, processorCheck(0.25).OK)
+	require.Equal(t, Check{Name: "processor", Detail: "waits for a processor 75 % of the time"}, processorCheck(0.75))
+}

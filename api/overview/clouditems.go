@@ -36,8 +36,8 @@ func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 	failed := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED ||
 		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_FAILED
 	failed = failed && !row.GetRemoving()
-	inProgress := !failed && (row.GetCode() == "" || !c.lasted(row.GetSinceWallMs(), cloudGrace))
-	if row.GetRemoved() || inProgress {
+	needsNoAttention := !failed && (row.GetCode() == "" || !c.lasted(row.GetSinceWallMs(), cloudGrace))
+	if row.GetRemoved() || needsNoAttention {
 		return item{}, false
 	}
 	name := row.GetProject() + "/" + row.GetCloud()

@@ -22,7 +22,7 @@ import (
 
 // csrState is how far a [csrTask] has got. The task goes through the states in this order, and ends in any of them as soon as the
 // CSR is issued, denied, failed, deleted or replaced (see [csrTask.conclude]). If an earlier attempt has recorded the approval,
-// the task skips csrApproved.
+// the task skips csrApproved. The last two states are alternatives.
 //
 // Where EMCO reports the CSR, the task polls and needs no states: see monitor.go and rsynccsr.go.
 type csrState int

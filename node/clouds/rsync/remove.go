@@ -30,9 +30,15 @@ func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 
 // finished reports whether the removal is complete, so that the AppContext can be deleted from etcd.
 func (t *tracked) finished(s *state) bool {
+	if s.busy() {
+		return false
+	}
+	if t.isNamespace() {
+		return true
+	}
 	nothingInstalled := !s.started() && !t.patches()
 	allRemoved := s.uninstalled() && s.removed(&t.Record)
-	return !s.busy() && (t.isNamespace() || nothingInstalled || allRemoved)
+	return nothingInstalled || allRemoved
 }
 
 // patches reports whether the AppContext (EMCO's bundle of objects for rsync to apply) may update existing objects instead of

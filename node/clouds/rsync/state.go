@@ -67,8 +67,11 @@ func (s *state) complete(r *Record) bool {
 // each object, because rsync reports Terminated even if deletions failed. A leftover CSR is acceptable, because Kubernetes
 // deletes old CSRs itself.
 func (s *state) removed(r *Record) bool {
+	if s.firstNot(deleted, r) == "" {
+		return true
+	}
 	neverCompleted := r.Incomplete && !s.complete(r)
-	return s.firstNot(deleted, r) == "" || neverCompleted || r.Has(KindRequest)
+	return neverCompleted || r.Has(KindRequest)
 }
 
 // reported returns the status that rsync copied from the context's ResourceBundleState.

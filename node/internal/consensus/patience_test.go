@@ -66,17 +66,17 @@ func TestOnlyRepeatedStallsAreStarvation(t *testing.T) {
 	const interval = 50 * time.Millisecond
 	n := &Raft{}
 	n.processor.tick(interval, 10*time.Second)
-	require.False(t, n.processor.starved())
+	require.False(t, n.Starved())
 	require.Less(t, n.ProcessorWaitShare(), 0.05)
 	for range 100 {
 		n.processor.tick(interval, 3*interval)
 	}
-	require.True(t, n.processor.starved())
+	require.True(t, n.Starved())
 	require.InDelta(t, 0.75, n.ProcessorWaitShare(), 0.005)
 	for range 2 * waitPeriod / interval {
 		n.processor.tick(interval, time.Millisecond)
 	}
-	require.False(t, n.processor.starved())
+	require.False(t, n.Starved())
 	require.Less(t, n.ProcessorWaitShare(), 0.05)
 }
 

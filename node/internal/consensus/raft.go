@@ -126,7 +126,7 @@ func (r *Raft) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// Close stops the library, closes the link, and waits for the last write. The library never answers the requests that are still
+// Close stops the library, closes the link, and waits for the last write. The library may never answer the requests that are still
 // pending, so their callers must have returned before.
 func (r *Raft) Close() error {
 	down := r.Shutdown()
