@@ -88,6 +88,10 @@ linters:
           list-mode: lax
           files: ["${config-path}/node/**.go", "!${config-path}/node/ethereum/**.go", "${config-path}/api/clouds/*.go"]
           deny: [{pkg: github.com/keysteward/keysteward/node/ethereum, desc: "only validator keys import it"}]
+        scripts:
+          list-mode: lax
+          files: [$all, "!${config-path}/scripts/**.go"]
+          deny: [{pkg: github.com/keysteward/keysteward/scripts, desc: "scripts are not a library"}]
         only-in-tests:
           list-mode: lax
           files: [$all, "!$test", "!${config-path}/**test/**.go"]
@@ -98,6 +102,7 @@ linters:
             - {pkg: github.com/keysteward/keysteward/fsm/fsmtest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/clouds/emcotest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/logtest, desc: "only tests may import it"}
+            - {pkg: github.com/keysteward/keysteward/node/test, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/porttest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/rafttest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/textfile/texttest, desc: "only tests may import it"}
