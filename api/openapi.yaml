@@ -5338,7 +5338,7 @@ components:
       required: [code, severity, area, title, text, since, action]
       description: "Something that needs a person."
       properties:
-        code: {type: string, description: "Stable. docs/monitoring.md lists the codes."}
+        code: {type: string, description: "Stable. docs/operate/monitoring.md lists the codes."}
         severity: {$ref: "#/components/schemas/Severity"}
         area: {$ref: "#/components/schemas/Area"}
         title: {type: string, description: "A few words."}

@@ -127,7 +127,7 @@ func TestManualQuotesTheExamples(t *testing.T) {
 		require.NoError(t, err)
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
-	quotes := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(unindented("../docs/http-api.md"), -1)
+	quotes := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(unindented("../docs/reference/http-api.md"), -1)
 	require.NotEmpty(t, quotes)
 	for _, quote := range quotes {
 		require.Contains(t, unindented("example_test.go"), quote[1])

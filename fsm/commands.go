@@ -18,7 +18,7 @@ const (
 
 // commands has one row for each command of fsm.proto. A row names the handler, the feature level that introduced the
 // command, whether the command may run during a restore, and the action and object to put in the audit record if the command
-// is refused. docs/development.md explains how to add a command.
+// is refused. docs/contribute/development.md explains how to add a command.
 var commands = commandTable(
 	// The cluster
 	row((*entryTxn).beginSession, baseLevel, duringRestore, nil),

@@ -11,7 +11,7 @@ import (
 
 // RenewCertificate says how to replace a client certificate.
 const RenewCertificate = "keysteward tls client, in the folder that has the CA's key; for the chart's administrator, " +
-	"delete the Secret RELEASE-admin and repeat the Job as under Certificates in docs/kubernetes.md"
+	"delete the Secret RELEASE-admin and repeat the Job as under Certificates in docs/start/kubernetes.md"
 
 // CallerCertificate says when a client certificate was last used at the API of any member.
 type CallerCertificate struct {

@@ -26,7 +26,7 @@ const (
 	warning  = wire.SeverityWarning
 )
 
-// kinds maps each item code to its severity and area. A test compares the codes with docs/monitoring.md.
+// kinds maps each item code to its severity and area. A test compares the codes with docs/operate/monitoring.md.
 var kinds = map[string]kind{
 	"no-leader":               {critical, wire.AreaCluster},
 	"state-rolled-back":       {critical, wire.AreaCluster},

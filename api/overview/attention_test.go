@@ -13,7 +13,7 @@ import (
 
 func TestEveryCodeIsDocumented(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/monitoring.md")
+	text, err := os.ReadFile("../../docs/operate/monitoring.md")
 	require.NoError(t, err)
 	rows := regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (critical|warning) ").FindAllStringSubmatch(string(text), -1)
 	require.Len(t, rows, len(kinds))

@@ -70,7 +70,7 @@ func (s *snapshot) outdatedItems(view *fsm.View) (items []item) {
 			it.title = it.object + " asks for none of the messages of Gloas"
 			it.text = fmt.Sprintf("It had %d attestations signed, but no vote on a payload. Such a client also loses its blocks or their fees.",
 				outdated.Attestations)
-			it.action = "Update its validator client to a version that signs these messages remotely (docs/forks.md)."
+			it.action = "Update its validator client to a version that signs these messages remotely (docs/validators/forks.md)."
 			items = append(items, it)
 		}
 	}

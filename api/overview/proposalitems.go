@@ -32,17 +32,20 @@ const (
 )
 
 const (
-	checkForkSupport = "Check that the validator client runs, and that its version can sign this fork's blocks remotely (docs/forks.md)."
-	checkLogs        = "Read the logs of the validator client and its beacon node for that slot."
-	checkPublishing  = "Check that the beacon node is synced and has peers, and that the builder delivers."
-	noAction         = "Nothing needs to be repaired. This item ends an hour after the slot."
+	checkForkSupport = "Check that the validator client runs, and that its version can sign this fork's blocks remotely " +
+		"(docs/validators/forks.md)."
+	checkLogs       = "Read the logs of the validator client and its beacon node for that slot."
+	checkPublishing = "Check that the beacon node is synced and has peers, and that the builder delivers."
+	noAction        = "Nothing needs to be repaired. This item ends an hour after the slot."
 )
 
 // proposalTexts has the explanation and the advice for each reason of a failed proposal.
 var proposalTexts = map[wire.MissReason]struct{ why, action string }{
-	wire.MissReasonNotAsked:   {"No validator client asked for its signature", checkForkSupport},
-	wire.MissReasonNotSigned:  {"The remote signer did not sign it; whether it was asked is unknown", checkForkSupport},
-	wire.MissReasonRefused:    {"The remote signer refused to sign it", "Look up that reason in docs/monitoring.md, and remove its cause."},
+	wire.MissReasonNotAsked:  {"No validator client asked for its signature", checkForkSupport},
+	wire.MissReasonNotSigned: {"The remote signer did not sign it; whether it was asked is unknown", checkForkSupport},
+	wire.MissReasonRefused: {
+		"The remote signer refused to sign it", "Look up that reason in docs/operate/monitoring.md, and remove its cause.",
+	},
 	wire.MissReasonLate:       {"It was signed, but published too late or not at all", checkPublishing},
 	wire.MissReasonUnassigned: {"No pod had the key", "Allocate the key to a pod, or exit the validator."},
 	wire.MissReasonPaused:     {"Signing was paused", "Resume signing once that is safe."},

@@ -1623,7 +1623,7 @@ type AttentionItem struct {
 	Action string `json:"action"`
 	Area   Area   `json:"area"`
 
-	// Code Stable. docs/monitoring.md lists the codes.
+	// Code Stable. docs/operate/monitoring.md lists the codes.
 	Code string `json:"code"`
 
 	// Command A shell command for the action.

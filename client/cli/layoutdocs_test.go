@@ -14,7 +14,7 @@ import (
 
 func TestDocumentedClientFlagsNameWhatAllocateWrites(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/fixed-keys.md")
+	page, err := os.ReadFile("../../docs/validators/fixed-keys.md")
 	require.NoError(t, err)
 	cluster := clienttest.Start(t, 1)
 	for _, layout := range keystore.Layouts() {

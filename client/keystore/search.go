@@ -65,7 +65,7 @@ type Inventory struct {
 // keystores from disk in memory: OpenAll reads them again.
 //
 // The function progress receives the number of files that were read, and may be nil. The supported layouts and the limits
-// are in docs/moving-validators.md.
+// are in docs/validators/moving-validators.md.
 func Find(ctx context.Context, path string, progress func(done, total int)) (Inventory, error) {
 	if progress == nil {
 		progress = func(int, int) {}

@@ -163,7 +163,7 @@ var causeOf = map[string]struct{ metric, labels string }{
 func itemScenes(t *testing.T) (scenes []*scene) {
 	t.Helper()
 	documentedCode := regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (critical|warning) ")
-	for _, row := range documentedCode.FindAllStringSubmatch(document(t, "monitoring.md"), -1) {
+	for _, row := range documentedCode.FindAllStringSubmatch(document(t, "operate/monitoring.md"), -1) {
 		code := row[1]
 		s := newScene(code).withItem("a", code, row[2], throughout)
 		if cause, own := causeOf[code]; own {

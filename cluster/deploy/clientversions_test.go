@@ -11,7 +11,7 @@ import (
 
 func TestExamplesPinTheDocumentedClientVersions(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/validators.md")
+	page, err := os.ReadFile("../../docs/validators/validators.md")
 	require.NoError(t, err)
 	examples := os.DirFS("validators")
 	images := 0

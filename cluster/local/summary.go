@@ -57,7 +57,7 @@ func (s summary) String() string {
 	try(&b, "kill the leader; the others continue", fmt.Sprintf("kill -9 %d", leader.PID))
 	fmt.Fprintf(&b, "\nRestart stopped nodes:\n\n  kill -HUP %d\n", s.Launcher)
 	// Scripts wait for a line that begins with "The cluster runs" or "The cluster is running", so those words must stay.
-	fmt.Fprintf(&b, "\nThe cluster runs until you stop it. docs/getting-started.md has more to try.\n")
+	fmt.Fprintf(&b, "\nThe cluster runs until you stop it. docs/start/getting-started.md has more to try.\n")
 	fmt.Fprintf(&b, "Ctrl-C stops everything and keeps the data in %s.\n", s.Dir)
 	return b.String()
 }

@@ -22,13 +22,15 @@ import (
 func documentation(t *testing.T) map[string]string {
 	t.Helper()
 	root := filepath.Join("..", "..")
-	pages, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	require.NoError(t, err)
-	require.NotEmpty(t, pages)
+	var pages []string
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
+		found, err := filepath.Glob(filepath.Join(root, pattern))
+		require.NoError(t, err)
+		require.NotEmpty(t, found)
+		pages = append(pages, found...)
+	}
 	texts := make(map[string]string)
-	atRoot, err := filepath.Glob(filepath.Join(root, "*.md"))
-	require.NoError(t, err)
-	for _, page := range append(pages, atRoot...) {
+	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		name, err := filepath.Rel(root, page)

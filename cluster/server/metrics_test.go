@@ -80,10 +80,10 @@ type row struct{ kind, labels, help string }
 
 var rowOf = regexp.MustCompile("(?m)^\\| `(keysteward_[a-z0-9_]+)` \\| (\\w+) \\| ([^|]*)\\| ([^|]+) \\|$")
 
-// table returns the rows of all tables in docs/monitoring.md.
+// table returns the rows of all tables in docs/operate/monitoring.md.
 func table(t *testing.T) map[string]row {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "monitoring.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate/monitoring.md"))
 	require.NoError(t, err)
 	rows := make(map[string]row)
 	for _, m := range rowOf.FindAllStringSubmatch(string(text), -1) {

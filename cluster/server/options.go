@@ -43,7 +43,7 @@ type subject struct {
 	bind func(*pflag.FlagSet)
 }
 
-// subjects returns the groups of flags, in the order of docs/configuration.md.
+// subjects returns the groups of flags, in the order of docs/reference/configuration.md.
 func (o *options) subjects() []subject {
 	return []subject{
 		{"Node", o.node.bind},

@@ -1,5 +1,5 @@
 // Package cloudfile reads and writes a logical cloud or a pool as one YAML document, and makes a Keysteward cluster match
-// such a document (docs/logical-clouds.md, docs/pools.md). A cloud's document has all fields of [wire.LogicalCloud] under
+// such a document (docs/clouds/logical-clouds.md, docs/validators/pools.md). A cloud's document has all fields of [wire.LogicalCloud] under
 // the same names, for compatibility with the output of "clouds get -o yaml" in earlier versions.
 package cloudfile
 

@@ -47,9 +47,9 @@ allowedNamespaces: []
 # Remote signer for validator clients (Web3Signer's API), on port 9000. Needs network.name.
 signer:
   enabled: false
-  # Also sign exits and deposits for the tools of staking protocols (docs/pools.md).
+  # Also sign exits and deposits for the tools of staking protocols (docs/validators/pools.md).
   operations: false
-  # Number of the beacon nodes in beaconApi that must see an attestation's source and target (docs/confirmation.md). 0: no check.
+  # Number of the beacon nodes in beaconApi that must see an attestation's source and target (docs/validators/confirmation.md). 0: no check.
   confirmAttestations: 0
   # What happens to an attestation that too few of them confirm: warn, enforce or strict.
   confirmMode: enforce
@@ -59,7 +59,7 @@ podTokenAudience: keysteward
 maxKeysPerPod: 1000
 # Maximum validators of each pool whose exit is signed, submitted or requested within 24 hours. 0: no limit.
 maxExitsPerDay: 0
-# Holds the feature level, so that an upgrade can be taken back (docs/operations.md). 0: no limit.
+# Holds the feature level, so that an upgrade can be taken back (docs/operate/upgrades.md). 0: no limit.
 maxFeatureLevel: 0
 # Requests per second and caller. 0: no limit.
 rateLimit: 500
@@ -106,7 +106,7 @@ network:
 # URL of a beacon node, or a list of URLs for failover and signer.confirmAttestations. With it, duties are read from the chain,
 # and exited validators are retired.
 beaconApi: ""
-# Secret with the credentials of hosted beacon nodes (docs/outside-services.md). beaconApi lists the same nodes without them.
+# Secret with the credentials of hosted beacon nodes (docs/validators/outside-services.md). beaconApi lists the same nodes without them.
 beaconApiSecret:
   name: ""
   # Key of the URLs with their credentials, separated by commas. They replace beaconApi. A change needs a restart.
@@ -144,7 +144,7 @@ deposits:
   # Maximum fee per gas in gwei.
   maxFeeGwei: 2000
   # First block to search for deposits. 0: all. A wrong seedUnusedBeforeStartBlock causes double deposits: read
-  # docs/deposits.md before you set it.
+  # docs/validators/deposits.md before you set it.
   startBlock: 0
   seedUnusedBeforeStartBlock: false
   # Owners for whom pools can pay deposits and top-ups, besides withdrawalAddress. Empty: only top-ups of imported keys.
@@ -178,7 +178,7 @@ initJob:
   enabled: true
   # Name of the first admin. Empty: none. With secrets.apiTls, create this certificate with your own CA.
   admin: admin
-  # Validity. These certificates are not renewed automatically: see "Certificates" in docs/kubernetes.md.
+  # Validity. These certificates are not renewed automatically: see "Certificates" in docs/start/kubernetes.md.
   lifetime: 8760h
   adminLifetime: 2160h
   # Time after which the finished Job is deleted. Set 0 under Argo CD or Flux, which would create it again and again: it then stays.

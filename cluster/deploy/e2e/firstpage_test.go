@@ -24,9 +24,9 @@ import (
 
 const firstPageKeys = 16
 
-// TestFirstPage runs the commands of docs/run-validators.md as they are printed. Only the values are edited, as the page asks. The
+// TestFirstPage runs the commands of docs/start/run-validators.md as they are printed. Only the values are edited, as the page asks. The
 // execution client is real. There is no beacon node, and the validator client is simulated. The same installation then goes through the
-// recipes of docs/kubernetes.md.
+// recipes of docs/start/kubernetes.md.
 //
 //nolint:paralleltest // there is one Kubernetes
 func TestFirstPage(t *testing.T) {
@@ -39,7 +39,7 @@ func TestFirstPage(t *testing.T) {
 	keys := writeKeystores(t, filepath.Join(r.dir, "keystores"))
 	r.editValues(t, s.startChainWithStakes(t, keys), b.url)
 
-	page, err := os.ReadFile(filepath.Join(s.root, "docs/run-validators.md"))
+	page, err := os.ReadFile(filepath.Join(s.root, "docs/start/run-validators.md"))
 	require.NoError(t, err)
 	commands := commandsIn(string(page))
 	require.LessOrEqual(t, len(commands), 10)

@@ -18,7 +18,7 @@ func TestMistakesOfANewUser(t *testing.T) { //nolint:paralleltest // there is on
 	defer r.logFailure(t)
 	const release = "keysteward cluster/deploy/chart -n keysteward --create-namespace " +
 		"--set image.pullPolicy=Never,network.name=hoodi,resources.requests.cpu=50m,minReadySeconds=1"
-	remedy := r.recipe(t, "kubernetes.md", "No pod starts")[0]
+	remedy := r.recipe(t, "start/kubernetes.md", "No pod starts")[0]
 
 	require.Contains(t, r.runs(t, "helm install "+release+",image.tag=mistyped"), "keysteward init")
 	s.kubectl(t, "wait", "statefulset/keysteward", "-n", system, "--for=jsonpath={.status.replicas}=3")

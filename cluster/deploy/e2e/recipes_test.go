@@ -57,7 +57,7 @@ func (r *reader) renewCertificates(t *testing.T) {
 		before[name] = r.secret(t, name)
 	}
 
-	r.runs(t, r.recipe(t, "kubernetes.md", "Certificates")...)
+	r.runs(t, r.recipe(t, "start/kubernetes.md", "Certificates")...)
 	for name, old := range before {
 		renewed := r.secret(t, name)
 		require.NotEqual(t, old["tls.crt"], renewed["tls.crt"], name)
@@ -83,7 +83,7 @@ func (r *reader) drain(t *testing.T, b *beacon) {
 	t.Helper()
 	node := r.labeledLeader(t).Spec.NodeName
 	b.checked = b.epoch()
-	for _, command := range r.recipe(t, "kubernetes.md", "Drain a Kubernetes node") {
+	for _, command := range r.recipe(t, "start/kubernetes.md", "Drain a Kubernetes node") {
 		r.runs(t, strings.ReplaceAll(command, "NODE", node))
 	}
 	r.awaitAll(t, system, "keysteward")
@@ -98,7 +98,7 @@ func (r *reader) loseEverything(t *testing.T, b *beacon) {
 	values := fmt.Sprintf("backups: {every: 1h, to: s3://backups/e2e, "+
 		"s3: {region: us-east-1, secret: s3, endpoint: %q, pathStyle: true, caKey: ca.crt}}", r.startBucket(t))
 	r.runs(t, "echo '"+values+"' >> cluster/deploy/start/keysteward.yaml")
-	require.NotContains(t, r.runs(t, r.recipe(t, "kubernetes.md", "Backups")...), "keysteward init")
+	require.NotContains(t, r.runs(t, r.recipe(t, "start/kubernetes.md", "Backups")...), "keysteward init")
 	var backup string
 	await(t, time.Minute, "the bucket has a backup", func(c *assert.CollectT) {
 		list, _ := r.types(t, "keysteward backup list")
@@ -108,7 +108,7 @@ func (r *reader) loseEverything(t *testing.T, b *beacon) {
 
 	r.kubectl(t, "delete", "namespace", system)
 	lost := b.epoch()
-	require.NotContains(t, r.runs(t, r.recipe(t, "kubernetes.md", "Reinstall after a total loss")...), "keysteward init")
+	require.NotContains(t, r.runs(t, r.recipe(t, "start/kubernetes.md", "Reinstall after a total loss")...), "keysteward init")
 	r.refreshMounts(t, validators)
 	require.Zero(t, b.attested(lost+1), "nothing is signed before the restore")
 	for _, command := range r.recipe(t, "runbook.md", "Everything is lost") {

@@ -1,4 +1,4 @@
-# Values of cluster/deploy/chart for docs/run-validators.md. Change the lines that are marked EDIT.
+# Values of cluster/deploy/chart for docs/start/run-validators.md. Change the lines that are marked EDIT.
 image: {repository: keysteward, tag: dev} # EDIT: where your Kubernetes nodes find the image
 network: {name: hoodi} # EDIT: mainnet, hoodi or sepolia
 beaconApi: http://beacon.ethereum.svc:3500 # EDIT: the REST API of your beacon node

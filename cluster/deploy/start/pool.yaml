@@ -1,4 +1,4 @@
-# The pool for docs/run-validators.md. Change the lines that are marked EDIT.
+# The pool for docs/start/run-validators.md. Change the lines that are marked EDIT.
 apiVersion: keysteward.io/v1
 kind: KeyPool
 metadata: {name: main}

@@ -1,7 +1,7 @@
-# Values of cluster/deploy/validators/chart for docs/run-validators.md. Change the lines that are marked EDIT.
+# Values of cluster/deploy/validators/chart for docs/start/run-validators.md. Change the lines that are marked EDIT.
 pool: main
 replicas: 3
-client: prysm # For other clients, see docs/shared-pools.md.
+client: prysm # For other clients, see docs/validators/shared-pools.md.
 # Prysm 7.1.6 loses every block on a network with the Gloas fork, such as Hoodi. The default image is later, but was not run.
 image: "" # EDIT if the release notes of the default image do not say that it signs Gloas blocks remotely
 network: hoodi # EDIT: as in keysteward.yaml

@@ -48,7 +48,7 @@ type crossing struct {
 	ofFiles   *beaconRelay
 }
 
-// importKeys follows docs/run-validators.md, including the check of the chain.
+// importKeys follows docs/start/run-validators.md, including the check of the chain.
 func (g *crossing) importKeys() {
 	g.configure(1)
 	g.setFilesRecipient(g.T, g.Nodes.FundedAddress().Hex())

@@ -45,7 +45,7 @@ func TestLife(t *testing.T) {
 	w.logStatus(t)
 }
 
-// moveIn follows docs/moving-validators.md. Pods that ask now get the keys as soon as their quarantine ends.
+// moveIn follows docs/validators/moving-validators.md. Pods that ask now get the keys as soon as their quarantine ends.
 func moveIn(t *testing.T, w *world) {
 	t.Helper()
 	w.keysteward(t, "keys", "import", w.exportOutside(t))
@@ -100,7 +100,7 @@ func signRemotely(t *testing.T, first, second *pod) uint64 {
 	return from
 }
 
-// depositToRetirement follows docs/stakes.md, and requires the beacon chain to show each effect.
+// depositToRetirement follows docs/validators/stakes.md, and requires the beacon chain to show each effect.
 func depositToRetirement(t *testing.T, p *pod) {
 	t.Helper()
 	p.expect(t, "signer, new keys", p.startRemote(t), Forever)

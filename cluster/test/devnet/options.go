@@ -87,7 +87,7 @@ func findPrysm(folder string) (map[string]string, error) {
 		paths[name] = path
 	}
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("cannot find Prysm's %s in %s: set CLIENTS to a folder with the executables %s, %s and %s (docs/devnet.md)",
+		return nil, fmt.Errorf("cannot find Prysm's %s in %s: set CLIENTS to a folder with the executables %s, %s and %s (docs/start/devnet.md)",
 			strings.Join(missing, ", "), cmp.Or(folder, "PATH"), beaconChain, validatorClient, prysmctl)
 	}
 	return paths, nil

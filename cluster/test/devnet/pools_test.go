@@ -30,7 +30,7 @@ import (
 
 var poolFees = common.HexToAddress("0x1111111111111111111111111111111111111111")
 
-// TestPools follows a customer's walk in docs/pools.md.
+// TestPools follows a customer's walk in docs/validators/pools.md.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestPools(t *testing.T) {

@@ -268,10 +268,10 @@ func (p *pod) startKeystores(t *testing.T) uint64 {
 // documented returns the arguments of Prysm's two commands from the manual itself, with the pod's paths.
 func (p *pod) documented(t *testing.T) (importProtection, start []string) {
 	t.Helper()
-	manual, err := os.ReadFile(filepath.Join(p.root, "docs", "fixed-keys.md"))
+	manual, err := os.ReadFile(filepath.Join(p.root, "docs", "validators/fixed-keys.md"))
 	require.NoError(t, err)
 	row := regexp.MustCompile("(?m)^\\| `prysm` \\|.*`validator (slashing[^`]+)` \\| `validator ([^`]+)`").FindStringSubmatch(string(manual))
-	require.NotNil(t, row, "docs/fixed-keys.md has no row with Prysm's commands")
+	require.NotNil(t, row, "docs/validators/fixed-keys.md has no row with Prysm's commands")
 	paths := strings.NewReplacer("=FILE", "="+p.path("protection.json"), "=keys", "="+p.path("keys"))
 	arguments := func(command string) (list []string) {
 		for word := range strings.FieldsSeq(command) {

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 
-// TestCloudInThreeCommands follows docs/logical-clouds.md with kubectl, in a Kubernetes cluster that
+// TestCloudInThreeCommands follows docs/clouds/logical-clouds.md with kubectl, in a Kubernetes cluster that
 // signs certificates and then does not.
 func TestCloudInThreeCommands(t *testing.T) {
 	t.Parallel()
@@ -24,7 +24,8 @@ func TestCloudInThreeCommands(t *testing.T) {
 	kube := kubetest.Start(t, kubetest.WithSigner())
 	require.NoError(t, d.StartNodes(t.Context()))
 	d.findTools()
-	example := regexp.MustCompile(`(?m)^    apiVersion: keysteward.*\n(    .*\n)+`).FindString(readText(t, "../../../docs/logical-clouds.md"))
+	page := readText(t, "../../../docs/clouds/logical-clouds.md")
+	example := regexp.MustCompile(`(?m)^    apiVersion: keysteward.*\n(    .*\n)+`).FindString(page)
 	file := filepath.Join(d.files, "cloud.yaml")
 	bob := filepath.Join(d.files, "bob")
 	apply := func(replacements ...string) {

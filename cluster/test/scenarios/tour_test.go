@@ -52,7 +52,7 @@ func TestTour(t *testing.T) {
 	commands := []printedCommand{{text: firstTerminal}}
 	commands = append(commands, printedCommands(t, tour)...)
 	commands = append(commands, printedCommand{text: restartKilledNode})
-	commands = append(commands, printedCommands(t, readText(t, filepath.Join(root, "docs/http-api.md")))...)
+	commands = append(commands, printedCommands(t, readText(t, filepath.Join(root, "docs/reference/http-api.md")))...)
 
 	outputs := runInOneShell(t, linkedClone(t, root), commands)
 

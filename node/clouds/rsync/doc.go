@@ -1,3 +1,3 @@
 // Package rsync is a client of EMCO's resource synchronizer, which applies AppContexts from an etcd
-// to the Kubernetes clusters that it manages. See docs/emco.md.
+// to the Kubernetes clusters that it manages. See docs/clouds/emco.md.
 package rsync

@@ -281,7 +281,7 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
     labels: {severity: warning}
     annotations:
       summary: '{{ "The certificate of {{ $labels.subject }} on port {{ $labels.port }} expires soon" }}'
-      description: See "Certificates" in docs/kubernetes.md.
+      description: See "Certificates" in docs/start/kubernetes.md.
   - alert: KeystewardTokenEnds
     runbook: a-token-expires
     covers: [token-expiring]
@@ -309,14 +309,14 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
     labels: {severity: warning}
     annotations:
       summary: '{{ "{{ $labels.pod }} loses log lines" }}'
-      description: Its standard error is blocked or fails. See "When something hangs" in docs/operations.md.
+      description: Its standard error is blocked or fails. See "When something hangs" in docs/operate/operations.md.
   - alert: KeystewardFileSystemHangs
     expr: keysteward_file_reloads_hanging{ {{- $own -}} } > 0
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: '{{ "{{ $labels.pod }} cannot check its certificates, tokens or settings for changes" }}'
-      description: Its log names the files. See "When something hangs" in docs/operations.md.
+      description: Its log names the files. See "When something hangs" in docs/operate/operations.md.
   - alert: KeystewardTokenReviewsFail
     expr: >-
       sum by (namespace, pod) (rate(keysteward_pod_token_reviews_total{ {{- $own -}} , result="failed"}[2m]))
@@ -325,7 +325,7 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
     labels: {severity: critical}
     annotations:
       summary: '{{ "Kubernetes does not review pod tokens for {{ $labels.pod }}" }}'
-      description: Pods sign only until their tokens expire. See "When something hangs" in docs/operations.md.
+      description: Pods sign only until their tokens expire. See "When something hangs" in docs/operate/operations.md.
   # Former leaders keep their old value, so the newest one counts. 0: there never was a backup.
   - alert: KeystewardBackupLate
     expr: >-

@@ -49,7 +49,7 @@ spec:
             - --enable-minimal-slashing-protection
             - --accept-terms-of-use
             - --beacon-rpc-provider=beacon.beacon.svc:4000
-            # For a pool with a fee recipient, use --config-file instead of this flag (docs/pools.md).
+            # For a pool with a fee recipient, use --config-file instead of this flag (docs/validators/pools.md).
             - --suggested-fee-recipient=0x0000000000000000000000000000000000000000
           resources:
             requests: {cpu: 250m, memory: 256Mi}

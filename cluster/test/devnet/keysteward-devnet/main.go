@@ -25,7 +25,7 @@ The devnet is running.
   geth          %s
   nodes         PID %d, %d, %d
 
-To use it in another terminal (docs/devnet.md):
+To use it in another terminal (docs/start/devnet.md):
 
   . %s
   keysteward status
