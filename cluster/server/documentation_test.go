@@ -206,6 +206,18 @@ func TestDocumentationLinksExist(t *testing.T) {
 	}
 }
 
+func TestDocumentationHasThePagesThatMessagesName(t *testing.T) {
+	t.Parallel()
+	texts := messages(t)
+	texts["released alerts"] = "docs/runbook.md docs/kubernetes.md docs/operations.md"
+	page := regexp.MustCompile(`docs/[a-z/-]+\.md`)
+	for source, text := range texts {
+		for _, path := range page.FindAllString(text, -1) {
+			assert.FileExists(t, filepath.Join("..", "..", path), source)
+		}
+	}
+}
+
 var alert = regexp.MustCompile(`(?m)^ +- alert: (\w+)$`)
 
 func TestRunbookNamesEveryAlert(t *testing.T) {
