@@ -153,7 +153,7 @@ node-down: ## stop it and delete its data; NODE_DIR=folder
 
 .PHONY: e2e
 e2e: setup ## test with a real validator client, then with the chart on a real Kubernetes; E2E_DIR=folder keeps it
-	@scripts/e2e $(if $(E2E_DIR),'$(E2E_DIR)')
+	@scripts/test/e2e $(if $(E2E_DIR),'$(E2E_DIR)')
 
 # ./cluster/test/devnet reads these.
 devnet devnet-test: export DEVNET_CLIENTS = $(CLIENTS)
