@@ -237,7 +237,10 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 		k.every = lostEvery
 	case errors.Is(err, ErrOff) && k.state != Lost:
 		k.state = Off
-		k.every = offEvery
+		// A deadline runs on, and the next leader may renew it.
+		if !k.hasDeadline {
+			k.every = offEvery
+		}
 	} // Other errors do not end the lease.
 	if is := k.current(); is != was {
 		k.cfg.Logger.Info("lease", "state", is, "was", was, "lasts", d, "reason", k.lastErr)

@@ -295,6 +295,28 @@ func TestWithoutLeasesNothingIsKilled(t *testing.T) {
 	})
 }
 
+// While leases are switched on node by node, a leader with leases can be followed by one without.
+func TestLeaseOutlastsABriefLeaderWithoutLeases(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPod(t)
+		short := func() (time.Duration, error) { return time.Minute, nil }
+		p.runs = false
+		p.answers(short)
+		k, stop := p.keep()
+		defer stop()
+		pass(time.Second)
+		p.answers(func() (time.Duration, error) { return 0, ErrOff })
+		pass(6 * time.Second)
+		p.answers(short)
+		for range 60 {
+			pass(time.Second)
+			state, _, _ := k.Status()
+			require.True(t, state.MaySign(), state)
+		}
+	})
+}
+
 // Without a stored deadline no lease starts: a restarted sidecar would not know it.
 func TestFailingMemoryPreventsSigning(t *testing.T) {
 	t.Parallel()
