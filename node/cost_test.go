@@ -1,19 +1,19 @@
 package node
 
 import (
-	"io"
 	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
 // BenchmarkProposed measures the cost of a command's metrics without a tracer.
 func BenchmarkProposed(b *testing.B) {
 	n := &Node{
-		cfg: Config{Origins: tracing.NewOrigins(), RequestLevel: slog.LevelDebug}, log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		cfg: Config{Origins: tracing.NewOrigins(), RequestLevel: slog.LevelDebug}, log: slog.New(slog.NewTextHandler(&logtest.Log{}, nil)),
 		metrics: newMetrics(),
 	}
 	s := newSession(n, 7)

@@ -73,7 +73,8 @@ func openStopped(dataDir string, log *slog.Logger) (*stopped, error) {
 // offlineStores returns the settings for the stores of a stopped node. Their callers see every error, so none needs a callback.
 func offlineStores(log *slog.Logger) datadir.StoreConfig {
 	return datadir.StoreConfig{
-		Logger: log, RaftLogger: consensus.NewLogger(log, func() bool { return false }), SnapshotsKept: DefaultSnapshotsKept, Failed: func(error) {},
+		Logger: log, RaftLogger: consensus.NewLogger(log, func() bool { return false }),
+		SnapshotsKept: DefaultSnapshotsKept, Failed: func(error) {},
 	}
 }
 

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -114,8 +115,7 @@ func TestOneIDForManyStarts(t *testing.T) {
 		all.Go(func() {
 			for range 50 {
 				f, err := Open(path, "n1")
-				if err != nil {
-					assert.ErrorIs(t, err, ErrFolderInUse)
+				if errors.Is(err, ErrFolderInUse) || !assert.NoError(t, err) {
 					continue
 				}
 				ids.Store(f.nodeID, true)
