@@ -44,6 +44,18 @@ func newPost(ctx context.Context, path string, content any) (r *http.Request, bo
 	return r, body, nil
 }
 
+// askInTurn is ask for the validator client's requests, whose attestations wait while the cluster is overloaded.
+func (p *Proxy) askInTurn(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
+	if m.kind == attestationType {
+		leave, err := p.window.admit(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	}
+	return p.ask(ctx, r, body, m)
+}
+
 // ask repeats a request until a node answers or ctx ends.
 func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
 	pauses := sleep.Backoff{First: firstPause, Max: maxPause}

@@ -90,6 +90,7 @@ type Proxy struct {
 	sharer *sharer
 
 	bulk   bulkLimits
+	window window
 	peeked atomic.Pointer[peeked]
 
 	// These fields hold the constants of the same names, so that tests can shorten them.
@@ -200,7 +201,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	defer leave()
 	ctx, cancel := context.WithTimeout(r.Context(), p.totalTime)
 	defer cancel()
-	a, err := p.ask(ctx, r, body, m)
+	a, err := p.askInTurn(ctx, r, body, m)
 	signed := err == nil && a.status == http.StatusOK
 	refused := err == nil && a.status == http.StatusPreconditionFailed
 	lostRace := refused && bytes.Contains(a.body, []byte("lost race"))
