@@ -197,6 +197,26 @@ func (c *localCluster) leader(ctx context.Context) (target, error) {
 	return target{}, errors.New("no leader")
 }
 
+// termOfAll returns the highest term of the nodes. It fails if one of them has stopped.
+func (c *localCluster) termOfAll(ctx context.Context) (term int64, err error) {
+	f, err := c.file()
+	if err != nil {
+		return 0, err
+	}
+	for _, n := range f.Nodes {
+		var status wire.Cluster
+		code, err := c.call(ctx, http.MethodGet, n.API+"/v1/cluster", nil, &status)
+		if err != nil {
+			return 0, fmt.Errorf("node %s does not answer: %w", n.ID, err)
+		}
+		if code != http.StatusOK {
+			return 0, fmt.Errorf("node %s answers with status %d", n.ID, code)
+		}
+		term = max(term, status.Term)
+	}
+	return term, nil
+}
+
 type target struct {
 	API string
 	PID int

@@ -89,8 +89,6 @@ func (d *dirkSigner) start(ctx context.Context, address string) (err error) {
 	return nil
 }
 
-func (d *dirkSigner) processes() []int { return []int{d.server.Process.Pid, d.client.Process.Pid} }
-
 // attestAll is like [signerConns.attestAll]. With batch, the attestations that are in progress at a time are one call.
 func (d *dirkSigner) attestAll(list []duty, atOnce int, batch bool, duration time.Duration) (figure, error) {
 	keys := make([][]byte, len(list))

@@ -108,8 +108,13 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	if err != nil {
 		return fmt.Errorf("temporary folder: %w", err)
 	}
-	defer os.RemoveAll(dir)
 	b := &bench{options: o, dir: dir}
+	defer func() {
+		if err != nil || b.troubled {
+			err = errors.Join(err, keepLogs(dir))
+		}
+		_ = os.RemoveAll(dir)
+	}()
 	// The disks must be unmounted before the folder is removed, also after a panic.
 	defer func() { err = errors.Join(err, b.stop()) }()
 	for _, s := range chosen {

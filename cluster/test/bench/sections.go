@@ -19,8 +19,10 @@ type bench struct {
 	figures []figure
 	// leftOut names the measurements that this machine cannot make, each with the reason.
 	leftOut []string
-	cluster *localCluster
-	linked  *linkedCluster
+	// troubled keeps the logs of a run that ends without an error, but had failed requests or needless elections.
+	troubled bool
+	cluster  *localCluster
+	linked   *linkedCluster
 }
 
 // section is a group of measurements that --only can select.
@@ -32,8 +34,8 @@ type section struct {
 
 var errSection = errors.New("unknown section")
 
-// sharedSection starts a hundred processes, so it is measured only if --only names it.
-const sharedSection = "shared"
+// onlyIfNamed has the sections that start a hundred processes.
+var onlyIfNamed = []string{"shared", "shared-start"}
 
 // sections are measured in this order.
 var sections = []section{
@@ -47,8 +49,12 @@ var sections = []section{
 	{"sites", func(o options) string {
 		return fmt.Sprintf("three sites with a round trip of %s and %d keys: an epoch, and a lost site", siteRoundTrip, o.signingKeys)
 	}, measureSites},
-	{sharedSection, func(o options) string {
-		return fmt.Sprintf("a shared pool with %d keys on %d pods: at rest, and while a pod joins", o.sharedKeys, o.sharedPods)
+	{"overload", fixedText("twice the attestations that the cluster can sign"), measureOverload},
+	{"shared-start", func(o options) string {
+		return fmt.Sprintf("%d pods with %d keys start together, beside a busy core", o.sharedPods, o.sharedKeys)
+	}, measureSharedStart},
+	{"shared", func(o options) string {
+		return fmt.Sprintf("a shared pool with %d keys on %d pods: at rest, a pod joins, the leader is killed", o.sharedKeys, o.sharedPods)
 	}, measureSharedPool},
 	{"page", func(o options) string { return fmt.Sprintf("the web page with %d keys", o.pageKeys) }, measurePage},
 	{"deposits", func(o options) string {
@@ -97,10 +103,10 @@ func sectionNames() string {
 	return strings.Join(names, ", ")
 }
 
-// selectedSections returns the sections in --only, or all but [sharedSection].
+// selectedSections returns the sections in --only, or all but [onlyIfNamed].
 func (o options) selectedSections() ([]section, error) {
 	if o.only == "" {
-		return slices.DeleteFunc(slices.Clone(sections), func(s section) bool { return s.name == sharedSection }), nil
+		return slices.DeleteFunc(slices.Clone(sections), func(s section) bool { return slices.Contains(onlyIfNamed, s.name) }), nil
 	}
 	names := strings.Split(o.only, ",")
 	for _, name := range names {

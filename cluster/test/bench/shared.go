@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -21,7 +23,7 @@ const (
 	sharedPoolName = "shared"
 	mainnetSlot    = 12 * time.Second
 	// sharedWindow is the length of a measurement in which clients attest.
-	sharedWindow = 5 * mainnetSlot
+	sharedWindow = 3 * mainnetSlot
 	// importTime is allowed for each key. A slower import costs the wait for another epoch.
 	importTime  = 2 * time.Millisecond
 	loadTimeout = 5 * time.Minute
@@ -36,16 +38,42 @@ type sharedBench struct {
 	cluster *localCluster
 	pool    client.Pool
 	pods    *sharedPods
+	// firstSlot is the first slot in which the keys can sign.
+	firstSlot int64
 }
 
 func measureSharedPool(ctx context.Context, b *bench) error {
+	return b.withSharedPool(ctx, "shared", func(ctx context.Context, s *sharedBench) error {
+		if err := s.add(s.startPods(ctx, "all pods start")); err != nil {
+			return err
+		}
+		return s.measure(ctx)
+	})
+}
+
+func measureSharedStart(ctx context.Context, b *bench) error {
+	return b.withSharedPool(ctx, "shared-start", func(ctx context.Context, s *sharedBench) error {
+		busy := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
+		if err := busy.Start(); err != nil {
+			return fmt.Errorf("keep a core busy: %w", err)
+		}
+		defer func() {
+			_ = busy.Process.Kill()
+			_ = busy.Wait()
+		}()
+		return s.add(s.startPods(ctx, "all pods start beside a busy core"))
+	})
+}
+
+// withSharedPool starts a cluster, and calls measure when its pool has keys, but no pods yet.
+func (b *bench) withSharedPool(ctx context.Context, folder string, measure func(context.Context, *sharedBench) error) error {
 	if b.sharedKeys < 1 || b.sharedPods < 1 {
 		return fmt.Errorf("--shared-keys %d and --shared-pods %d: both must be at least 1", b.sharedKeys, b.sharedPods)
 	}
 	// Imported keys sign from the next epoch on, so the genesis is chosen to let one begin soon after the import.
 	nextEpoch := time.Now().Add(time.Duration(b.sharedKeys)*importTime + (watermarkSlots+1)*mainnetSlot)
 	genesis := nextEpoch.Add(-10 * slotsPerEpoch * mainnetSlot).Unix()
-	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, "shared"), true, fmt.Sprint("--genesis-time=", genesis),
+	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, folder), true, fmt.Sprint("--genesis-time=", genesis),
 		fmt.Sprint("--seconds-per-slot=", mainnetSlot.Seconds()), fmt.Sprint("--slots-per-epoch=", slotsPerEpoch),
 		fmt.Sprint("--heartbeat-timeout=", b.heartbeat))
 	if err != nil {
@@ -72,14 +100,14 @@ func measureSharedPool(ctx context.Context, b *bench) error {
 	defer pods.wait()
 	defer stop()
 	s := &sharedBench{bench: b, cluster: c, pool: api.Pool(sharedPoolName), pods: pods}
-	first, err := s.fill(ctx, api)
+	s.firstSlot, err = s.fill(ctx, api)
 	if err != nil {
 		return err
 	}
-	return s.measure(ctx, first)
+	return measure(ctx, s)
 }
 
-// fill gives the pool its keys and pods. It returns the first slot in which the keys can sign.
+// fill gives the pool its keys. It returns the first slot in which the keys can sign.
 func (s *sharedBench) fill(ctx context.Context, api *client.Client) (first int64, err error) {
 	logProgress(fmt.Sprintf("  importing %d keys", s.sharedKeys))
 	secrets, err := makeSecrets(s.sharedKeys)
@@ -104,14 +132,72 @@ func (s *sharedBench) fill(ctx context.Context, api *client.Client) (first int64
 			return 0, err
 		}
 	}
-	if err := s.setCopies(ctx, 2); err != nil {
-		return 0, err
+	return first, s.setCopies(ctx, 2)
+}
+
+// startPods starts all pods together, and measures until each has loaded its share and no other key.
+func (s *sharedBench) startPods(ctx context.Context, name string) ([]figure, error) {
+	logProgress(fmt.Sprintf("  %s; they can attest from %s", name, s.pods.chain.Start(s.firstSlot).Format(time.TimeOnly)))
+	before, err := s.cluster.termOfAll(ctx)
+	if err != nil {
+		return nil, err
 	}
-	logProgress(fmt.Sprintf("  starting %d pods, which attest from %s", s.sharedPods, s.pods.chain.Start(first).Format(time.TimeOnly)))
+	begin := time.Now()
 	if err := s.pods.add(ctx, s.sharedPods); err != nil {
-		return 0, err
+		return nil, err
 	}
-	return first, s.awaitLoaded(ctx, 2*s.sharedKeys)
+	joined := time.Since(begin)
+	if err := s.awaitLoaded(ctx, 2*s.sharedKeys); err != nil {
+		return nil, err
+	}
+	after, err := s.cluster.termOfAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.troubled = s.troubled || after > before
+	return []figure{
+		{Name: name + ": until each has keys", Unit: "s", Value: joined.Seconds()},
+		{Name: name + ": until each has loaded just its share", Unit: "s", Value: time.Since(begin).Seconds()},
+		{Name: name + ": elections", Unit: "terms", Value: float64(after - before)},
+	}, nil
+}
+
+// killLeader kills the leader while the clients attest, and measures until it has restarted and caught up.
+func (s *sharedBench) killLeader(ctx context.Context) ([]figure, error) {
+	const name = "the leader is killed"
+	logProgress("  " + name)
+	before, err := s.cluster.termOfAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	leader, err := s.cluster.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Kill(leader.PID, syscall.SIGKILL); err != nil {
+		return nil, fmt.Errorf("kill the leader: %w", err)
+	}
+	if err := sleep.For(ctx, 2*mainnetSlot); err != nil {
+		return nil, err
+	}
+	if err := s.cluster.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		return nil, fmt.Errorf("restart the former leader: %w", err)
+	}
+	if err := poll(ctx, startTimeout, func() bool { return s.cluster.caughtUp(ctx) }); err != nil {
+		return nil, fmt.Errorf("the former leader has not caught up: %w", err)
+	}
+	after, err := s.cluster.termOfAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.troubled = s.troubled || after > before+1
+	return append(s.takeRequests(name), figure{Name: name + ": elections", Unit: "terms", Value: float64(after - before)}), nil
+}
+
+func (s *sharedBench) takeRequests(name string) []figure {
+	figures, failed := s.pods.takeRequests(name)
+	s.troubled = s.troubled || failed
+	return figures
 }
 
 func (s *sharedBench) setCopies(ctx context.Context, copies int64) error {
@@ -142,13 +228,13 @@ func (s *sharedBench) awaitLoaded(ctx context.Context, keys int) error {
 	return nil
 }
 
-func (s *sharedBench) measure(ctx context.Context, first int64) error {
-	first = max(first, s.pods.chain.Slot(time.Now())+1)
+func (s *sharedBench) measure(ctx context.Context) error {
+	first := max(s.firstSlot, s.pods.chain.Slot(time.Now())+1)
 	s.pods.attestFrom(first)
 	if err := sleep.For(ctx, time.Until(s.pods.chain.Start(first+1))); err != nil {
 		return err
 	}
-	s.figures = append(s.figures, s.pods.takeRequests("the first slot")...)
+	s.figures = append(s.figures, s.takeRequests("the first slot")...)
 	if err := s.add(s.window(ctx, "at rest", sharedWindow, nil)); err != nil {
 		return err
 	}
@@ -165,6 +251,11 @@ func (s *sharedBench) measure(ctx context.Context, first int64) error {
 	if err := s.add(s.window(ctx, "pods only report", 2*mainnetSlot, nil)); err != nil {
 		return err
 	}
+	s.pods.attestFrom(first)
+	if err := s.add(s.killLeader(ctx)); err != nil {
+		return err
+	}
+	s.pods.attestFrom(never)
 	if err := s.setCopies(ctx, 1); err != nil {
 		return err
 	}
@@ -214,7 +305,7 @@ func (s *sharedBench) window(ctx context.Context, name string, length time.Durat
 	}
 	// After an election, the figures above are partly those of a follower.
 	figures = append(figures, figure{Name: name + ": elections", Unit: "terms", Value: float64(after.Term - before.Term)})
-	return append(figures, s.pods.takeRequests(name)...), nil
+	return append(figures, s.takeRequests(name)...), nil
 }
 
 // health returns what the leader says about the pool, and the memory that it needs.

@@ -176,13 +176,14 @@ func (s *sharedPods) note(latencies []time.Duration, missed int, failure error) 
 }
 
 // takeRequests returns the figures of the clients' requests since the last call.
-func (s *sharedPods) takeRequests(name string) []figure {
+func (s *sharedPods) takeRequests(name string) (figures []figure, failed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failure != nil {
+	failed = s.failure != nil
+	if failed {
 		logProgress(fmt.Sprintf("  %s: %d requests failed, such as %v", name, s.missed, s.failure))
 	}
-	figures := []figure{
+	figures = []figure{
 		{Name: name + ": attestations requested", Unit: "requests", Value: float64(len(s.latencies))},
 		{Name: name + ": failed requests", Unit: "requests", Value: float64(s.missed)},
 	}
@@ -192,7 +193,7 @@ func (s *sharedPods) takeRequests(name string) []figure {
 	s.latencies = nil
 	s.missed = 0
 	s.failure = nil
-	return figures
+	return figures, failed
 }
 
 func (s *sharedPods) processIDs() (list []int) {

@@ -66,7 +66,7 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	defer s.api.Close()
-	if err := s.prepare(ctx, k, secrets); err != nil {
+	if err := b.add(s.prepare(ctx, k, secrets)); err != nil {
 		return err
 	}
 	// With more keys, epochs of short slots need more processors than the loads that they stand for.
@@ -107,30 +107,30 @@ func signingFlags(k *local.Kubernetes) []string {
 }
 
 // prepare imports keys and gives them to pods, and measures the memory that this needs beyond that of free keys.
-func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets []*validator.SecretKey) error {
+func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets []*validator.SecretKey) ([]figure, error) {
 	logProgress(fmt.Sprintf("  importing %d keys", s.signingKeys))
 	if err := importFree(ctx, s.api, secrets); err != nil {
-		return fmt.Errorf("import keys: %w", err)
+		return nil, fmt.Errorf("import keys: %w", err)
 	}
 	before, err := s.cluster.liveHeap(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	f, err := s.cluster.file()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.validatorPods = &validatorPods{keysteward: filepath.Join(s.bin, "keysteward"), tokenDir: s.dir, signers: f.signers(), caFile: f.CAFile}
 	first, err := s.start(ctx, k, s.api, f.Beacon, s.signingKeys, signingPods)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	first.Name = "first signatures of keys"
 	after, err := s.cluster.liveHeap(ctx)
-	return s.add([]figure{first, {
+	return []figure{first, {
 		Name: fmt.Sprintf("memory of a node per key with the remote signer, beyond a free key, %d keys", s.signingKeys), Unit: "B",
 		Value: (after-before)/float64(s.signingKeys) + lockedKeyBytes,
-	}}, err)
+	}}, err
 }
 
 // attestOnce gives each key a signing history.

@@ -75,7 +75,7 @@ func (p *signerConns) sign(ctx context.Context, d duty) (err error) {
 		}
 	}
 	err = c.sign(d)
-	if err != nil {
+	if err != nil && !errors.Is(err, errSignature) {
 		return errors.Join(err, c.Close())
 	}
 	p.mu.Lock()
@@ -84,7 +84,7 @@ func (p *signerConns) sign(ctx context.Context, d duty) (err error) {
 		p.idle = map[string][]*signerConn{}
 	}
 	p.idle[address] = append(p.idle[address], c)
-	return nil
+	return err
 }
 
 // closeIdle closes the connections that are not in use.

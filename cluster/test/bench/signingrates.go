@@ -10,9 +10,10 @@ import (
 
 // contender is a load whose highest rate is compared.
 type contender struct {
-	name      string
-	processes []int // besides this one
-	load      func(list []duty, atOnce int) (figure, error)
+	name string
+	// servers are the processes of the signer, and clients all others besides this one.
+	servers, clients []int
+	load             func(list []duty, atOnce int) (figure, error)
 }
 
 // compareRates measures the highest rate of attestations beside those of the peers, and of signatures alone.
@@ -21,12 +22,12 @@ func (s *signingBench) compareRates(ctx context.Context, peer *postgresSigner, d
 	if err != nil {
 		return err
 	}
-	var ours, postgres []int
+	var nodes, proxies, postgres []int
 	for _, n := range f.Nodes {
-		ours = append(ours, n.PID)
+		nodes = append(nodes, n.PID)
 	}
 	for _, p := range s.proxies {
-		ours = append(ours, p.process.Process.Pid)
+		proxies = append(proxies, p.process.Process.Pid)
 	}
 	for _, p := range peer.processes {
 		postgres = append(postgres, p.Process.Pid)
@@ -39,10 +40,10 @@ func (s *signingBench) compareRates(ctx context.Context, peer *postgresSigner, d
 	}
 	hashed := validator.HashRoot([32]byte{})
 	all := []contender{
-		{"attestations", ours, through(&s.conns)},
-		{"attestations with PostgreSQL", postgres, through(direct)},
-		{"BLS signatures alone", nil, alone(func(secret *validator.SecretKey, root [32]byte) { secret.Sign(root) })},
-		{"BLS signatures of one hashed message", nil, alone(func(secret *validator.SecretKey, _ [32]byte) { secret.SignHashed(hashed) })},
+		{"attestations", nodes, proxies, through(&s.conns)},
+		{"attestations with PostgreSQL", postgres, nil, through(direct)},
+		{"BLS signatures alone", nil, nil, alone(func(secret *validator.SecretKey, root [32]byte) { secret.Sign(root) })},
+		{"BLS signatures of one hashed message", nil, nil, alone(func(secret *validator.SecretKey, _ [32]byte) { secret.SignHashed(hashed) })},
 	}
 	if s.dirk == "" {
 		s.leftOut = append(s.leftOut, "the comparison with Dirk, because DIRK names no program")
@@ -55,8 +56,10 @@ func (s *signingBench) compareRates(ctx context.Context, peer *postgresSigner, d
 		calls := func(batch bool) func([]duty, int) (figure, error) {
 			return func(list []duty, atOnce int) (figure, error) { return dirk.attestAll(list, atOnce, batch, s.duration) }
 		}
-		all = append(all, contender{"attestations with Dirk's batch call", dirk.processes(), calls(true)},
-			contender{"attestations with Dirk's single calls", dirk.processes(), calls(false)})
+		server := []int{dirk.server.Process.Pid}
+		client := []int{dirk.client.Process.Pid}
+		all = append(all, contender{"attestations with Dirk's batch call", server, client, calls(true)},
+			contender{"attestations with Dirk's single calls", server, client, calls(false)})
 	}
 	for _, atOnce := range []int{signingWorkers, slotDuties} {
 		if err := s.add(s.rates(ctx, all, atOnce)); err != nil {
@@ -72,6 +75,8 @@ func (s *signingBench) rates(ctx context.Context, all []contender, atOnce int) (
 	const part = 6 // of the keys, in each round: they attest once per epoch
 	rates := make([]figure, len(all))
 	costs := make([]figure, len(all))
+	serverCosts := make([]float64, len(all))
+	logProgress(fmt.Sprintf("  %d requests at a time", atOnce))
 	for range s.rounds {
 		list, err := s.votes.take(ctx, s.signingKeys/part)
 		if err != nil {
@@ -79,15 +84,23 @@ func (s *signingBench) rates(ctx context.Context, all []contender, atOnce int) (
 		}
 		for i, c := range all {
 			load := func() (figure, error) { return c.load(list, atOnce) }
-			rate, cost, err := costOf(c.name+": processor time of each, with clients", c.processes, load)
+			before := processorTimeOf(c.servers...)
+			rate, cost, err := costOf(c.name+": processor time of each, with clients", slices.Concat(c.servers, c.clients), load)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", c.name, err)
 			}
+			used := processorTimeOf(c.servers...) - before
+			serverCosts[i] += 1000 * used.Seconds() / float64(max(1, rate.Runs)*s.rounds)
 			rates[i] = figure{Name: c.name, Unit: rate.Unit, Value: rates[i].Value + rate.Value/float64(s.rounds), Runs: s.rounds}
 			costs[i] = figure{Name: cost.Name, Unit: cost.Unit, Value: costs[i].Value + cost.Value/float64(s.rounds), Runs: s.rounds}
 		}
 	}
 	figures := slices.Concat(rates, costs)
+	for i, c := range all {
+		if len(c.servers) > 0 {
+			figures = append(figures, figure{Name: c.name + ": processor time of each, servers alone", Unit: "ms", Value: serverCosts[i]})
+		}
+	}
 	for _, other := range rates[1:] {
 		figures = append(figures, figure{Name: "ours as a multiple of " + other.Name, Unit: "times", Value: rates[0].Value / other.Value})
 	}

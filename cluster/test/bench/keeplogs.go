@@ -1,0 +1,30 @@
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// keepLogs moves the log files of a run to a folder beside the run's own, which is too large to keep.
+func keepLogs(dir string) error {
+	kept := dir + "-logs"
+	if err := os.Mkdir(kept, 0o700); err != nil {
+		return fmt.Errorf("keep the logs: %w", err)
+	}
+	logProgress("the logs are in " + kept)
+	return fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return fmt.Errorf("keep the logs: %w", err)
+		}
+		// Databases name their write-ahead logs by numbers.
+		name, isLog := strings.CutSuffix(e.Name(), ".log")
+		isLog = isLog || name == "log"
+		if !isLog || e.IsDir() || strings.Trim(name, "0123456789") == "" {
+			return nil
+		}
+		return os.Rename(filepath.Join(dir, path), filepath.Join(kept, strings.ReplaceAll(path, "/", "-")))
+	})
+}

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+const (
+	overloadTime = time.Minute
+	// overloadStep is the time between two groups of requests.
+	overloadStep = 100 * time.Millisecond
+	// A key attests once per epoch. With epochs of two slots of a second, 20,000 keys can ask for 10,000 attestations a second.
+	overloadSlotsPerEpoch = 2
+)
+
+// overloadBench asks for more signatures than the cluster can make.
+type overloadBench struct {
+	*signingBench
+
+	chain duties.Chain
+	// used counts the attestations so far. The keys take turns.
+	used int
+}
+
+func measureOverload(ctx context.Context, b *bench) (err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	k, err := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(b.dir, "overload-kubernetes"))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, k.Close(ctx)) }()
+	flags := append(signingFlags(k), "--seconds-per-slot=1", fmt.Sprint("--slots-per-epoch=", overloadSlotsPerEpoch))
+	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, "overload"), true, flags...)
+	if err != nil {
+		return err
+	}
+	defer c.stop()
+	secrets, err := makeSecrets(b.signingKeys)
+	if err != nil {
+		return err
+	}
+	s := &signingBench{bench: b, cluster: c}
+	s.api, err = c.apiClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.api.Close()
+	if _, err := s.prepare(ctx, k, secrets); err != nil {
+		return err
+	}
+	o := &overloadBench{signingBench: s, chain: s.votes.chain}
+	o.chain.SecondsPerSlot = 1
+	o.chain.SlotsPerEpoch = overloadSlotsPerEpoch
+	return b.add(o.measure(ctx))
+}
+
+func (o *overloadBench) measure(ctx context.Context) ([]figure, error) {
+	logProgress("  the highest rate")
+	highest, err := o.highestRate(ctx)
+	if err != nil {
+		return nil, err
+	}
+	before, err := o.cluster.termOfAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	logProgress("  twice that rate")
+	var blocks []time.Duration
+	var missedBlocks int
+	var proposing sync.WaitGroup
+	proposing.Go(func() { blocks, missedBlocks, _ = o.conns.attest(ctx, o.blocks()) })
+	asked, signed := o.flood(ctx, 2*highest)
+	proposing.Wait()
+	after, err := o.cluster.termOfAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o.troubled = o.troubled || after > before || missedBlocks > 0
+	const name = "overload: "
+	return []figure{
+		{Name: name + "highest rate before it", Unit: "per second", Value: highest},
+		{Name: name + "attestations requested", Unit: "per second", Value: asked},
+		{Name: name + "attestations signed", Unit: "per second", Value: signed},
+		{Name: name + "the same, of the highest rate", Unit: "%", Value: 100 * signed / highest},
+		median(name+"a block, median", blocks),
+		extreme(name+"a block, slowest", blocks, 1),
+		{Name: name + "blocks without a signature", Unit: "blocks", Value: float64(missedBlocks), Runs: len(blocks)},
+		{Name: name + "elections", Unit: "terms", Value: float64(after - before)},
+	}, nil
+}
+
+// highestRate lets every key attest twice, a slot's duties at a time. The first pass only creates the signing histories.
+func (o *overloadBench) highestRate(ctx context.Context) (float64, error) {
+	for o.used < o.signingKeys { // A key's first attestation must be for the present epoch.
+		if _, missed, err := o.conns.attest(ctx, o.next(min(slotDuties, o.signingKeys-o.used))); missed > 0 {
+			return 0, err
+		}
+	}
+	if err := sleep.For(ctx, overloadSlotsPerEpoch*time.Second); err != nil {
+		return 0, err
+	}
+	rate, err := o.conns.attestAll(ctx, o.next(o.signingKeys), slotDuties, time.Hour)
+	return rate.Value, errors.Join(err, sleep.For(ctx, overloadSlotsPerEpoch*time.Second))
+}
+
+// next returns attestations of the present slot for the next keys.
+func (o *overloadBench) next(count int) []duty {
+	message := o.chain.Attestation(o.chain.Slot(time.Now()), 0)
+	list := make([]duty, count)
+	for i := range list {
+		list[i] = duty{validatorKey: o.votes.keys[o.used%len(o.votes.keys)], message: message}
+		o.used++
+	}
+	return list
+}
+
+// blocks returns one block for each slot of the overload. The pods take turns.
+func (o *overloadBench) blocks() []duty {
+	first := o.chain.Slot(time.Now())
+	list := make([]duty, overloadTime/time.Second)
+	for i := range list {
+		list[i] = duty{
+			validatorKey: o.votes.keys[i%len(o.votes.keys)], message: o.chain.Block(first+int64(i), 0), due: time.Duration(i) * time.Second,
+		}
+	}
+	return list
+}
+
+// flood asks for attestations at a rate, whether or not earlier ones are answered. It returns the rates that it has reached
+// until its last request.
+func (o *overloadBench) flood(ctx context.Context, perSecond float64) (asked, signed float64) {
+	var signatures atomic.Int64
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	begin := time.Now()
+	for end := overloadStep; end <= overloadTime && ctx.Err() == nil; end += overloadStep {
+		for _, d := range o.next(int(perSecond * overloadStep.Seconds())) {
+			asked++
+			requests.Go(func() {
+				if o.conns.sign(ctx, d) == nil {
+					signatures.Add(1)
+				}
+			})
+		}
+		time.Sleep(end - time.Since(begin))
+	}
+	took := time.Since(begin).Seconds()
+	return asked / took, float64(signatures.Load()) / took
+}
