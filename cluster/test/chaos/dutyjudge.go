@@ -24,8 +24,8 @@ const (
 	leastJudged = 4
 	// At most one in mostExcused may be missed while the machine stalls. Otherwise a busy machine would hide any outage.
 	mostExcused = 10
-	// maxNewLeaders is how often leadership may move while all disks are slow. A leader cannot know that the other disks are slow
-	// too until they have had something to write.
+	// maxNewLeaders is how often leadership may move while all nodes are slow. A leader cannot know that the other disks are slow
+	// too until they have had something to write, and a node notices starvation only at its second stall.
 	maxNewLeaders = 2
 	// clockFormat is also that of faults.log. The nodes log the same clock.
 	clockFormat = "15:04:05.000"
@@ -66,7 +66,7 @@ type impairment struct {
 	members []int // none if the fault is outside the cluster
 }
 
-// slowSpell is a time in which all disks were slow.
+// slowSpell is a time in which all nodes were slow.
 type slowSpell struct {
 	span
 	leaders []string // in the order of their terms
@@ -143,7 +143,7 @@ func (r *dutyRecord) judge() dutyVerdict {
 		v.spells++
 		if len(s.leaders) > 1+maxNewLeaders {
 			v.violations = append(v.violations,
-				fmt.Sprintf("leadership went round while all disks were slow, from %s: %s", s.span, strings.Join(s.leaders, ", ")))
+				fmt.Sprintf("leadership went round while all nodes were slow, from %s: %s", s.span, strings.Join(s.leaders, ", ")))
 		}
 	}
 	return v
@@ -213,7 +213,7 @@ func (d askedDuty) describe(active []string, stalled time.Duration) string {
 
 func (v dutyVerdict) figures() string {
 	text := fmt.Sprintf("%d of %d duties judged, %d of them during faults; the slowest signature took %s, at %s\n"+
-		"  leadership judged in %d periods in which all disks were slow\n"+
+		"  leadership judged in %d periods in which all nodes were slow\n"+
 		"  not judged: %d duties without a healthy majority, %d that were missed while the machine stalled",
 		v.judged, v.asked, v.duringFaults, v.slowest.took.Round(time.Millisecond), v.slowest.began.UTC().Format(clockFormat),
 		v.spells, v.noMajority, len(v.excused))

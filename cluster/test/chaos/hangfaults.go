@@ -38,31 +38,58 @@ func (s *testCluster) jumpClock(member int, r *rand.Rand) faults.Fault {
 	return s.ClockOff(member, []time.Duration{time.Hour, -time.Hour}[r.IntN(2)])
 }
 
-// slowAllDisks delays the log writes of all members by more than a heartbeat timeout, and records who leads meanwhile.
+// slowAllDisks delays the log writes of all members by more than a heartbeat timeout.
 func (s *testCluster) slowAllDisks(_ int, r *rand.Rand) faults.Fault {
 	by := milliseconds(r, 600, 1200)
-	return faults.New("logs of all nodes stall by "+by.String(), func(ctx context.Context) (func(context.Context) error, error) {
+	each := make([]faults.Fault, s.count)
+	for i := range each {
+		// Unlike LogStalls, this restarts no node, so the supervisor reports one that has stopped.
+		node := faults.NodeName(i)
+		each[i] = faults.New(node, func(context.Context) (func(context.Context) error, error) {
+			return func(context.Context) error { return s.Points.HealLog(node) }, s.Points.StallLog(node, by)
+		})
+	}
+	return s.slowAll("logs of all nodes stall by "+by.String(), each)
+}
+
+// starveAll stops each member at its own rhythm, so that they rarely run at the same time.
+func (s *testCluster) starveAll(_ int, r *rand.Rand) faults.Fault {
+	each := make([]faults.Fault, s.count)
+	stops := make([]time.Duration, s.count)
+	for i := range each {
+		stops[i] = milliseconds(r, 150, 350)
+		each[i] = s.Starve(i, stops[i])
+	}
+	return s.slowAll(fmt.Sprintf("starve all nodes, with stops of %v", stops), each)
+}
+
+// slowAll injects a fault for each member, and records who leads meanwhile.
+func (s *testCluster) slowAll(name string, each []faults.Fault) faults.Fault {
+	return faults.New(name, func(ctx context.Context) (func(context.Context) error, error) {
 		spell := slowSpell{span: span{since: time.Now()}}
-		healAll := func() (err error) {
-			for i := range s.count {
-				err = errors.Join(err, s.Points.HealLog(faults.NodeName(i)))
+		var heals []func(context.Context) error
+		healAll := func(ctx context.Context) (err error) {
+			for _, heal := range heals {
+				err = errors.Join(err, heal(ctx))
 			}
 			return err
 		}
-		for i := range s.count {
-			if err := s.Points.StallLog(faults.NodeName(i), by); err != nil {
-				return nil, errors.Join(err, healAll())
+		for _, fault := range each {
+			heal, err := fault.Inject(ctx)
+			if err != nil {
+				return nil, errors.Join(err, healAll(ctx))
 			}
+			heals = append(heals, heal)
 		}
 		watching, stop := context.WithCancel(context.WithoutCancel(ctx))
 		leaders := make(chan []string)
 		go func() { leaders <- s.watchLeaders(watching) }()
-		return func(context.Context) error {
+		return func(ctx context.Context) error {
 			stop()
 			spell.leaders = <-leaders
 			spell.until = time.Now()
 			s.duties.addSpell(spell)
-			return healAll()
+			return healAll(ctx)
 		}, nil
 	})
 }

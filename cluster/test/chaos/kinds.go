@@ -112,7 +112,7 @@ func dutyKinds() []kind {
 		{name: "slow-disk", weight: 6, scope: process, loops: true, make: (*testCluster).slowDisk},
 		{name: "hung-log", weight: 6, scope: process, make: (*testCluster).hangLog},
 		{name: "frozen-process", weight: 6, scope: process, make: fixed(faults.Cluster.Pause)},
-		{name: "starve", weight: 6, scope: process, make: (*testCluster).starve},
+		{name: "starve", weight: 6, scope: process, lingers: 2 * sec, make: (*testCluster).starve},
 		{name: "lose-packets", weight: 6, scope: links, make: random(faults.Cluster.LosePackets)},
 		{name: "clock-jump", weight: 6, scope: process, make: (*testCluster).jumpClock},
 	}
@@ -122,7 +122,11 @@ func dutyKinds() []kind {
 		list[i].leaders = 7
 	}
 	list = append(list,
-		kind{name: "all-disks-slow", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, make: (*testCluster).slowAllDisks})
+		kind{name: "all-disks-slow", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, make: (*testCluster).slowAllDisks},
+		kind{
+			name: "starve-all", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, lingers: 2 * sec,
+			make: (*testCluster).starveAll,
+		})
 	for _, k := range kinds() {
 		if k.scope != place && k.scope != everyone && !k.disks {
 			k.weight = min(k.weight, 3)
