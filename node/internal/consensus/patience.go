@@ -20,7 +20,7 @@ import (
 //	is maxPatience         while the node itself lacks processor time (processorwaits.go)
 //
 // Patience applies to all that ends a term by a timeout: the judgment of heartbeats (lateleader.go), Raft's heartbeat and
-// election timeouts, the leader's lease ([transport.heartbeat]), and the leader's wait for its disk (giveway.go).
+// election timeouts, the leader's lease (lease.go), and the leader's wait for its disk (giveway.go).
 //
 // These invariants hold:
 //
@@ -151,35 +151,4 @@ func (t *transport) isPatient() bool { return t.patience.Load() > 1 }
 // patiently multiplies a timeout by this node's patience.
 func (t *transport) patiently(timeout time.Duration) time.Duration {
 	return time.Duration(t.patience.Load() * int64(timeout))
-}
-
-// heartbeat sends a heartbeat. The library cannot change a leader's lease, so a patient leader extends it here: as long as the
-// member has answered within the longer timeout, heartbeat returns without waiting for the next answer. That acknowledges no
-// entry and confirms no read.
-func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	if !t.isPatient() || !t.absences.answeredWithin(id, t.patiently(t.heartbeatTimeout)) {
-		return t.exchangeHeartbeat(id, to, q, a)
-	}
-	if _, pending := t.pendingHeartbeats.LoadOrStore(id, true); !pending {
-		request := *q
-		// The goroutine ends at the latest with the transport's timeout, or when the link is closed.
-		go func() {
-			defer t.pendingHeartbeats.Delete(id)
-			_ = t.exchangeHeartbeat(id, to, &request, &raft.AppendEntriesResponse{})
-		}()
-	}
-	*a = raft.AppendEntriesResponse{}
-	return nil
-}
-
-func (t *transport) exchangeHeartbeat(
-	id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
-) error {
-	err := t.NetworkTransport.AppendEntries(id, t.at(id, to), q, a)
-	if err == nil {
-		t.absences.answered(id)
-	} else if t.absences.replicates(id, q.Term) {
-		t.absences.unanswered(id, err)
-	}
-	return err
 }

@@ -155,3 +155,26 @@ func TestPatientFollowersReplaceCrashedLeaderAtOnce(t *testing.T) {
 		require.Equal(t, rafttest.HeartbeatTimeout, next.ReloadableConfig().HeartbeatTimeout, "its heartbeats would be rare")
 	})
 }
+
+func TestShortDelaysAddUpToStarvation(t *testing.T) {
+	t.Parallel()
+	const interval = 50 * time.Millisecond
+	for delay, starved := range map[time.Duration]bool{20 * time.Millisecond: false, 40 * time.Millisecond: true} {
+		var w processorWaits
+		for range 100 {
+			w.tick(interval, delay)
+		}
+		require.Equal(t, starved, w.starved(), delay)
+	}
+}
+
+func TestStallIsNoticedBeforeItsTick(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		var w processorWaits
+		w.tick(50*time.Millisecond, 0)
+		require.False(t, w.stalledLately())
+		<-time.After(300 * time.Millisecond)
+		require.True(t, w.stalledLately())
+	})
+}

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// stallTicks is the delay, in ticks, from which a tick counts as a stall.
+	// stallTicks is the delay, in ticks, that counts as a stall. Shorter delays add up, as far as they exceed half a tick.
 	stallTicks = 2
 	// waitPeriod is the time over which the waits are summed.
 	waitPeriod = 15 * time.Second
@@ -17,6 +17,10 @@ const (
 type processorWaits struct {
 	mu     sync.Mutex
 	stalls recentDelays
+	// backlog is the sum of the delays since the last stall.
+	backlog time.Duration
+	// stallsAt is the time from which the next tick will count as a stall.
+	stallsAt time.Time
 	// elapsed and waited are sums over the current period. share is their ratio in the last complete one.
 	elapsed, waited time.Duration
 	share           float64
@@ -27,9 +31,13 @@ func (w *processorWaits) tick(interval, delay time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stalls.tick()
-	if delay >= stallTicks*interval {
+	w.backlog += delay
+	if w.backlog >= stallTicks*interval {
 		w.stalls.add()
+		w.backlog = 0
 	}
+	w.backlog = max(0, w.backlog-interval/2)
+	w.stallsAt = time.Now().Add((1 + stallTicks) * interval)
 	w.elapsed += interval + delay
 	w.waited += delay
 	if w.elapsed >= waitPeriod {
@@ -44,6 +52,14 @@ func (w *processorWaits) starved() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.stalls.repeated()
+}
+
+// stalledLately reports whether this process has stalled within lateWindow, even if no tick has recorded that yet.
+func (w *processorWaits) stalledLately() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	overdue := !w.stallsAt.IsZero() && time.Now().After(w.stallsAt)
+	return overdue || w.stalls.last > 0
 }
 
 func (w *processorWaits) lastShare() float64 {

@@ -105,6 +105,7 @@ func New(cfg Config) (_ *Raft, err error) {
 	r.cache = newLogCache(r.entries)
 	rpcTimeout := cmp.Or(cfg.RPCTimeout, transportTimeout)
 	r.trans = newTransportWithin(cfg.Link, cfg.ID, rpcTimeout, cfg.HeartbeatTimeout, r.waits, cfg.RaftLogger, r.log)
+	r.trans.stalledLately = r.processor.stalledLately
 	r.trans.awaitDisk = r.entries.await
 	r.trans.absences.replicates = r.replicates
 	r.Raft, err = raft.NewRaft(r.raftConfig(), cfg.Machine, r.cache, stableStore{cfg.Stable, r.entries, r.waits}, cfg.Snapshots, r.trans)

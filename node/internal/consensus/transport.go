@@ -32,7 +32,7 @@ const (
 //   - It answers the pre-votes for an early election, and can start such an election: see failover.go.
 //   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose disk hangs: see giveway.go.
 //   - It times heartbeats, and can reject a leader that is late: see lateleader.go.
-//   - It extends the lease of a leader that lacks processor time: see patience.go.
+//   - It extends the lease of a leader that lacks processor time: see lease.go.
 //   - It resumes replication as soon as an absent member answers again: see [absences].
 //   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
 type transport struct {
@@ -60,9 +60,10 @@ type transport struct {
 	// timeout limits the wait for another member's response.
 	timeout          time.Duration
 	heartbeatTimeout time.Duration
-	// patience is the factor by which this node lengthens its timeouts (patience.go). pendingHeartbeats has the IDs of the
-	// members whose answer to a heartbeat is awaited in the background.
-	patience          atomic.Int64
+	// patience is the factor by which this node lengthens its timeouts (patience.go).
+	patience atomic.Int64
+	// These fields extend a leader's lease (lease.go). pendingHeartbeats has at most one entry for each member and term.
+	stalledLately     func() bool
 	pendingHeartbeats sync.Map
 	// committed is the first commit index that a leader has sent to this node, or 0 if none has arrived.
 	committed atomic.Uint64
@@ -96,6 +97,7 @@ func newTransportWithin(
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.absences.log = log
 	t.patience.Store(1)
+	t.stalledLately = func() bool { return false }
 	t.running.Go(t.forward)
 	return t
 }
