@@ -70,6 +70,8 @@ type impairment struct {
 type slowSpell struct {
 	span
 	leaders []string // in the order of their terms
+	// leaderless is how long no node answered as the leader.
+	leaderless time.Duration
 }
 
 // dutyRecord has the evidence for the rule: while a majority of the nodes is healthy, every duty of a working pod is signed
@@ -141,6 +143,10 @@ func (r *dutyRecord) judge() dutyVerdict {
 			continue
 		}
 		v.spells++
+		if s.leaderless > s.until.Sub(s.since)*2/3 {
+			v.violations = append(v.violations,
+				fmt.Sprintf("no leader for %s while all nodes were slow, from %s", s.leaderless.Round(time.Millisecond), s.span))
+		}
 		if len(s.leaders) > 1+maxNewLeaders {
 			v.violations = append(v.violations,
 				fmt.Sprintf("leadership went round while all nodes were slow, from %s: %s", s.span, strings.Join(s.leaders, ", ")))

@@ -111,14 +111,16 @@ func TestStallsExcuseNoRefusalAndNoLongOutage(t *testing.T) {
 	require.Contains(t, r.judge().violations, "2 of 12 duties were missed while the machine stalled: run on a quieter machine")
 }
 
-func TestLeadershipMustNotGoRoundWhileAllDisksAreSlow(t *testing.T) {
+func TestLeadershipMustNotGoRoundWhileAllNodesAreSlow(t *testing.T) {
 	t.Parallel()
 	r := quietRecord(3)
 	r.addImpairment(during(10, 21, 0, 1, 2))
-	r.addSpell(slowSpell{span{second(10), second(20)}, []string{"n1", "n2", "n3"}})
+	r.addSpell(slowSpell{span{second(10), second(20)}, []string{"n1", "n2", "n3"}, time.Second})
 	require.Empty(t, r.judge().violations)
 	r.spells[0].leaders = append(r.spells[0].leaders, "n1")
 	require.Len(t, r.judge().violations, 1)
+	r.spells[0].leaderless = 8 * time.Second
+	require.Len(t, r.judge().violations, 2)
 	r.addImpairment(during(5, 11, 0))
 	require.Empty(t, r.judge().violations, "another fault can explain it")
 }

@@ -66,7 +66,6 @@ func (s *testCluster) starveAll(_ int, r *rand.Rand) faults.Fault {
 // slowAll injects a fault for each member, and records who leads meanwhile.
 func (s *testCluster) slowAll(name string, each []faults.Fault) faults.Fault {
 	return faults.New(name, func(ctx context.Context) (func(context.Context) error, error) {
-		spell := slowSpell{span: span{since: time.Now()}}
 		var heals []func(context.Context) error
 		healAll := func(ctx context.Context) (err error) {
 			for _, heal := range heals {
@@ -82,29 +81,35 @@ func (s *testCluster) slowAll(name string, each []faults.Fault) faults.Fault {
 			heals = append(heals, heal)
 		}
 		watching, stop := context.WithCancel(context.WithoutCancel(ctx))
-		leaders := make(chan []string)
-		go func() { leaders <- s.watchLeaders(watching) }()
+		spell := make(chan slowSpell)
+		go func() { spell <- s.watchLeaders(watching) }()
 		return func(ctx context.Context) error {
 			stop()
-			spell.leaders = <-leaders
-			spell.until = time.Now()
-			s.duties.addSpell(spell)
+			s.duties.addSpell(<-spell)
 			return healAll(ctx)
 		}, nil
 	})
 }
 
-// watchLeaders returns the leader of each term that it sees until the context ends.
-func (s *testCluster) watchLeaders(ctx context.Context) (leaders []string) {
+// watchLeaders records the leader of each term that it sees, until the context ends.
+func (s *testCluster) watchLeaders(ctx context.Context) (spell slowSpell) {
+	spell.since = time.Now()
 	var term int64
 	for ctx.Err() == nil {
+		began := time.Now()
+		led := false
 		for i, api := range s.Nodes.APIs() {
-			if c, leads := s.clusterStatus(ctx, api); leads && c.Term > term {
+			c, leads := s.clusterStatus(ctx, api)
+			led = led || leads
+			if leads && c.Term > term {
 				term = c.Term
-				leaders = append(leaders, fmt.Sprintf("%s in term %d", faults.NodeName(i), term))
+				spell.leaders = append(spell.leaders, fmt.Sprintf("%s in term %d", faults.NodeName(i), term))
 			}
 		}
-		_ = sleep.For(ctx, watchGap)
+		if sleep.For(ctx, watchGap) == nil && !led {
+			spell.leaderless += time.Since(began)
+		}
 	}
-	return leaders
+	spell.until = time.Now()
+	return spell
 }
