@@ -3,6 +3,7 @@ package signer
 import (
 	"context"
 	"fmt"
+	"runtime"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -108,6 +109,8 @@ func (b *batches) run(ctx context.Context) {
 
 // gather returns a batch with the questions that are waiting now, as many as fit into one command.
 func (b *batches) gather(first *question) *batch {
+	// Let the other requests of a proxy's batch reach the queue. They would otherwise need a log entry of their own.
+	runtime.Gosched()
 	list := newBatch()
 	list.add(first)
 	for list.size < maxBatchBytes {
