@@ -47,7 +47,7 @@ type answer struct {
 }
 
 // lendable caches the active key that a pool's pods can borrow to prove that they attest. The key is nil if there is none. It is
-// cached for one slot, because finding it can take a scan of all keys.
+// cached for at least one slot, because finding it can take a scan of all keys.
 type lendable struct {
 	key   []byte
 	at    time.Time
@@ -218,8 +218,16 @@ func (t *tracker) decide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *pod,
 // it has attested, so a pod without an active key of its own borrows this key.
 func (t *tracker) keyToLend(view *fsm.View, pool uint32, table *table, now time.Time) []byte {
 	l := t.lendable[pool]
+	if table == nil {
+		return l.key
+	}
+	pause := scanPause(len(table.keys))
+	// A search in vain reads all keys. It is repeated rarely, until a pod's attestation shows that a key is active.
+	if l.key == nil && !t.worked[poolEpoch{pool, t.epochAt(now)}] {
+		pause *= restingPauses
+	}
 	age := now.Sub(l.at)
-	if table != nil && age >= scanPause(len(table.keys)) && (l.table != table || age >= t.slot) {
+	if age >= pause && (l.table != table || age >= t.slot) {
 		t.lendable[pool] = lendable{findLendable(view, table.keys, t.epochAt(now)), now, table}
 	}
 	return t.lendable[pool].key

@@ -64,11 +64,14 @@ func (s *Shares) Coverage() (list []Coverage) {
 	}
 	tables := s.recent()
 	view := t.session.View()
+	t.counting.Lock()
+	defer t.counting.Unlock()
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	changes := t.changes
+	t.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(tables)) {
-		if t.coverage[id].outdated(tables[id], t.changes, now, t.slot) {
-			t.coverage[id] = countedCoverage{t.count(view, id, tables[id], now), now, tables[id], t.changes}
+		if t.coverage[id].outdated(tables[id], changes, now, t.slot) {
+			t.coverage[id] = countedCoverage{t.count(view, id, tables[id], now), now, tables[id], changes}
 		}
 		list = append(list, t.coverage[id].Coverage)
 	}
@@ -95,7 +98,7 @@ func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time
 	c := Coverage{Pool: view.PoolName(pool), Loaded: map[string]int{}, Working: map[string]bool{}}
 	copies := make(map[validator.PublicKey]copiesOfKey, len(table.keys))
 	for m := range view.PoolPods(pool) {
-		c.addPod(view, m, t.pod(m, now), t.healthy(view, m) != nil, table.groupOf(m), copies)
+		c.addPod(view, m, t.servingPod(view, m, now), table.groupOf(m), copies)
 	}
 	for _, key := range table.keys {
 		n := copies[validator.PublicKey(key)]
@@ -120,21 +123,40 @@ func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time
 	return c
 }
 
+// servingPod is a copy of what the leader knows of a pod. With it, counting a large pool blocks no report and no duty.
+type servingPod struct {
+	healthy, signing bool
+	loaded           []validator.PublicKey
+}
+
+func (t *tracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time) servingPod {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.pod(m, now)
+	serving := servingPod{healthy: t.healthy(view, m) != nil, signing: p.signing, loaded: make([]validator.PublicKey, 0, len(p.keys))}
+	for key, k := range p.keys {
+		if k.loaded && p.live {
+			serving.loaded = append(serving.loaded, key)
+		}
+	}
+	return serving
+}
+
 // addPod adds one pod's loaded keys to c and to the per-key counts in copies. The pod counts as a copy of a key only if it is
 // healthy. If the key's validator is active, the pod must also be attesting.
-func (c *Coverage) addPod(
-	view *fsm.View, m *fsmpb.PoolPod, p *pod, healthy bool, group string, copies map[validator.PublicKey]copiesOfKey,
-) {
+func (c *Coverage) addPod(view *fsm.View, m *fsmpb.PoolPod, p servingPod, group string, copies map[validator.PublicKey]copiesOfKey) {
 	uid := m.GetPod().GetUid()
-	if healthy && p.signing {
+	if len(p.loaded) > 0 {
+		c.Loaded[uid] += len(p.loaded)
+	}
+	if !p.healthy {
+		return
+	}
+	if p.signing {
 		c.Working[uid] = true
 	}
-	for key, k := range p.keys {
-		if !k.loaded || !p.live {
-			continue
-		}
-		c.Loaded[uid]++
-		if healthy && (p.signing || !isActive(view, key[:])) {
+	for i, key := range p.loaded {
+		if p.signing || !isActive(view, p.loaded[i][:]) {
 			copies[key] = copies[key].with(group)
 		}
 	}

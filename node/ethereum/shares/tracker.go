@@ -41,6 +41,10 @@ type tracker struct {
 	silence time.Duration
 	began   time.Time
 
+	// counting guards coverage. It is locked before mu.
+	counting sync.Mutex
+	coverage map[uint32]countedCoverage
+
 	mu      sync.Mutex
 	checked time.Time
 	// judged is the high-water mark of the check for pods that did not attest in an epoch. Each epoch up to it was either
@@ -52,7 +56,6 @@ type tracker struct {
 	// changes invalidates the cache in coverage. It is incremented whenever a pod changes in a way that can affect
 	// [Coverage].
 	changes  uint64
-	coverage map[uint32]countedCoverage
 	lendable map[uint32]lendable
 }
 
