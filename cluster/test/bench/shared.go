@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -51,20 +50,6 @@ func measureSharedPool(ctx context.Context, b *bench) error {
 	})
 }
 
-func measureSharedStart(ctx context.Context, b *bench) error {
-	return b.withSharedPool(ctx, "shared-start", func(ctx context.Context, s *sharedBench) error {
-		busy := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
-		if err := busy.Start(); err != nil {
-			return fmt.Errorf("keep a core busy: %w", err)
-		}
-		defer func() {
-			_ = busy.Process.Kill()
-			_ = busy.Wait()
-		}()
-		return s.add(s.startPods(ctx, "all pods start beside a busy core"))
-	})
-}
-
 // withSharedPool starts a cluster, and calls measure when its pool has keys, but no pods yet.
 func (b *bench) withSharedPool(ctx context.Context, folder string, measure func(context.Context, *sharedBench) error) error {
 	if b.sharedKeys < 1 || b.sharedPods < 1 {
@@ -90,7 +75,7 @@ func (b *bench) withSharedPool(ctx context.Context, folder string, measure func(
 		return err
 	}
 	pods := &sharedPods{
-		keysteward: filepath.Join(b.bin, "keysteward"), tokenDir: b.dir, signers: f.signers(), caFile: f.CAFile, api: api, chain: f.Beacon,
+		keysteward: filepath.Join(b.bin, "keysteward"), tokenDir: c.dir, signers: f.signers(), caFile: f.CAFile, api: api, chain: f.Beacon,
 		maxKeys: 5 * b.sharedKeys / (2 * b.sharedPods), firstSlot: never, polls: jsonClient{http: &http.Client{Transport: &http.Transport{}}},
 	}
 	pods.chain.GenesisTime = genesis
@@ -133,33 +118,6 @@ func (s *sharedBench) fill(ctx context.Context, api *client.Client) (first int64
 		}
 	}
 	return first, s.setCopies(ctx, 2)
-}
-
-// startPods starts all pods together, and measures until each has loaded its share and no other key.
-func (s *sharedBench) startPods(ctx context.Context, name string) ([]figure, error) {
-	logProgress(fmt.Sprintf("  %s; they can attest from %s", name, s.pods.chain.Start(s.firstSlot).Format(time.TimeOnly)))
-	before, err := s.cluster.termOfAll(ctx)
-	if err != nil {
-		return nil, err
-	}
-	begin := time.Now()
-	if err := s.pods.add(ctx, s.sharedPods); err != nil {
-		return nil, err
-	}
-	joined := time.Since(begin)
-	if err := s.awaitLoaded(ctx, 2*s.sharedKeys); err != nil {
-		return nil, err
-	}
-	after, err := s.cluster.termOfAll(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s.troubled = s.troubled || after > before
-	return []figure{
-		{Name: name + ": until each has keys", Unit: "s", Value: joined.Seconds()},
-		{Name: name + ": until each has loaded just its share", Unit: "s", Value: time.Since(begin).Seconds()},
-		{Name: name + ": elections", Unit: "terms", Value: float64(after - before)},
-	}, nil
 }
 
 // killLeader kills the leader while the clients attest, and measures until it has restarted and caught up.

@@ -109,6 +109,10 @@ func (s *sharedPods) join(ctx context.Context, address string, offset time.Durat
 }
 
 func (s *sharedPods) createToken(ctx context.Context, pod string) (file string, err error) {
+	file = filepath.Join(s.tokenDir, "shared-"+pod+".token")
+	if _, err := os.Stat(file); err == nil { // The pod has run before.
+		return file, nil
+	}
 	token := client.NewToken()
 	_, err = s.api.CreateToken(ctx, token, client.TokenGrant{
 		Name: pod, Role: wire.TokenRolePod, Namespaces: []string{benchNamespace}, Pools: []string{sharedPoolName},
@@ -117,7 +121,6 @@ func (s *sharedPods) createToken(ctx context.Context, pod string) (file string, 
 	if err != nil {
 		return "", err
 	}
-	file = filepath.Join(s.tokenDir, "shared-"+pod+".token")
 	if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
 		return "", fmt.Errorf("token of %s: %w", pod, err)
 	}
@@ -208,6 +211,7 @@ func (s *sharedPods) wait() {
 	for _, p := range s.processes {
 		_ = p.Wait()
 	}
+	s.processes = nil
 	s.clients.Wait()
 	s.conns.closeIdle()
 }
