@@ -209,7 +209,8 @@ func TestLongReportsPassOneAtATimeAndDelayNoShortOne(t *testing.T) {
 		began := time.Now()
 		var flood sync.WaitGroup
 		for i := range 10 {
-			flood.Go(func() { h.do(http.MethodPost, sharePath, long, as(fmt.Sprintf("ns/web-%d/1", i), h.tokens[access.RoleOperator])) })
+			pod := as(fmt.Sprintf("ns/web-%d/1", i), h.tokens[access.RoleOperator])
+			flood.Go(func() { h.do(http.MethodPost, sharePath, long, pod) })
 		}
 		synctest.Wait()
 		require.Equal(t, http.StatusOK, h.do(http.MethodPost, sharePath, short, other).Code)
