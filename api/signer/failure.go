@@ -47,7 +47,8 @@ func (s *Server) authenticate(r *http.Request) (access.Holder, error) {
 	// Catch up with the leader and authenticate again if the result may be outdated. A success on stale state may overlook
 	// that the token was revoked or that the keys have moved. An unknown token may just not have been replicated to this node
 	// yet.
-	if err == nil && s.cfg.Signer.Stale() || errors.Is(err, access.ErrUnknownToken) {
+	acceptedByStaleState := err == nil && s.cfg.Signer.Stale()
+	if acceptedByStaleState || errors.Is(err, access.ErrUnknownToken) {
 		err = s.cfg.Signer.Update(r.Context())
 		if err == nil {
 			holder, err = s.cfg.Holders.Authenticate(r)
@@ -62,7 +63,8 @@ func (s *Server) authenticate(r *http.Request) (access.Holder, error) {
 }
 
 func hasCredentials(r *http.Request) bool {
-	return r.Header.Get("Authorization") != "" || r.TLS != nil && len(r.TLS.PeerCertificates) > 0
+	hasCertificate := r.TLS != nil && len(r.TLS.PeerCertificates) > 0
+	return r.Header.Get("Authorization") != "" || hasCertificate
 }
 
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Holder, f signer.Failure, err error) {

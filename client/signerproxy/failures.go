@@ -79,11 +79,12 @@ type fault struct {
 // logs only an error that differs from the last one, and at most once per logEvery.
 func (f *fault) set(log *slog.Logger, err error) {
 	f.err = err
+	changeIsDue := err != nil && err.Error() != f.text && time.Since(f.logged) >= logEvery
 	switch {
 	case err == nil && f.text != "":
 		f.text = ""
 		log.Info("step recovered", "step", f.what)
-	case err != nil && (f.text == "" || err.Error() != f.text && time.Since(f.logged) >= logEvery):
+	case err != nil && (f.text == "" || changeIsDue):
 		f.text = err.Error()
 		f.logged = time.Now()
 		log.Warn("step failed", "step", f.what, "error", err)

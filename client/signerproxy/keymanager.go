@@ -90,7 +90,8 @@ func newKeymanager(cfg ShareConfig) (*httpKeymanager, error) {
 
 func httpURL(what, text string) (*url.URL, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return nil, fmt.Errorf("%w: %s URL %q: expected http://HOST:PORT or https://HOST:PORT", client.ErrRequest, what, text)
 	}
 	return u, nil

@@ -227,7 +227,9 @@ func (c *configurer) sampleDiffers(ctx context.Context) bool {
 		}
 		value, err := c.read(ctx, s, key)
 		// An HTTP error also counts as a difference, because that is how Prysm and Nimbus report that the key has no value.
-		if err == nil && !s.setting.equal(value, s.want) || statusOf(err) != 0 && s.readable {
+		hasNone := statusOf(err) != 0 && s.readable
+		hasOther := err == nil && !s.setting.equal(value, s.want)
+		if hasOther || hasNone {
 			return true
 		}
 	}

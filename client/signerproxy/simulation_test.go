@@ -204,7 +204,7 @@ func (h *history) gentleFault() {
 
 func (h *history) anyFault() {
 	pods := h.staying()
-	if len(pods) == 0 || len(pods) < 5 && h.random.IntN(4) == 0 {
+	if len(pods) == 0 || (len(pods) < 5 && h.random.IntN(4) == 0) {
 		h.startPod(h.anyClient(), h.random.IntN(4) == 0)
 		return
 	}

@@ -31,7 +31,8 @@ func processorTimeOf(wanted ...int) time.Duration {
 		fields := strings.Fields(string(raw[strings.LastIndexByte(string(raw), ')')+1:]))
 		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
 		parent, _ := strconv.Atoi(fields[1])
-		if slices.Contains(wanted, pid) || parent != os.Getpid() && slices.Contains(wanted, parent) {
+		isChild := parent != os.Getpid() && slices.Contains(wanted, parent)
+		if slices.Contains(wanted, pid) || isChild {
 			user, _ := strconv.Atoi(fields[11])
 			system, _ := strconv.Atoi(fields[12])
 			ticks += user + system

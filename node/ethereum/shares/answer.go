@@ -177,7 +177,10 @@ func (t *tracker) mustDecide(view *fsm.View, table *table, m *fsmpb.PoolPod, p *
 	if now.Sub(a.at) < t.slot {
 		return false
 	}
-	return !a.onlyOwn || p.work != fsmpb.PoolPod_WORK_WORKING && t.keyToLend(view, m.GetPool(), table, now) != nil
+	if !a.onlyOwn {
+		return true
+	}
+	return p.work != fsmpb.PoolPod_WORK_WORKING && t.keyToLend(view, m.GetPool(), table, now) != nil
 }
 
 // decide chooses the keys that a pod's client should load. See "The keys of a pod" in the package comment.

@@ -107,7 +107,8 @@ func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time
 		}
 		lacking := n.pods < table.copies
 		oneGroup := len(table.groups) > 0 && n.pods > 0 && !n.twoGroups
-		if !lacking && !oneGroup || !mayBeActive(view, key) || isPaused(view, key) {
+		wellServed := !lacking && !oneGroup
+		if wellServed || !mayBeActive(view, key) || isPaused(view, key) {
 			continue
 		}
 		if n.pods == 0 {

@@ -138,7 +138,8 @@ func (p *pod) adopt(view *fsm.View, table *table, m *fsmpb.PoolPod, epoch uint64
 	}
 	// A pod that worked under the previous leader is assumed to be signing still. The exception is a pod that has active keys,
 	// none of which attested in this epoch or the last: its outage began before the leader change.
-	p.signing = p.signing || worked && (attested || !due)
+	stillSigning := worked && (attested || !due)
+	p.signing = p.signing || stillSigning
 }
 
 // give records which keys are now assigned to the pod. Keys that it loses stay usable for graceEpochs.

@@ -125,7 +125,8 @@ func (t *table) seats() []seat {
 		p := m.GetPod()
 		sameGroup := func(other *fsmpb.PoolPod) bool { return t.groupOf(other) == t.groupOf(m) }
 		sameNode := func(other *fsmpb.PoolPod) bool {
-			return other == m || m.GetNode() != "" && other.GetNode() == m.GetNode()
+			sameName := m.GetNode() != "" && other.GetNode() == m.GetNode()
+			return other == m || sameName
 		}
 		seats[i] = seat{
 			hash: mix(hash([]byte(p.GetNamespace() + "/" + p.GetName() + "/" + p.GetUid()))), room: limitOf(m),
@@ -162,10 +163,13 @@ func choose(seats []seat, key uint64, taken []*seat) int {
 		s := &seats[i]
 		// All versions must compute the same score. Feature level 5 defines it without the hash's highest and lowest bit.
 		score := mix(key^s.hash)&^(1<<63) | 1
-		if bestDistance == otherGroup+otherNode && score <= bestScore || s.room == 0 || s.ignored || slices.Contains(taken, s) {
+		cannotWin := bestDistance == otherGroup+otherNode && score <= bestScore
+		if cannotWin || s.room == 0 || s.ignored || slices.Contains(taken, s) {
 			continue
 		}
-		if distance := s.distanceFrom(taken); distance > bestDistance || distance == bestDistance && score > bestScore {
+		distance := s.distanceFrom(taken)
+		winsTie := distance == bestDistance && score > bestScore
+		if distance > bestDistance || winsTie {
 			best = i
 			bestDistance = distance
 			bestScore = score

@@ -286,7 +286,8 @@ func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) err
 // which pod the holder is. A key of another namespace or pool is reported as unknown, like a key that does not exist.
 func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) error {
 	refusal := (*fsm.Refusal)(nil)
-	if !errors.As(err, &refusal) || refusal.Code != fsm.NotHolder && refusal.Code != fsm.NotFound {
+	lacksKey := errors.As(err, &refusal) && (refusal.Code == fsm.NotHolder || refusal.Code == fsm.NotFound)
+	if !lacksKey {
 		return err
 	}
 	view := s.node.View()
@@ -325,7 +326,9 @@ func (s *Signer) Healthy() error {
 	if err := s.Ready(); err != nil {
 		return err
 	}
-	if silent := s.node.LastContact(); s.node.LeaderAddress() == "" || !s.node.Leads() && (silent < 0 || silent > maxSilence) {
+	silent := s.node.LastContact()
+	outOfContact := !s.node.Leads() && (silent < 0 || silent > maxSilence)
+	if s.node.LeaderAddress() == "" || outOfContact {
 		return fmt.Errorf("%w: no leader", ErrUnavailable)
 	}
 	if check := s.node.CaughtUp(); !check.OK {

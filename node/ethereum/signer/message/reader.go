@@ -45,7 +45,8 @@ func (r *reader) members() iter.Seq2[[]byte, *Error] {
 		}
 		for first := true; ; first = false {
 			more, err := r.more('}', first)
-			if !more && err == nil {
+			ended := !more && err == nil
+			if ended {
 				return
 			}
 			var name []byte
