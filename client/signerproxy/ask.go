@@ -46,14 +46,16 @@ func newPost(ctx context.Context, path string, content any) (r *http.Request, bo
 
 // askInTurn is ask for the validator client's requests, whose attestations wait while the cluster is overloaded.
 func (p *Proxy) askInTurn(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
-	if m.kind == attestationType {
-		leave, err := p.window.admit(ctx)
-		if err != nil {
-			return nil, err
-		}
-		defer leave()
+	if m.kind != attestationType {
+		return p.ask(ctx, r, body, m)
 	}
-	return p.ask(ctx, r, body, m)
+	leave, err := p.window.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a, err := p.ask(ctx, r, body, m)
+	leave(err == nil && a.status == http.StatusOK)
+	return a, err
 }
 
 // ask repeats a request until a node answers or ctx ends.
@@ -108,7 +110,11 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summ
 		var o outcome
 		select {
 		case <-slow.C:
-			askUpTo(count)
+			if m.kind == attestationType && p.window.isQueueing() {
+				slow.Reset(p.tryTime / 2)
+			} else {
+				askUpTo(count)
+			}
 			continue
 		case o = <-outcomes:
 			finished++

@@ -22,7 +22,7 @@ func offer(t *testing.T, w *window, count int, within time.Duration, answer func
 			if err != nil {
 				return
 			}
-			defer leave()
+			defer leave(true)
 			answer()
 			if time.Since(began) <= totalTime {
 				inTime.Add(1)
@@ -48,7 +48,9 @@ func TestOverloadedNodeKeepsItsRateAndBurstsPassAfterwards(t *testing.T) {
 			<-processor
 		})
 		require.GreaterOrEqual(t, signed, perSecond*30*95/100)
+		require.True(t, w.shedding)
 
+		<-time.After(calmTime + time.Millisecond)
 		slowDisks := func() { <-time.After(2 * time.Second) }
 		require.Equal(t, 625, offer(t, w, 625, time.Second, slowDisks))
 	})
@@ -60,5 +62,22 @@ func TestWindowOpensAgainAfterAnElection(t *testing.T) {
 		elected := time.Now().Add(1300 * time.Millisecond)
 		answer := func() { <-time.After(max(time.Until(elected), 100*time.Millisecond)) }
 		require.Equal(t, 3000, offer(t, &window{}, 3000, 5*time.Second, answer))
+	})
+}
+
+func TestNodeThatStopsSigningIsNotMerelyBusy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &window{}
+		var leave func(bool)
+		for range 100 {
+			leave, _ = w.admit(t.Context())
+		}
+		<-time.After(2 * burstTime)
+		require.False(t, w.isQueueing())
+		leave(true)
+		require.True(t, w.isQueueing())
+		<-time.After(tryTime)
+		require.False(t, w.isQueueing())
 	})
 }
