@@ -144,7 +144,7 @@ func (s *sharer) run(stop context.Context) {
 		}
 		for ctx.Err() == nil {
 			s.report(ctx)
-			sleep.UnlessCalled(ctx, s.every, s.reportNow)
+			sleep.UnlessCalled(ctx, s.reportPause(), s.reportNow)
 		}
 	})
 	select {
@@ -165,6 +165,21 @@ func (s *sharer) run(stop context.Context) {
 		}
 		s.log.Info("left pool", "pool", s.Pool)
 	}
+}
+
+// restingPause is the longest time between two reports, as a multiple of the usual one.
+const restingPause = 3
+
+// reportPause returns the time until the next report, unless the client changes before. A ready pod that hands over no keys has
+// nothing to tell, but still reports four times in the slot after which it would count as silent.
+func (s *sharer) reportPause() time.Duration {
+	slot := s.slot()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current && s.share.Ready && s.share.Covered {
+		return max(s.every, min(slot/4, restingPause*s.every))
+	}
+	return s.every
 }
 
 // awaitTakeover marks the pod as leaving, and waits up to four epochs until other pods serve its keys. It returns earlier

@@ -81,6 +81,11 @@ func (o *overloadBench) measure(ctx context.Context) ([]figure, error) {
 	proposing.Go(func() { blocks, missedBlocks, _ = o.conns.attest(ctx, o.blocks()) })
 	asked, signed := o.flood(ctx, 2*highest)
 	proposing.Wait()
+	for second, took := range blocks {
+		if took > time.Second/2 {
+			logProgress(fmt.Sprintf("  the block of second %d took %s", second, took.Round(time.Millisecond)))
+		}
+	}
 	after, err := o.cluster.termOfAll(ctx)
 	if err != nil {
 		return nil, err

@@ -22,9 +22,9 @@ const (
 	sharedPoolName = "shared"
 	mainnetSlot    = 12 * time.Second
 	// sharedWindow is the length of a measurement in which clients attest.
-	sharedWindow = 3 * mainnetSlot
+	sharedWindow = 2 * mainnetSlot
 	// importTime is allowed for each key. A slower import costs the wait for another epoch.
-	importTime  = 2 * time.Millisecond
+	importTime  = 1300 * time.Microsecond
 	loadTimeout = 5 * time.Minute
 	// watermarkSlots must pass between the confirmation of a key and the first epoch in which it signs.
 	watermarkSlots = 4
@@ -196,6 +196,11 @@ func (s *sharedBench) measure(ctx context.Context) error {
 	if err := s.add(s.window(ctx, "at rest", sharedWindow, nil)); err != nil {
 		return err
 	}
+	s.pods.attestFrom(never)
+	if err := s.add(s.window(ctx, "pods only report", 2*mainnetSlot, nil)); err != nil {
+		return err
+	}
+	s.pods.attestFrom(first)
 	err := s.add(s.compareShares(ctx, 2, func() error {
 		return s.add(s.window(ctx, "a pod joins", sharedWindow, func() error { return s.pods.add(ctx, 1) }))
 	}))
@@ -205,11 +210,6 @@ func (s *sharedBench) measure(ctx context.Context) error {
 	if err := s.add(s.health(ctx)); err != nil {
 		return err
 	}
-	s.pods.attestFrom(never)
-	if err := s.add(s.window(ctx, "pods only report", 2*mainnetSlot, nil)); err != nil {
-		return err
-	}
-	s.pods.attestFrom(first)
 	if err := s.add(s.killLeader(ctx)); err != nil {
 		return err
 	}

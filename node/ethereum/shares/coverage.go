@@ -59,7 +59,7 @@ func (s *Shares) Coverage() (list []Coverage) {
 	}
 	t := s.tracker.Load()
 	now := s.cfg.Now()
-	if t == nil || now.Sub(t.began) < leastSilence {
+	if t == nil || now.Sub(t.began) < max(leastSilence, s.slot/2) {
 		return nil
 	}
 	tables := s.recent()

@@ -1,0 +1,22 @@
+package signerproxy
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+func TestOnlyAPodAtRestReportsLessOften(t *testing.T) {
+	t.Parallel()
+	pause := func(current bool, share wire.PoolShare) time.Duration {
+		return (&sharer{every: time.Second, current: current, share: share}).reportPause()
+	}
+	atRest := wire.PoolShare{SecondsPerSlot: 12, Ready: true, Covered: true}
+	require.Equal(t, 3*time.Second, pause(true, atRest))
+	require.Equal(t, time.Second, pause(false, atRest), "after a failed report or an election")
+	require.Equal(t, time.Second, pause(true, wire.PoolShare{SecondsPerSlot: 12, Ready: true}), "during a handover")
+	require.Equal(t, time.Second, pause(true, wire.PoolShare{SecondsPerSlot: 2, Ready: true, Covered: true}), "short slots")
+}
