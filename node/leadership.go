@@ -45,14 +45,22 @@ const stuckChecks = 20
 
 // isStuck waits until stopped is closed, and returns true if that takes longer than CommitTimeout. Slow work is not stuck, so
 // time in which this node lacks processor time does not count, and a pause of the process counts as one step.
+//
+// The wait begins anew while the node applies entries that were committed before the call. A leader's own entry is answered only
+// after them, and after a restart they can be the whole log.
 func (n *Node) isStuck(stopped <-chan struct{}) bool {
+	committed := n.raft.CommitIndex()
 	for checks := 0; checks < stuckChecks; {
+		applied := n.replica.applied.Load()
 		select {
 		case <-stopped:
 			return false
 		case <-time.After(n.cfg.CommitTimeout / stuckChecks):
 		}
-		if !n.starved() {
+		replaying := applied < committed && n.replica.applied.Load() > applied
+		if replaying {
+			checks = 0
+		} else if !n.starved() {
 			checks++
 		}
 	}
@@ -167,12 +175,16 @@ func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 func (n *Node) commit(ctx context.Context, what string, op func() error) error {
 	deadline := time.Now().Add(n.cfg.CommitTimeout)
 	for {
+		applied := n.replica.applied.Load()
 		err := op()
 		if err == nil {
 			return nil
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
+		}
+		if n.replica.applied.Load() > applied { // Raft takes no entries while it replays a long log.
+			deadline = time.Now().Add(n.cfg.CommitTimeout)
 		}
 		stuck := time.Now().After(deadline) && cannotCommit(err) && !n.starved()
 		if stuck || errors.Is(err, raft.ErrRaftShutdown) {

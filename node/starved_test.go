@@ -58,3 +58,27 @@ func TestLackOfProcessorTimeIsReported(t *testing.T) {
 	require.True(t, processorCheck(0.25).OK)
 	require.Equal(t, Check{Name: "processor", Detail: "waits for a processor 75 % of the time"}, processorCheck(0.75))
 }
+
+func TestNodeThatReplaysItsLogIsNotStuck(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		for range 10 {
+			c.done("x")
+		}
+		m := c.leader()
+		m.replica.applied.Store(0)
+		stuck := make(chan bool, 1)
+		go func() { stuck <- m.isStuck(nil) }()
+		apply := func(entries int) {
+			for range entries {
+				<-time.After(m.cfg.CommitTimeout / 3)
+				m.replica.applied.Add(1)
+			}
+		}
+		apply(10)
+		require.Empty(t, stuck)
+		apply(20)
+		require.Len(t, stuck, 1, "later entries must excuse nothing")
+	})
+}
