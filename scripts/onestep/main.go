@@ -1,5 +1,5 @@
 // Command onestep reports Go code that takes several steps on one line: if and switch headers that do more than
-// declare variables, and parallel assignments other than swaps.
+// declare variables, parallel assignments other than swaps, and conditions that mix && and || without parentheses.
 //
 //	go run ./scripts/onestep PATH...
 //
@@ -25,6 +25,7 @@ const (
 	headerAdvice      = "a header may only declare variables with :=; move this statement to its own line above"
 	assignmentAdvice  = "several values are assigned at once: assign one per line"
 	declarationAdvice = "several values are declared at once: declare one per line"
+	conditionAdvice   = "&& and || are mixed without parentheses: give this part of the condition a name"
 )
 
 func main() {
@@ -115,9 +116,20 @@ func checkFile(positions *token.FileSet, file *ast.File) []string {
 			if len(node.Values) > 1 {
 				report(node, declarationAdvice)
 			}
+		case *ast.BinaryExpr:
+			for _, operand := range []ast.Expr{node.X, node.Y} {
+				if node.Op == token.LOR && isConjunction(operand) {
+					report(operand, conditionAdvice)
+				}
+			}
 		}
 	}
 	return findings
+}
+
+func isConjunction(expression ast.Expr) bool {
+	binary, ok := expression.(*ast.BinaryExpr)
+	return ok && binary.Op == token.LAND
 }
 
 func isDeclaration(statement ast.Stmt) bool {

@@ -31,6 +31,8 @@ func TestOnlyFoldedStepsAreReported(t *testing.T) {
 		{"s[i], s[j] = s[j], s[i]", nil},
 		{"a, b, c = b, c, a", nil},
 		{"for i, j := 0, n; i < j; i, j = i+1, j-1 {}", nil},
+		{"_ = a && b && (c || d || e)", nil},
+		{"_ = a || (b && c) || f(d && e)", nil},
 
 		{"if err = f(); err != nil {}", []string{headerAdvice}},
 		{"if n++; n > 1 {}", []string{headerAdvice}},
@@ -46,6 +48,9 @@ func TestOnlyFoldedStepsAreReported(t *testing.T) {
 		{"for { a, b = 1, 2 }", []string{assignmentAdvice}},
 		{"for f := func() { a, b = 1, 2 }; ; {}", []string{assignmentAdvice}},
 		{"var a, b = 1, 2", []string{declarationAdvice}},
+		{"_ = a || b && c", []string{conditionAdvice}},
+		{"_ = a && b || c || d && e", []string{conditionAdvice, conditionAdvice}},
+		{"_ = a && (b ||\nc && d)", []string{conditionAdvice}},
 		{"const a, b = 1, 2", []string{declarationAdvice}},
 	} {
 		t.Run(test.code, func(t *testing.T) {

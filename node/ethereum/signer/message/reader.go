@@ -76,7 +76,8 @@ func (r *reader) elements(limit uint64) iter.Seq2[uint64, *Error] {
 			if more && limit > 0 && i == limit {
 				err = malformed("more than %d elements", limit)
 			}
-			if !more && err == nil || !yield(i, err) || err != nil {
+			ended := !more && err == nil
+			if ended || !yield(i, err) || err != nil {
 				return
 			}
 		}
