@@ -115,8 +115,12 @@ func TestOneIDForManyStarts(t *testing.T) {
 		all.Go(func() {
 			for range 50 {
 				f, err := Open(path, "n1")
-				if errors.Is(err, ErrFolderInUse) || !assert.NoError(t, err) {
+				if errors.Is(err, ErrFolderInUse) {
 					continue
+				}
+				if err != nil {
+					t.Error(err)
+					return
 				}
 				ids.Store(f.nodeID, true)
 				assert.NoError(t, f.Close())
