@@ -328,7 +328,7 @@ func leasesRunOut(t *testing.T, s *site) {
 	t.Helper()
 	s.kubectl(t, "cordon", "node-2") // no members there
 	s.run(t, "bin/tools/helm", "upgrade", "keysteward", "cluster/deploy/chart", "-n", system, "--reuse-values",
-		"--set", "witness.leaseDuration=30s")
+		"--set", "witness.leaseDuration=45s")
 	s.awaitAll(t, system, "keysteward")
 	s.kubectl(t, "uncordon", "node-2")
 	lost, _ := s.onNode2(t)
