@@ -3873,7 +3873,7 @@ components:
       type: object
       additionalProperties: false
       description: |
-        What `signer-proxy` posts every second to `/keysteward/v1/share` on the signer's port, with the
+        What `signer-proxy` posts every 1 to 3 s to `/keysteward/v1/share` on the signer's port, with the
         credential of its signing requests.
       properties:
         pool: {type: string, description: "Empty for a pod with an allocation, whose share is that allocation."}

@@ -3358,7 +3358,7 @@ type PoolPod struct {
 	Working bool `json:"working,omitempty,omitzero"`
 }
 
-// PoolPodReport What `signer-proxy` posts every second to `/keysteward/v1/share` on the signer's port, with the
+// PoolPodReport What `signer-proxy` posts every 1 to 3 s to `/keysteward/v1/share` on the signer's port, with the
 // credential of its signing requests.
 type PoolPodReport struct {
 	// Attested The client has asked for an attestation since the last report. Only nodes of version 9b7ab5f5 read it.
