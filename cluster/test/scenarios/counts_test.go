@@ -74,7 +74,7 @@ func TestAllListsAgreeOnEveryKindOfKey(t *testing.T) {
 		require.Equal(t, []wire.NamespaceFigures{{Name: defaultNamespace, Pods: 5, Keys: 10}}, figures.Namespaces)
 		_, page := ask(t, http.MethodGet, n.API+"/ui/overview", l.file().AdminTokenFile, "text/html", nil)
 		require.Contains(t, string(page), "10 validator keys are in use")
-		require.Contains(t, string(page), "in 5 pods: 4 assigned, 6 shared")
+		require.Contains(t, string(page), "in 5 pods: 4 held, 6 shared")
 	}
 }
 
