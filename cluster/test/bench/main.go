@@ -87,9 +87,12 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	var err error
-	if args := flag.Args(); len(args) > 0 && args[0] == nodeProcessArg {
-		err = runNodeProcess(ctx, args[1:])
-	} else {
+	switch flag.Arg(0) {
+	case nodeProcessArg:
+		err = runNodeProcess(ctx, flag.Args()[1:])
+	case clientProcessArg:
+		err = runClientProcess(ctx, os.Stdin, os.Stdout)
+	default:
 		err = run(ctx, o, os.Stdout)
 	}
 	stop()

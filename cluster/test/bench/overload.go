@@ -75,13 +75,15 @@ func (o *overloadBench) measure(ctx context.Context) ([]figure, error) {
 		return nil, err
 	}
 	logProgress("  twice that rate")
-	var blocks []time.Duration
-	var missedBlocks int
+	var blocks clientResult
 	var proposing sync.WaitGroup
-	proposing.Go(func() { blocks, missedBlocks, _ = o.conns.attest(ctx, o.blocks()) })
+	proposing.Go(func() { blocks, err = attestInOwnProcess(ctx, o.blocks()) })
 	asked, signed := o.flood(ctx, 2*highest)
 	proposing.Wait()
-	for second, took := range blocks {
+	if err != nil {
+		return nil, err
+	}
+	for second, took := range blocks.Latencies {
 		if took > time.Second/2 {
 			logProgress(fmt.Sprintf("  the block of second %d took %s", second, took.Round(time.Millisecond)))
 		}
@@ -90,16 +92,16 @@ func (o *overloadBench) measure(ctx context.Context) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.troubled = o.troubled || after > before || missedBlocks > 0
+	o.troubled = o.troubled || after > before || blocks.Missed > 0
 	const name = "overload: "
 	return []figure{
 		{Name: name + "highest rate before it", Unit: "per second", Value: highest},
 		{Name: name + "attestations requested", Unit: "per second", Value: asked},
 		{Name: name + "attestations signed", Unit: "per second", Value: signed},
 		{Name: name + "the same, of the highest rate", Unit: "%", Value: 100 * signed / highest},
-		median(name+"a block, median", blocks),
-		extreme(name+"a block, slowest", blocks, 1),
-		{Name: name + "blocks without a signature", Unit: "blocks", Value: float64(missedBlocks), Runs: len(blocks)},
+		median(name+"a block, median", blocks.Latencies),
+		extreme(name+"a block, slowest", blocks.Latencies, 1),
+		{Name: name + "blocks without a signature", Unit: "blocks", Value: float64(blocks.Missed), Runs: len(blocks.Latencies)},
 		{Name: name + "elections", Unit: "terms", Value: float64(after - before)},
 	}, nil
 }
