@@ -129,10 +129,10 @@ func (b *batcher) flush(ctx context.Context, m summary) {
 	l.waiting = nil
 	l.busy++
 	go func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.proxy.totalTime)
+		sending, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.proxy.totalTime)
 		defer cancel()
-		next.answers, next.err = b.send(ctx, next.requests)
-		b.answered(ctx, m)
+		next.answers, next.err = b.send(sending, next.requests)
+		b.answered(ctx, m) // With sending, the chain of contexts would grow with each batch of a busy lane.
 		close(next.done)
 	}()
 }
