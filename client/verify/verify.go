@@ -71,11 +71,15 @@ type Report struct {
 // comparison until all differences have disappeared or Config.Settle has passed. Errors wrap ErrChain, ErrOtherChain or an
 // error of the API client. Without an error the report is complete.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
+	e, err := newEndpoint(cfg)
+	if err != nil {
+		return nil, err
+	}
 	books, err := ReadBooks(ctx, cfg.Client)
 	if err != nil {
 		return nil, err
 	}
-	r, fork, notes, err := open(ctx, cfg, books)
+	r, fork, notes, err := open(ctx, cfg, e, books)
 	if err != nil {
 		return nil, err
 	}
@@ -121,11 +125,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 
 // open connects to the execution client and checks that it is on the chain of the cluster's
 // deposits.
-func open(ctx context.Context, cfg Config, books *Books) (r *reader, fork *[4]byte, notes []string, err error) {
-	e, err := newEndpoint(cfg)
-	if err != nil {
-		return nil, nil, nil, err
-	}
+func open(ctx context.Context, cfg Config, e *endpoint, books *Books) (r *reader, fork *[4]byte, notes []string, err error) {
 	r = &reader{endpoint: e, progress: cfg.Progress, step: blockRange{blocks: maxBlocks}}
 	chain, _, err := r.identify(ctx)
 	if err != nil {

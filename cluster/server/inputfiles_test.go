@@ -173,6 +173,9 @@ func (b *fileBench) flags(in input, path string) (args []string) {
 		}
 		args = append(args, "--"+f.Name+"="+value)
 	})
+	if in.flag == "beacon-api-headers-file" {
+		args = append(args, "--beacon-api="+b.values["server"])
+	}
 	if in.flag == "keymanager-ca-file" {
 		args = append(args, "--keymanager-url="+b.values["signer"], "--keymanager-token-file="+b.values["token-file"])
 	}
