@@ -35,17 +35,21 @@ func TestSlowControllerEndsOnlyNodeWithProcessorTime(t *testing.T) {
 
 func TestSlowLeaderSurvivesFailedTicks(t *testing.T) {
 	t.Parallel()
-	for name, meanwhile := range map[string]func(*Node){
-		"lacks processor time":  func(n *Node) { n.cfg.starved = func() bool { return true } },
-		"commits other entries": func(n *Node) { n.replica.applied.Add(1) },
+	for name, leader := range map[string]struct {
+		starved      bool
+		otherEntries uint64
+	}{
+		"lacks processor time":  {starved: true},
+		"commits other entries": {otherEntries: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, end := unprocessedSession(t)
 			defer end()
+			s.node.cfg.starved = func() bool { return leader.starved }
 			go s.tick(t.Context())
 			for range 10 {
 				<-s.queue
-				meanwhile(s.node)
+				s.node.replica.applied.Add(leader.otherEntries)
 				<-time.After(s.node.cfg.CommitTimeout)
 				require.Empty(t, s.node.failed, name)
 			}
