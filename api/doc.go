@@ -5,6 +5,8 @@
 //	validators  validator keys, allocations and deposits
 //	clouds      logical clouds
 //	operation   health, members, keyring, tokens, audit, backups
+//	overview    figures and attention items, for status and the page
+//	page, events, signin  the web page, its live updates and its sessions
 //	problem, jsonbody, naming  shared parts
 //	wire        the types of openapi.yaml, for servers and clients
 //	apitest     fakes for tests of the API and its clients

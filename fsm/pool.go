@@ -35,7 +35,7 @@ const (
 	MaxGraffiti = 32
 
 	// A key's Origin field packs two IDs. The upper 16 bits are the ID of its pool. The lower 16 bits are the ID of its
-	// deposit terms (withdrawal credentials and amount).
+	// deposit terms (withdrawal credentials, amount and payer).
 	termsBits = 16
 	maxTerms  = 1<<termsBits - 1
 	// unplaced is the pool ID of [NoPool].

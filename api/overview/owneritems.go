@@ -43,7 +43,7 @@ func exitLimitItem(pool string, limit uint32) item {
 		text: fmt.Sprintf("Exits were signed or requested for %s within 24 hours. Further ones are refused.",
 			format.Plural(int(limit), "validator")),
 		action:  "If you did not expect them, revoke the token that the audit log names. Otherwise wait, or raise --max-exits-per-day.",
-		command: "keysteward audit",
+		command: "keysteward audit list",
 	}
 }
 
@@ -53,7 +53,7 @@ func keystoresAllowedItem(pool *fsmpb.Pool) item {
 		since: httpserver.Time(pool.GetKeystoresAllowedWallMs()), title: "The ban on keystores of pool " + pool.GetName() + " was lifted",
 		text:    pool.GetKeystoresAllowedBy() + " changed spec.keystores from false, so secrets can leave the cluster.",
 		action:  "If that was not intended, apply the pool with keystores: false, and check the audit log. This item ends after a day.",
-		command: "keysteward audit",
+		command: "keysteward audit list",
 	}
 	if pool.GetSettings().GetNoKeystores() {
 		it.text = pool.GetKeystoresAllowedBy() + " changed spec.keystores from false. It is false again."

@@ -89,7 +89,7 @@ func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
 	}
 	if p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED {
 		it.title = "A restored key may run elsewhere"
-		it.action = "If it is to stay elsewhere, retire it with keysteward keys retire. Otherwise: " + it.action
+		it.action = "If it is to stay elsewhere, retire it with keysteward keys retire --force. Otherwise: " + it.action
 	}
 	return it
 }

@@ -77,7 +77,8 @@ func TestMessagesSuggestCommandsThatExist(t *testing.T) {
 			}
 			cmd, rest, err := root.Find(strings.Fields(m[1]))
 			require.NoError(t, err, "%s: %s", file, m[0])
-			assert.False(t, cmd.HasSubCommands() && len(rest) > 0, "%s: %s", file, m[0])
+			standsAlone := strings.Contains(text, `"`+cmd.CommandPath()+`"`)
+			assert.False(t, cmd.HasSubCommands() && (len(rest) > 0 || standsAlone), "%s: %s", file, m[0])
 			for _, flag := range shownFlag.FindAllStringSubmatch(m[2], -1) {
 				assert.True(t, len(rest) > 0 || flag[1] == "help" || cmd.Flag(flag[1]) != nil, "%s: no such flag: %s", file, m[0])
 			}
@@ -173,7 +174,7 @@ var (
 func TestDocumentationLinksExist(t *testing.T) {
 	t.Parallel()
 	texts := documentation(t)
-	for _, pattern := range []string{"*/DESIGN.md", "*/*/DESIGN.md"} {
+	for _, pattern := range []string{"*/DESIGN.md", "*/*/DESIGN.md", "*/*/*/DESIGN.md"} {
 		pages, err := fs.Glob(os.DirFS(filepath.Join("..", "..")), pattern)
 		require.NoError(t, err)
 		for _, page := range pages {

@@ -226,7 +226,7 @@ func (f *restoreFlags) explain(w io.Writer, b chosenBackup, p present) {
 	} else {
 		fmt.Fprintf(w, "Lost: the whole state of cluster %s. Its ID becomes %s.\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(b.clusterID))
 	}
-	fmt.Fprintln(w, "Afterwards keys are in quarantine and tokens suspended until you confirm the restore.")
+	fmt.Fprintln(w, "Afterwards keys are in quarantine and tokens suspended. Follow keysteward restore status.")
 }
 
 var errNotConfirmed = errors.New("not confirmed; nothing was restored")

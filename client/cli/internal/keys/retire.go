@@ -24,9 +24,9 @@ func retireCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retire PUBLICKEY… --reason TEXT",
 		Short: "Retire a key permanently",
-		Long: `Retire a key permanently: it is never allocated again. Only an imported or adopted key
-can return, with keysteward keys import. If the servers have a beacon node, keys of exited,
-slashed and withdrawn validators are retired automatically.
+		Long: `Retire a key permanently: it is never allocated again. A key that was imported, adopted
+or paid for can return, but only with keysteward keys import. If the servers have a beacon
+node, keys of exited, slashed and withdrawn validators are retired automatically.
 
 This does not exit the validator. Its stake stays deposited, and shrinks every epoch while
 the validator is not running. Exit it first: keysteward keys exit.
