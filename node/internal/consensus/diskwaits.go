@@ -51,6 +51,9 @@ func (w *diskWaits) longest() time.Duration {
 	return time.Since(w.pending[0])
 }
 
+// untilSlow returns how long it takes at least until an unfinished operation is slow.
+func (w *diskWaits) untilSlow() time.Duration { return w.slow - w.longest() }
+
 // isStalled reports whether the disk is too slow for this node to lead. It looks at the oldest unfinished operation. The disk
 // is stalled if that operation has taken 2*w.slow, or if it has taken w.slow and directly follows another slow operation. The
 // second rule catches a disk that is steadily slow. One signature can wait for five writes, so it can be late although no

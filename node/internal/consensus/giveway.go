@@ -47,7 +47,7 @@ var errGaveWay = errors.New("this node has given up leadership because its disk 
 func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
 	// However leadership was lost, this node may have been the cause.
 	defer r.suspectSelf()
-	for sleep.For(ctx, r.cfg.HeartbeatTimeout/10) == nil {
+	for sleep.For(ctx, max(r.cfg.HeartbeatTimeout/ticksPerTimeout, r.waits.untilSlow())) == nil {
 		term := r.CurrentTerm()
 		// The time of a disk operation includes its waits for a processor.
 		excused := r.trans.isPatient() && r.waits.longest() < r.trans.patiently(r.cfg.HeartbeatTimeout)

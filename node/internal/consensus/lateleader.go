@@ -61,9 +61,8 @@ var errAbandoned = errors.New("a majority has found this leader late and elects 
 // watchHeartbeats runs until the context ends. Whenever a majority of the voters finds the leader late, it makes the followers
 // reject that leader's requests and begin an early election.
 func (r *Raft) watchHeartbeats(ctx context.Context) {
-	interval := r.cfg.HeartbeatTimeout / ticksPerTimeout
 	var doubtingSince time.Time
-	for sleep.For(ctx, interval) == nil {
+	for sleep.For(ctx, r.watchInterval()) == nil {
 		term := r.CurrentTerm()
 		leader := r.trans.doubts(term)
 		if leader == "" || r.trans.downTracker.isDown(term) {
@@ -79,6 +78,14 @@ func (r *Raft) watchHeartbeats(ctx context.Context) {
 			r.suspectSelf()
 		}
 	}
+}
+
+// watchInterval is longer on a leader, because it takes a whole timeout until a successor can be late.
+func (r *Raft) watchInterval() time.Duration {
+	if r.State() == raft.Leader {
+		return r.cfg.HeartbeatTimeout
+	}
+	return r.cfg.HeartbeatTimeout / ticksPerTimeout
 }
 
 // otherVoters returns the voters other than the leader and this node, and how many of them make a majority with this node. If

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -65,6 +66,27 @@ func TestHeartbeatsOfTheLibraryAreNeverLate(t *testing.T) {
 			<-time.After(rafttest.HeartbeatTimeout / 4) // That leaves some time for the network.
 			require.NotSame(t, before, heartbeats.lastOf(term))
 		}
+	})
+}
+
+func TestIdleLeaderKeepsItsPipelines(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		leader := c.leader()
+		pipelinesAfterWrite := func() map[*pipeline]bool {
+			require.NoError(t, leader.Barrier(patience).Error())
+			<-time.After(10 * rafttest.HeartbeatTimeout)
+			for _, m := range c.others(leader) {
+				require.Equal(t, leader.LastIndex(), m.CommitIndex())
+			}
+			leader.trans.mu.Lock()
+			defer leader.trans.mu.Unlock()
+			return maps.Clone(leader.trans.pipelines)
+		}
+		before := pipelinesAfterWrite()
+		require.Len(t, before, 2)
+		require.True(t, maps.Equal(before, pipelinesAfterWrite()))
 	})
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline wraps the Raft library's pipeline and closes it when a request is blocked for too long.
+// pipeline wraps the Raft library's pipeline. It drops requests that say nothing new, and closes the pipeline when a request is
+// blocked for too long.
 //
 // The library's pipeline can block forever. Its reader exits at the first unsuccessful response. If two requests are pending
 // at that moment, the next request waits for a response that nobody reads. Replication to that member would stop until
@@ -20,6 +21,9 @@ type pipeline struct {
 	trans     *transport
 	responses chan raft.AppendFuture
 	stop      context.CancelFunc
+	// These fields describe the last request that was sent. The library sends all from one goroutine.
+	sentAt     time.Time
+	sentCommit uint64
 }
 
 func (t *transport) watched(to raft.ServerID, p raft.AppendPipeline) *pipeline {
@@ -60,9 +64,23 @@ func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEnt
 	if p.trans.isSilenced(q.Term) {
 		return nil, errGaveWay
 	}
+	if p.isNeedless(q) {
+		return nil, nil //nolint:nilnil // the library takes futures only from Consumer
+	}
+	p.sentAt = time.Now()
+	p.sentCommit = q.LeaderCommitIndex
 	stuck := time.AfterFunc(2*p.trans.timeout, func() { _ = p.AppendPipeline.Close() })
 	defer stuck.Stop()
 	return p.AppendPipeline.AppendEntries(q, a)
+}
+
+// isNeedless reports whether a request only repeats the commit index, which an idle leader does as often as it sends heartbeats.
+// The repetitions also find a broken connection. So one is sent in each heartbeat timeout, and all are sent while the answer to
+// a heartbeat is overdue.
+func (p *pipeline) isNeedless(q *raft.AppendEntriesRequest) bool {
+	repeats := len(q.Entries) == 0 && q.LeaderCommitIndex == p.sentCommit
+	sentLately := time.Since(p.sentAt) < p.trans.heartbeatTimeout
+	return repeats && sentLately && p.trans.absences.answeredWithin(p.to, p.trans.heartbeatTimeout/4)
 }
 
 // Close implements raft.AppendPipeline.

@@ -62,3 +62,37 @@ func TestTrapPipelineThatBlocks(t *testing.T) {
 		})
 	}
 }
+
+func TestPipelineDropsOnlyNeedlessRepetitions(t *testing.T) {
+	t.Parallel()
+	const timeout = rafttest.HeartbeatTimeout
+	rafttest.Run(t, func(t *testing.T) {
+		from, to, address := twoTransports(t)
+		p, err := from.AppendEntriesPipeline("b-1", address)
+		require.NoError(t, err)
+		defer func() { require.NoError(t, p.Close()) }()
+		arrives := func(commit uint64, entries ...*raft.Log) bool {
+			q := &raft.AppendEntriesRequest{RPCHeader: stranger(), PrevLogEntry: 5, LeaderCommitIndex: commit, Entries: entries}
+			_, err := p.AppendEntries(q, &raft.AppendEntriesResponse{})
+			require.NoError(t, err)
+			select {
+			case rpc := <-to.Consumer():
+				rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+				<-p.Consumer()
+				return true
+			case <-time.After(timeout / 100):
+				return false
+			}
+		}
+		from.absences.answered("b-1")
+		require.True(t, arrives(4), "the first request")
+		require.False(t, arrives(4), "a repetition")
+		require.True(t, arrives(5), "a new commit index")
+		require.True(t, arrives(5, &raft.Log{Index: 6}), "an entry")
+		<-time.After(timeout / 4)
+		require.True(t, arrives(5), "a repetition while a heartbeat is unanswered")
+		<-time.After(timeout)
+		from.absences.answered("b-1")
+		require.True(t, arrives(5), "a repetition after a heartbeat timeout")
+	})
+}
