@@ -83,6 +83,8 @@ type peers struct {
 	mu sync.Mutex
 	// verdicts has the last logged answer to each node's join request, by node name. A repeated answer is not logged again.
 	verdicts map[string]string
+	// queries is the client of [queryMembers]. Unlike http, it keeps its connections.
+	queries *http.Client
 	// firstLevelAwaited returns when this node began to wait for the feature levels of a new cluster's founders.
 	firstLevelAwaited func() time.Time
 }
@@ -97,6 +99,7 @@ func newPeers(cfg Config) *peers {
 	}
 	p.http = cfg.Link.Client(0)
 	p.http.Timeout = peerTimeout
+	p.queries = cfg.Link.Client(2 * queryInterval)
 	p.firstLevelAwaited = sync.OnceValue(time.Now)
 	return p
 }
@@ -156,12 +159,16 @@ func (p *peers) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (p *peers) identity(ctx context.Context, address string) (Identity, error) {
+	return askIdentity(ctx, p.http, address)
+}
+
+func askIdentity(ctx context.Context, client *http.Client, address string) (Identity, error) {
 	var id Identity
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+identityPath, nil)
 	if err != nil {
 		return id, fmt.Errorf("identify %s: %w", address, err)
 	}
-	resp, err := p.http.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		return id, fmt.Errorf("identify %s: %w", address, err)
 	}

@@ -8,12 +8,20 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// queriesPerConnection saves most TLS handshakes. Connections are still replaced, because only a new one shows that a member's
+// address and certificate work.
+const queriesPerConnection = 10
+
 // queryMembers periodically asks the other members for their status. The leader records each member's applied index and
 // health. Every node also learns from the answers whether it has missed a restore from a backup. Followers cannot leave that
 // check to the leader, which may run an older version without it.
 func queryMembers(ctx context.Context, p *peers) error {
-	for {
+	defer p.queries.CloseIdleConnections()
+	for round := 1; ; round++ {
 		p.queryAll(ctx)
+		if round%queriesPerConnection == 0 {
+			p.queries.CloseIdleConnections()
+		}
 		if err := sleep.For(ctx, queryInterval); err != nil {
 			return err
 		}
@@ -35,7 +43,7 @@ func (p *peers) queryAll(ctx context.Context) {
 func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {
 	ctx, cancel := context.WithTimeout(ctx, queryInterval)
 	defer cancel()
-	id, err := p.identity(ctx, peer.Raft)
+	id, err := askIdentity(ctx, p.queries, peer.Raft)
 	if err == nil {
 		p.noteRestore(peer, id)
 	}
