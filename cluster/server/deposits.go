@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/spf13/pflag"
@@ -119,6 +120,9 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 		Config:     depositindex.Config{RPC: o.rpc, Services: o.clients, Confirmations: o.confirmations, StartBlock: o.startBlock},
 		AmountGwei: o.amountGwei, InFlight: o.inFlight, UnusedBefore: o.unusedBefore, MaxFeeWei: o.maxFeeGwei * weiPerGwei,
 		MaxPerDay: o.maxPerDay, Off: o.off(), SpareKeys: o.spareKeys, StartIndexes: o.seedStarts(),
+	}
+	if o.genesisTime != 0 { // Only a custom network has it. Without it, the length of a slot is just the flag's default.
+		cfg.Poll = deposits.PollFor(time.Duration(o.secondsPerSlot) * time.Second)
 	}
 	if o.onOff != "on" && o.onOff != "off" {
 		return cfg, fmt.Errorf("--%s %q: expected on or off", flagDeposits, o.onOff)

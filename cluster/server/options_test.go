@@ -325,6 +325,23 @@ func TestUnreachableFundingSignerDoesNotPreventStart(t *testing.T) {
 	require.Equal(t, "0x00000000219ab540356cBB839Cbe05303d7705Fa", cfg.Funding.Address().Hex())
 }
 
+func TestCustomNetworkIsReadAtThePaceOfItsSlots(t *testing.T) {
+	t.Parallel()
+	for flags, want := range map[string]time.Duration{
+		"":                                       0, // Package deposits has the default.
+		"--genesis-time=1":                       3 * time.Second,
+		"--genesis-time=1 --seconds-per-slot=1":  time.Second / 2,
+		"--genesis-time=1 --seconds-per-slot=60": 4 * time.Second,
+	} {
+		var o depositOptions
+		o.bind(pflag.NewFlagSet("server", pflag.ContinueOnError))
+		require.NoError(t, o.flags.Parse(strings.Fields("--network=custom "+flags)))
+		cfg, err := o.config(false)
+		require.NoError(t, err)
+		require.Equal(t, want, cfg.Poll, flags)
+	}
+}
+
 func TestErrorNamesInvalidElectionFlag(t *testing.T) {
 	t.Parallel()
 	for flag, o := range map[string]nodeOptions{

@@ -46,6 +46,12 @@ const (
 	pollPublic = 4 * time.Second
 )
 
+// PollFor returns the poll interval for a custom network whose slots are known. A slot has at most one block.
+func PollFor(slot time.Duration) time.Duration {
+	const pollsPerSlot = 4
+	return min(max(slot/pollsPerSlot, pollCustom), pollPublic)
+}
+
 // ErrConfig is wrapped by all errors about a Config.
 var ErrConfig = errors.New("invalid deposit configuration")
 
