@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -61,11 +62,35 @@ func measureOverload(ctx context.Context, b *bench) (err error) {
 	o := &overloadBench{signingBench: s, chain: s.votes.chain}
 	o.chain.SecondsPerSlot = 1
 	o.chain.SlotsPerEpoch = overloadSlotsPerEpoch
-	return b.add(o.measure(ctx))
+	if err := b.add(o.measureApart(ctx)); err != nil {
+		return err
+	}
+	return b.add(o.measure(ctx, "overload, all share the cores: "))
 }
 
-func (o *overloadBench) measure(ctx context.Context) ([]figure, error) {
-	logProgress("  the highest rate")
+// measureApart gives the nodes half of the cores, and the pods the other half. On shared cores, the requests that the proxies
+// refuse take processor time from the nodes.
+func (o *overloadBench) measureApart(ctx context.Context) (_ []figure, err error) {
+	cores, _ := usableCores(ctx)
+	if len(cores) < 2 {
+		o.leftOut = append(o.leftOut, "overload of nodes with cores of their own, which needs taskset and two cores")
+		return nil, nil
+	}
+	nodes, pods, err := o.processIDs()
+	if err != nil {
+		return nil, err
+	}
+	pods = append(pods, os.Getpid())
+	defer func() { err = errors.Join(err, confine(ctx, nodes, cores), confine(ctx, pods, cores)) }()
+	half := len(cores) / 2
+	if err := errors.Join(confine(ctx, nodes, cores[:half]), confine(ctx, pods, cores[half:])); err != nil {
+		return nil, err
+	}
+	return o.measure(ctx, "overload, nodes apart from pods: ")
+}
+
+func (o *overloadBench) measure(ctx context.Context, name string) ([]figure, error) {
+	logProgress("  " + name + "the highest rate")
 	highest, err := o.highestRate(ctx)
 	if err != nil {
 		return nil, err
@@ -93,7 +118,6 @@ func (o *overloadBench) measure(ctx context.Context) ([]figure, error) {
 		return nil, err
 	}
 	o.troubled = o.troubled || after > before || blocks.Missed > 0
-	const name = "overload: "
 	return []figure{
 		{Name: name + "highest rate before it", Unit: "per second", Value: highest},
 		{Name: name + "attestations requested", Unit: "per second", Value: asked},

@@ -18,17 +18,11 @@ type contender struct {
 
 // compareRates measures the highest rate of attestations beside those of the peers, and of signatures alone.
 func (s *signingBench) compareRates(ctx context.Context, peer *postgresSigner, direct *signerConns, secrets []*validator.SecretKey) error {
-	f, err := s.cluster.file()
+	nodes, proxies, err := s.processIDs()
 	if err != nil {
 		return err
 	}
-	var nodes, proxies, postgres []int
-	for _, n := range f.Nodes {
-		nodes = append(nodes, n.PID)
-	}
-	for _, p := range s.proxies {
-		proxies = append(proxies, p.process.Process.Pid)
-	}
+	var postgres []int
 	for _, p := range peer.processes {
 		postgres = append(postgres, p.Process.Pid)
 	}
@@ -67,6 +61,20 @@ func (s *signingBench) compareRates(ctx context.Context, peer *postgresSigner, d
 		}
 	}
 	return nil
+}
+
+func (s *signingBench) processIDs() (nodes, proxies []int, err error) {
+	f, err := s.cluster.file()
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, n := range f.Nodes {
+		nodes = append(nodes, n.PID)
+	}
+	for _, p := range s.proxies {
+		proxies = append(proxies, p.process.Process.Pid)
+	}
+	return nodes, proxies, nil
 }
 
 // rates measures the contenders in turns, so that other work on the machine affects all. The figures are the means of all rounds.

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/big"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+)
+
+// usableCores returns the numbers of the cores that this process may use.
+func usableCores(ctx context.Context) (cores []string, err error) {
+	out, err := exec.CommandContext(ctx, "taskset", "--pid", strconv.Itoa(os.Getpid())).Output() //nolint:gosec // a number
+	if err != nil {
+		return nil, fmt.Errorf("ask taskset for the cores: %w", err)
+	}
+	_, digits, _ := strings.Cut(string(out), ":")
+	mask, ok := new(big.Int).SetString(strings.TrimSpace(digits), 16)
+	if !ok {
+		return nil, fmt.Errorf("taskset printed %q: expected a mask of cores", out)
+	}
+	for core := range mask.BitLen() {
+		if mask.Bit(core) == 1 {
+			cores = append(cores, strconv.Itoa(core))
+		}
+	}
+	return cores, nil
+}
+
+// confine lets processes, and those that they start later, run only on the given cores.
+func confine(ctx context.Context, processes []int, cores []string) (failures error) {
+	for _, id := range processes {
+		//nolint:gosec // numbers
+		taskset := exec.CommandContext(ctx, "taskset", "--all-tasks", "--pid", "--cpu-list", strings.Join(cores, ","), strconv.Itoa(id))
+		if out, err := taskset.CombinedOutput(); err != nil {
+			failures = errors.Join(failures, fmt.Errorf("move process %d to the cores %v: %w: %s", id, cores, err, out))
+		}
+	}
+	return failures
+}
