@@ -83,8 +83,8 @@ type outcome struct {
 // and goes on to the next when one fails. After tryTime it asks all remaining nodes at once. It keeps waiting for the earlier
 // ones too, because it cannot tell a node that hangs from one that waits for an election.
 //
-// If all answers are server errors, askAll returns the last one. If no node answered at all, it returns the errors of all
-// nodes.
+// If all answers are server errors, askAll returns the last one. If no node answered at all, it returns the errors of those
+// that it asked.
 func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -110,8 +110,8 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summ
 		var o outcome
 		select {
 		case <-slow.C:
-			if m.kind == attestationType && p.window.isQueueing() {
-				slow.Reset(p.tryTime / 2)
+			if wait := p.window.patienceWith(first); m.kind == attestationType && wait > 0 {
+				slow.Reset(wait)
 			} else {
 				askUpTo(count)
 			}
@@ -122,11 +122,12 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summ
 		switch {
 		case o.err != nil:
 			failures = errors.Join(failures, o.err)
+			if ctx.Err() != nil {
+				continue // A batch would carry the request to the next node, although nobody waits for it.
+			}
 			// Send new requests to the next node from now on, even though it has not answered yet. Otherwise they would all try
 			// the failed node first, for as long as an election takes.
-			if ctx.Err() == nil {
-				p.current.CompareAndSwap(o.node, (o.node+1)%count)
-			}
+			p.current.CompareAndSwap(o.node, (o.node+1)%count)
 		case o.answer.status >= http.StatusInternalServerError:
 			failed = o.answer
 			p.cfg.Logger.Debug("signer failed", "signer", p.nodes[o.node].Host, "status", failed.status, "answer", string(failed.body))
@@ -152,11 +153,16 @@ func (p *Proxy) switchTo(n int64, failures error) {
 	}
 }
 
-func (p *Proxy) attempt(ctx context.Context, n int64, r *http.Request, body []byte, m summary) (*answer, error) {
+func (p *Proxy) attempt(ctx context.Context, n int64, r *http.Request, body []byte, m summary) (a *answer, err error) {
 	if p.mayBatch.Load() && fitsBatch(r, body, m) {
-		return p.batchers[n].ask(ctx, r, body, m)
+		a, err = p.batchers[n].ask(ctx, r, body, m)
+	} else {
+		a, err = p.askNode(ctx, p.nodes[n], r, body)
 	}
-	return p.askNode(ctx, p.nodes[n], r, body)
+	if err == nil && a.status == http.StatusOK && m.kind == attestationType {
+		p.window.signedBy(n)
+	}
+	return a, err
 }
 
 func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, body []byte) (*answer, error) {

@@ -51,6 +51,9 @@ type pendingBatch struct {
 	// body is the body of the request that was added last. If the next request has the same body, the batch does not repeat
 	// it.
 	body []byte
+	// callers counts the requests that still wait for the batch. cancel is nil until the batch is sent.
+	callers int
+	cancel  context.CancelFunc
 	// done is closed once answers and err are set.
 	done    chan struct{}
 	answers []*answer
@@ -69,6 +72,7 @@ func (l *lane) add(r *http.Request, body []byte) (own *pendingBatch, place int) 
 		own.body = body
 	}
 	own.requests = append(own.requests, request)
+	own.callers++
 	return own, len(own.requests) - 1
 }
 
@@ -100,12 +104,27 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m summa
 	select {
 	case <-own.done:
 	case <-ctx.Done():
+		b.abandon(l, own)
 		return nil, fmt.Errorf("%s: %w", b.node.Host, ctx.Err())
 	}
 	if own.err != nil {
 		return nil, own.err
 	}
 	return own.answers[place], nil
+}
+
+// abandon ends a batch with its last caller, so that an overloaded node does not sign what nobody waits for.
+func (b *batcher) abandon(l *lane, own *pendingBatch) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	own.callers--
+	switch {
+	case own.callers > 0:
+	case own == l.waiting:
+		l.waiting = nil
+	default:
+		own.cancel()
+	}
 }
 
 func (b *batcher) answered(ctx context.Context, m summary) {
@@ -121,15 +140,16 @@ func (b *batcher) answered(ctx context.Context, m summary) {
 	}
 }
 
-// flush sends the waiting batch. The caller holds the lock. The batch has its own timeout, because it must not be canceled
-// together with the one request that triggered it.
+// flush sends the waiting batch. The caller holds the lock. The batch must not be canceled together with the one request that
+// triggered it.
 func (b *batcher) flush(ctx context.Context, m summary) {
 	l := b.lanes[m]
 	next := l.waiting
 	l.waiting = nil
 	l.busy++
+	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	next.cancel = cancel
 	go func() {
-		sending, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.proxy.totalTime)
 		defer cancel()
 		next.answers, next.err = b.send(sending, next.requests)
 		b.answered(ctx, m) // With sending, the chain of contexts would grow with each batch of a busy lane.

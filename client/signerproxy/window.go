@@ -19,7 +19,8 @@ const (
 	// burstTime is how long a client may keep the proxy busy without any limit.
 	burstTime = time.Second
 	// calmTime is how long a limit outlasts the last sign of overload.
-	calmTime  = 2 * time.Second
+	calmTime = 2 * time.Second
+	// minWindow is the lowest limit. While the window sheds, it is half of that.
 	minWindow = 32
 	// growth is what each fast answer adds to the limit, which thus grows by that fraction in each round trip.
 	growth = 0.25
@@ -31,13 +32,13 @@ var errOverloaded = errors.New("the cluster signs fewer attestations than its cl
 // finish none in time. It is in one of these states:
 //
 //	open       There is no limit, so a slot's attestations never wait.
-//	limited    Requests beyond the limit wait. The limit follows the answers like TCP's congestion window: a slow one halves
-//	           it, at most once per round trip, and fast ones raise it.
-//	shedding   The same, but only as many requests wait as may be in flight. The others fail at once.
+//	limited    Requests beyond the limit wait. The limit follows the answers like TCP's congestion window: a slow one cuts
+//	           it to half or less, at most once per round trip, and fast ones raise it.
+//	shedding   The same, but only as many requests wait as may be in flight, and only for slowAnswer. The others fail at once.
 //
 // The transitions are:
 //
-//	open → limited       An answer is slow, and the proxy has been busy for burstTime.
+//	open → limited       The proxy has been busy for burstTime, and an answer is slow or none has come for slowAnswer.
 //	limited → shedding   A request has waited for windowWait in vain.
 //	any state → open     For calmTime, no answer was slow and no request found the window full.
 type window struct {
@@ -49,17 +50,20 @@ type window struct {
 	// waiting has a channel for each waiting request, oldest first. Closing it admits the request.
 	waiting list.List
 
-	busySince, halvedAt, overloadedAt, signedAt time.Time
+	busySince, cutAt, overloadedAt, answeredAt time.Time
+	// signedAt has the time of the last attestation from each node.
+	signedAt map[int64]time.Time
 }
 
 // admit waits until an attestation may go to a node. The caller calls leave when the request has ended.
 func (w *window) admit(ctx context.Context) (leave func(signed bool), err error) {
-	place, admitted, err := w.enter()
+	place, wait, err := w.enter()
 	if err != nil {
 		return nil, err
 	}
 	if place != nil {
-		expired := sleep.UnlessCalled(ctx, windowWait, admitted)
+		admitted, _ := place.Value.(chan struct{})
+		expired := sleep.UnlessCalled(ctx, wait, admitted)
 		if w.withdraw(place, admitted, expired) {
 			return nil, errOverloaded
 		}
@@ -68,8 +72,8 @@ func (w *window) admit(ctx context.Context) (leave func(signed bool), err error)
 	return func(signed bool) { w.leave(sent, signed) }, nil
 }
 
-// enter returns the request's place in the queue, or nil if it need not wait.
-func (w *window) enter() (place *list.Element, admitted chan struct{}, err error) {
+// enter returns the request's place in the queue, or nil if it need not wait, and how long it may wait.
+func (w *window) enter() (place *list.Element, wait time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -80,16 +84,34 @@ func (w *window) enter() (place *list.Element, admitted chan struct{}, err error
 	if w.inFlight == 0 && w.limit == 0 {
 		w.busySince = now
 	}
+	if w.limit == 0 && now.Sub(w.answeredAt) >= slowAnswer {
+		w.slowDown(now, slowAnswer)
+	}
 	if w.hasRoom() {
 		w.inFlight++
-		return nil, nil, nil
+		return nil, 0, nil
 	}
 	w.overloadedAt = now
-	if w.shedding && float64(w.waiting.Len()) >= w.limit {
-		return nil, nil, errOverloaded
+	switch {
+	case !w.shedding:
+		return w.waiting.PushBack(make(chan struct{})), windowWait, nil
+	case float64(w.waiting.Len()) < w.limit:
+		return w.waiting.PushBack(make(chan struct{})), slowAnswer, nil
 	}
-	admitted = make(chan struct{})
-	return w.waiting.PushBack(admitted), admitted, nil
+	return nil, 0, errOverloaded
+}
+
+// slowDown reacts to a request that has taken so long. The new limit would have let it take half of slowAnswer.
+func (w *window) slowDown(now time.Time, took time.Duration) {
+	if now.Sub(w.busySince) <= burstTime {
+		return
+	}
+	w.overloadedAt = now
+	if now.Sub(w.cutAt) >= took {
+		perSecond := float64(w.inFlight) / took.Seconds()
+		w.limit = max(perSecond*slowAnswer.Seconds()/2, w.lowestLimit())
+		w.cutAt = now
+	}
 }
 
 // withdraw removes a request from the queue. It returns false if the request has been admitted.
@@ -111,18 +133,12 @@ func (w *window) leave(sent time.Time, signed bool) {
 	defer w.mu.Unlock()
 	now := time.Now()
 	took := now.Sub(sent)
-	if signed {
-		w.signedAt = now
-	}
+	w.answeredAt = now
 	if signed && took < slowAnswer/2 && w.limit > 0 {
 		w.limit += growth
 	}
-	if took >= slowAnswer && now.Sub(w.busySince) > burstTime {
-		w.overloadedAt = now
-		if !sent.Before(w.halvedAt) {
-			w.limit = max(float64(w.inFlight)/2, minWindow)
-			w.halvedAt = now
-		}
+	if took >= slowAnswer {
+		w.slowDown(now, took)
 	}
 	w.inFlight--
 	for w.hasRoom() && w.waiting.Len() > 0 {
@@ -134,10 +150,33 @@ func (w *window) leave(sent time.Time, signed bool) {
 
 func (w *window) hasRoom() bool { return w.limit == 0 || float64(w.inFlight) < w.limit }
 
-// isQueueing reports whether many attestations are in flight at a node that still signs. Such a node does not hang, and sending
-// its requests to all other nodes too would multiply the load.
-func (w *window) isQueueing() bool {
+func (w *window) lowestLimit() float64 {
+	if w.shedding {
+		return minWindow / 2
+	}
+	return minWindow
+}
+
+func (w *window) signedBy(node int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.limit > 0 && w.inFlight >= minWindow && time.Since(w.signedAt) < tryTime
+	if w.signedAt == nil {
+		w.signedAt = make(map[int64]time.Time)
+	}
+	w.signedAt[node] = time.Now()
+}
+
+// patienceWith returns how much longer a slow attestation should wait for this node alone. A node that has many in flight and
+// still signs does not hang, and sending its requests to all other nodes too would multiply the load. While the window sheds, a
+// node may even let all requests in flight time out once.
+func (w *window) patienceWith(node int64) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch silent := time.Since(w.signedAt[node]); {
+	case w.shedding:
+		return 2*totalTime - silent
+	case w.inFlight >= minWindow:
+		return tryTime - silent
+	}
+	return 0
 }

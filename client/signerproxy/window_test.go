@@ -64,20 +64,3 @@ func TestWindowOpensAgainAfterAnElection(t *testing.T) {
 		require.Equal(t, 3000, offer(t, &window{}, 3000, 5*time.Second, answer))
 	})
 }
-
-func TestNodeThatStopsSigningIsNotMerelyBusy(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := &window{}
-		var leave func(bool)
-		for range 100 {
-			leave, _ = w.admit(t.Context())
-		}
-		<-time.After(2 * burstTime)
-		require.False(t, w.isQueueing())
-		leave(true)
-		require.True(t, w.isQueueing())
-		<-time.After(tryTime)
-		require.False(t, w.isQueueing())
-	})
-}
