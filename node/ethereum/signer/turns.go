@@ -93,6 +93,11 @@ func (t *turns) enter(ctx context.Context, pod string, u urgency, slot uint64) (
 		t.bulk -= u.bulk()
 		t.free--
 		t.mu.Unlock()
+		if u == vote {
+			// Let the other requests of a decided batch queue here. Otherwise each would find a free processor when Go runs it, and
+			// all their signatures would come before Raft's next heartbeat.
+			runtime.Gosched()
+		}
 		return leave, nil
 	}
 	turn := make(chan struct{})
