@@ -38,7 +38,7 @@ var errOverloaded = errors.New("the cluster signs fewer attestations than its cl
 //
 // The transitions are:
 //
-//	open → limited       The proxy has been busy for burstTime, and an answer is slow or none has come for slowAnswer.
+//	open → limited       An answer is slow, and the proxy has been busy for burstTime.
 //	limited → shedding   A request has waited for windowWait in vain.
 //	any state → open     For calmTime, no answer was slow and no request found the window full.
 type window struct {
@@ -50,7 +50,7 @@ type window struct {
 	// waiting has a channel for each waiting request, oldest first. Closing it admits the request.
 	waiting list.List
 
-	busySince, cutAt, overloadedAt, answeredAt time.Time
+	busySince, cutAt, overloadedAt time.Time
 	// signedAt has the time of the last attestation from each node.
 	signedAt map[int64]time.Time
 }
@@ -83,9 +83,6 @@ func (w *window) enter() (place *list.Element, wait time.Duration, err error) {
 	}
 	if w.inFlight == 0 && w.limit == 0 {
 		w.busySince = now
-	}
-	if w.limit == 0 && now.Sub(w.answeredAt) >= slowAnswer {
-		w.slowDown(now, slowAnswer)
 	}
 	if w.hasRoom() {
 		w.inFlight++
@@ -133,7 +130,6 @@ func (w *window) leave(sent time.Time, signed bool) {
 	defer w.mu.Unlock()
 	now := time.Now()
 	took := now.Sub(sent)
-	w.answeredAt = now
 	if signed && took < slowAnswer/2 && w.limit > 0 {
 		w.limit += growth
 	}
@@ -175,7 +171,7 @@ func (w *window) patienceWith(node int64) time.Duration {
 	switch silent := time.Since(w.signedAt[node]); {
 	case w.shedding:
 		return 2*totalTime - silent
-	case w.inFlight >= minWindow:
+	case w.limit > 0 && w.inFlight >= minWindow:
 		return tryTime - silent
 	}
 	return 0

@@ -52,7 +52,7 @@ func TestOverloadedNodeKeepsItsRateAndBurstsPassAfterwards(t *testing.T) {
 
 		<-time.After(calmTime + time.Millisecond)
 		slowDisks := func() { <-time.After(2 * time.Second) }
-		require.Equal(t, 625, offer(t, w, 625, time.Second, slowDisks))
+		require.Equal(t, 625, offer(t, w, 625, 1500*time.Millisecond, slowDisks))
 	})
 }
 

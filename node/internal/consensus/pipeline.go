@@ -65,7 +65,7 @@ func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEnt
 		return nil, errGaveWay
 	}
 	if p.isNeedless(q) {
-		return nil, nil //nolint:nilnil // the library takes futures only from Consumer
+		return nil, nil // The library takes futures only from Consumer.
 	}
 	p.sentAt = time.Now()
 	p.sentCommit = q.LeaderCommitIndex
