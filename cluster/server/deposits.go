@@ -121,7 +121,8 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 		AmountGwei: o.amountGwei, InFlight: o.inFlight, UnusedBefore: o.unusedBefore, MaxFeeWei: o.maxFeeGwei * weiPerGwei,
 		MaxPerDay: o.maxPerDay, Off: o.off(), SpareKeys: o.spareKeys, StartIndexes: o.seedStarts(),
 	}
-	if o.genesisTime != 0 { // Only a custom network has it. Without it, the length of a slot is just the flag's default.
+	hasCustomSlots := o.genesisTime != 0 && o.flags.Changed("seconds-per-slot")
+	if hasCustomSlots {
 		cfg.Poll = deposits.PollFor(time.Duration(o.secondsPerSlot) * time.Second)
 	}
 	if o.onOff != "on" && o.onOff != "off" {

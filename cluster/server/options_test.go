@@ -328,8 +328,8 @@ func TestUnreachableFundingSignerDoesNotPreventStart(t *testing.T) {
 func TestCustomNetworkIsReadAtThePaceOfItsSlots(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string]time.Duration{
-		"":                                       0, // Package deposits has the default.
-		"--genesis-time=1":                       3 * time.Second,
+		"--genesis-time=1":                       0, // Package deposits has the default.
+		"--genesis-time=1 --seconds-per-slot=12": 3 * time.Second,
 		"--genesis-time=1 --seconds-per-slot=1":  time.Second / 2,
 		"--genesis-time=1 --seconds-per-slot=60": 4 * time.Second,
 	} {
