@@ -19,6 +19,9 @@ const (
 	overloadTime = time.Minute
 	// overloadStep is the time between two groups of requests.
 	overloadStep = 100 * time.Millisecond
+	// overloadBacklog limits the unanswered requests to those of this time. A client that falls behind in reading its answers would
+	// otherwise spend all its time on new connections.
+	overloadBacklog = 1500 * time.Millisecond
 	// A key attests once per epoch. With epochs of two slots of a second, 20,000 keys can ask for 10,000 attestations a second.
 	overloadSlotsPerEpoch = 2
 )
@@ -167,17 +170,21 @@ func (o *overloadBench) blocks() []duty {
 	return list
 }
 
-// flood asks for attestations at a rate, whether or not earlier ones are answered. It returns the rates that it has reached
+// flood asks for attestations at a rate, without waiting for the answers. It returns the rates that it has reached
 // until its last request.
 func (o *overloadBench) flood(ctx context.Context, perSecond float64) (asked, signed float64) {
 	var signatures atomic.Int64
+	defer o.conns.closeIdle()
 	var requests sync.WaitGroup
 	defer requests.Wait()
+	open := make(chan struct{}, int(perSecond*overloadBacklog.Seconds()))
 	begin := time.Now()
 	for end := overloadStep; end <= overloadTime && ctx.Err() == nil; end += overloadStep {
 		for _, d := range o.next(int(perSecond * overloadStep.Seconds())) {
 			asked++
+			open <- struct{}{}
 			requests.Go(func() {
+				defer func() { <-open }()
 				if o.conns.sign(ctx, d) == nil {
 					signatures.Add(1)
 				}
