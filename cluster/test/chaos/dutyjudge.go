@@ -17,9 +17,9 @@ const (
 	// dutyWindow is the time for which the signer proxy waits.
 	dutyWindow = 2500 * time.Millisecond
 	// stallLimit is the sum of delays from which the machine counts as stalled. Delays within stallEcho before a duty count too,
-	// because they can have begun an election.
+	// because they can have begun an election, and because a node that has stalled lengthens its timeouts for that time.
 	stallLimit = 300 * time.Millisecond
-	stallEcho  = time.Second
+	stallEcho  = 2 * time.Second
 	// A run must judge at least one in leastJudged of its duties.
 	leastJudged = 4
 	// At most one in mostExcused may be missed while the machine stalls. Otherwise a busy machine would hide any outage.
