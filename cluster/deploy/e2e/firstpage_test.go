@@ -52,9 +52,14 @@ func TestFirstPage(t *testing.T) {
 	await(t, commandTime, "all keys attest", func(c *assert.CollectT) { require.Equal(c, firstPageKeys, b.attested(b.epoch()-1)) })
 	r.awaitHealthy(t, commands[len(commands)-1])
 
-	s.kill(t, s.labeledLeader(t), "keysteward")
+	killed := s.labeledLeader(t)
+	s.kill(t, killed, "keysteward")
 	r.runs(t, "keysteward tokens create after-the-kill --role viewer --out token")
 	r.awaitHealthy(t, "keysteward status")
+	await(t, commandTime, "the kubelet reports the restart", func(c *assert.CollectT) {
+		pod := s.pod(t, system, killed.Name)
+		require.Greater(c, pod.Status.ContainerStatuses[0].RestartCount, killed.Status.ContainerStatuses[0].RestartCount)
+	})
 
 	t.Run("certificates are renewed", r.renewCertificates)
 	t.Run("the leader's node is drained", func(t *testing.T) { r.drain(t, b) })
