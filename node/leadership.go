@@ -46,7 +46,7 @@ const stuckChecks = 20
 // isStuck waits until stopped is closed, and returns true if that takes longer than CommitTimeout. Slow work is not stuck, so
 // time in which this node lacks processor time does not count, and a pause of the process counts as one step.
 //
-// The wait begins anew while the node applies entries that were committed before the call. A leader's own entry is answered only
+// The timeout restarts while the node applies entries that were committed before the call. A leader's own entry is answered only
 // after them, and after a restart they can be the whole log.
 func (n *Node) isStuck(stopped <-chan struct{}) bool {
 	committed := n.raft.CommitIndex()

@@ -81,7 +81,8 @@ type outcome struct {
 
 // askAll asks each node at most once, and returns the first answer with a status below 500. It begins with the current node,
 // and goes on to the next when one fails. After tryTime it asks all remaining nodes at once. It keeps waiting for the earlier
-// ones too, because it cannot tell a node that hangs from one that waits for an election.
+// ones too, because it cannot tell a node that hangs from one that waits for an election. Under overload, an attestation
+// stays with its node for longer: see [window.patienceWith].
 //
 // If all answers are server errors, askAll returns the last one. If no node answered at all, it returns the errors of those
 // that it asked.
@@ -123,7 +124,7 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summ
 		case o.err != nil:
 			failures = errors.Join(failures, o.err)
 			if ctx.Err() != nil {
-				continue // A batch would carry the request to the next node, although nobody waits for it.
+				continue // The request has ended. The next node would still get it as part of a batch.
 			}
 			// Send new requests to the next node from now on, even though it has not answered yet. Otherwise they would all try
 			// the failed node first, for as long as an election takes.

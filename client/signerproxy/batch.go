@@ -113,7 +113,7 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m summa
 	return own.answers[place], nil
 }
 
-// abandon ends a batch with its last caller, so that an overloaded node does not sign what nobody waits for.
+// abandon cancels a batch once all its requests have ended, so that an overloaded node does not sign them.
 func (b *batcher) abandon(l *lane, own *pendingBatch) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -152,7 +152,7 @@ func (b *batcher) flush(ctx context.Context, m summary) {
 	go func() {
 		defer cancel()
 		next.answers, next.err = b.send(sending, next.requests)
-		b.answered(ctx, m) // With sending, the chain of contexts would grow with each batch of a busy lane.
+		b.answered(ctx, m) // Passing this batch's context would nest the contexts of a busy lane without limit.
 		close(next.done)
 	}()
 }

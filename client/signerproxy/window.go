@@ -98,7 +98,7 @@ func (w *window) enter() (place *list.Element, wait time.Duration, err error) {
 	return nil, 0, errOverloaded
 }
 
-// slowDown reacts to a request that has taken so long. The new limit would have let it take half of slowAnswer.
+// slowDown lowers the limit after a slow answer, to the number of requests that the node answers in half of slowAnswer.
 func (w *window) slowDown(now time.Time, took time.Duration) {
 	if now.Sub(w.busySince) <= burstTime {
 		return
