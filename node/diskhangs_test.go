@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -83,10 +84,12 @@ func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
 				asking, cancel := c.others(old)[0].UntilLeaderChanges(t.Context())
 				defer cancel()
 				thaw := freeze(old)
+				began := time.Now()
 				startWrite(t.Context(), old)
 
 				_, err := c.leader(old).Propose(t.Context(), write("second"))
 				require.NoError(t, err)
+				require.Less(t, time.Since(began), rafttest.HeartbeatTimeout*3/2, "the followers have waited for a timeout of their own")
 				eventually(t, "requests to the old leader still wait", func() bool { return asking.Err() != nil })
 				require.False(t, old.Leads())
 				require.True(t, old.Status().Unfit)

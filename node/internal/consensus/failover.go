@@ -77,6 +77,7 @@ func (r *Raft) watchLeader(ctx context.Context) {
 		case <-r.cfg.Link.RaftEnded():
 			r.checkLeader(ctx, 0)
 		case term := <-r.trans.abandoned:
+			r.tellToAbandon(term)
 			r.checkLeader(ctx, term)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -18,8 +19,8 @@ import (
 //
 //	leading    Its disk is not stalled: no operation has waited for T, and no two in a row have waited for T/2.
 //	asking     Its disk is stalled. The leader asks the other voters to make a test write, round after round.
-//	gave way   Its transport sends no more entries or heartbeats of this term, and its session has ended. The followers
-//	           replace it like any leader that is silent (lateleader.go).
+//	gave way   Its transport sends no more entries or heartbeats of this term, and its session has ended. It tells the
+//	           followers to abandon it (lateleader.go). If that message is lost, they find it silent.
 //
 // The transitions are:
 //
@@ -49,9 +50,7 @@ func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
 	defer r.suspectSelf()
 	for sleep.For(ctx, max(r.cfg.HeartbeatTimeout/ticksPerTimeout, r.waits.untilSlow())) == nil {
 		term := r.CurrentTerm()
-		// The time of a disk operation includes its waits for a processor.
-		excused := r.trans.isPatient() && r.waits.longest() < r.trans.patiently(r.cfg.HeartbeatTimeout)
-		if excused || !r.waits.isStalled() || !r.othersCanWrite(ctx, term) {
+		if r.excusesDiskWait(r.waits.longest()) || !r.waits.isStalled() || !r.othersCanWrite(ctx, term) {
 			continue
 		}
 		waited := r.waits.longest()
@@ -60,8 +59,15 @@ func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
 		}
 		r.trans.silenceTerm(term)
 		r.cfg.Host.GaveWay(term, waited)
+		r.tellToAbandon(term)
 		return
 	}
+}
+
+// excusesDiskWait reports whether this node's waits for a processor, which the time of a disk operation includes, can explain it.
+func (r *Raft) excusesDiskWait(waited time.Duration) bool {
+	overloaded := r.trans.isPatient() && r.processor.stalledLately()
+	return overloaded && waited < r.trans.patiently(r.cfg.HeartbeatTimeout)
 }
 
 // othersCanWrite reports whether enough voters have a fast disk to form a majority without this node. It returns false if all

@@ -11,6 +11,8 @@ const (
 	ticksPerTimeout = 10
 	// lateWindow is how long a follower remembers a late heartbeat, in heartbeat timeouts.
 	lateWindow = 4
+	// longSilence is the number of heartbeat timeouts after which even a patient follower confirms another's doubt.
+	longSilence = 2
 )
 
 // heartbeats tracks the heartbeats that a follower receives, to detect a late leader. A healthy leader sends them at most a
@@ -20,14 +22,14 @@ const (
 // has been silent for the timeout.
 //
 // Time is counted in ticks of a goroutine that sleeps between them. If this process is stalled or slow, it makes fewer ticks,
-// and so does not blame the leader for its own delays. A patient node also makes fewer (patience.go).
+// and so does not blame the leader for its own delays. A patient node skips some of them (patience.go).
 type heartbeats struct {
 	mu sync.Mutex
 	// newest is the last heartbeat of the highest term, or nil.
 	newest *raft.AppendEntriesRequest
-	// silent counts the ticks since the newest heartbeat arrived.
-	silent int
-	late   recentDelays
+	// silent and skipped count the ticks since the newest heartbeat arrived.
+	silent, skipped int
+	late            recentDelays
 }
 
 // recentDelays has a countdown, in ticks, for each of the last two delays. It reaches 0 when its delay is older than lateWindow.
@@ -54,6 +56,13 @@ func (h *heartbeats) tick() {
 	h.late.tick()
 }
 
+// skipTick records a tick that counts only for [heartbeats.silentForLong].
+func (h *heartbeats) skipTick() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.skipped++
+}
+
 // received records a heartbeat.
 func (h *heartbeats) received(q *raft.AppendEntriesRequest) {
 	h.mu.Lock()
@@ -68,6 +77,7 @@ func (h *heartbeats) received(q *raft.AppendEntriesRequest) {
 	}
 	h.newest = q
 	h.silent = 0
+	h.skipped = 0
 }
 
 // lateLeader returns the ID of the term's leader if its heartbeats are late (see [heartbeats]), and otherwise "". It also
@@ -82,6 +92,13 @@ func (h *heartbeats) lateLeader(term uint64) raft.ServerID {
 		return raft.ServerID(h.newest.ID)
 	}
 	return ""
+}
+
+// silentForLong reports whether the term's leader has sent no heartbeat for longSilence, whatever this node's patience.
+func (h *heartbeats) silentForLong(term uint64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.newest != nil && h.newest.Term == term && h.silent+h.skipped > longSilence*ticksPerTimeout
 }
 
 // wasLate reports whether a heartbeat of the term has arrived late within lateWindow.

@@ -27,13 +27,13 @@ import (
 //	content → doubting       The leader is late.
 //	doubting → content       The leader has been in time for 4T.
 //	doubting → abandoning    A majority of all voters doubts, in several quick rounds in a row. The voter tells the others.
-//	content → abandoning     Another voter tells it that.
+//	content → abandoning     Another voter tells it that, or the leader itself gives way (giveway.go).
 //	abandoning → content     4T has passed, or a later term begins.
 //
 // These invariants hold:
 //
-//  1. A leader is abandoned only by a majority whose members reach each other quickly, and whose processes and disks were not
-//     stalled. So leadership stays where it is if all links, processors or disks are slow.
+//  1. Unless it gives way, a leader is abandoned only by a majority whose members reach each other quickly, and whose processes
+//     and disks were not stalled. So leadership stays where it is if all links, processors or disks are slow.
 //  2. A follower with a bad link of its own gets no majority, and keeps following. It waits before it asks for pre-votes
 //     in the next early election, and so does a node that has just lost its leadership.
 //
@@ -44,7 +44,7 @@ import (
 const (
 	// doubtAddress marks the question "is the leader of this term late for you too?".
 	doubtAddress = "doubts-the-leader"
-	// abandonAddress marks the message that a majority has found the leader of this term late.
+	// abandonAddress marks the message that a majority has found the leader of this term late, or that it gives way.
 	abandonAddress = "abandons-the-leader"
 )
 
@@ -73,8 +73,8 @@ func (r *Raft) watchHeartbeats(ctx context.Context) {
 			doubtingSince = time.Now()
 		}
 		if r.majorityDoubts(ctx, leader, term) {
-			r.abandonLeader(ctx, leader, term)
-		} else if time.Since(doubtingSince) > r.cfg.HeartbeatTimeout {
+			r.abandonLeader(ctx, term)
+		} else if time.Since(doubtingSince) > longSilence*r.cfg.HeartbeatTimeout {
 			r.suspectSelf()
 		}
 	}
@@ -112,17 +112,23 @@ func (r *Raft) majorityDoubts(ctx context.Context, leader raft.ServerID, term ui
 	return true
 }
 
-// abandonLeader makes this node reject the late leader's requests and begin an early election. It tells the other voters to do
-// the same.
-func (r *Raft) abandonLeader(ctx context.Context, leader raft.ServerID, term uint64) {
+// abandonLeader makes this node reject the late leader's requests and begin an early election.
+func (r *Raft) abandonLeader(ctx context.Context, term uint64) {
 	select {
 	case r.trans.abandon <- term:
 	case <-ctx.Done():
 	}
-	others, _ := r.otherVoters(leader)
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.HeartbeatTimeout/5)
-	defer cancel()
-	r.countGrants(ctx, r.markedRequest(abandonAddress, term), others, len(others))
+}
+
+// tellToAbandon tells the other voters to reject the leader of a term and to elect another. Each node passes that on once,
+// because an early election needs a majority to take part at the same time.
+func (r *Raft) tellToAbandon(term uint64) {
+	others, _ := r.votersWithout(raft.ServerID(r.cfg.ID))
+	q := r.markedRequest(abandonAddress, term)
+	for _, s := range others {
+		// The goroutine ends at the latest with the transport's timeout, or when the link is closed.
+		go func() { _ = r.trans.RequestPreVote(s.ID, s.Address, q, &raft.RequestPreVoteResponse{}) }()
+	}
 }
 
 // suspectSelf records that this node may itself have a bad link or a slow process. For a while, the node then lets other
@@ -140,11 +146,20 @@ func (r *Raft) suspectsSelf() bool {
 // doubts returns the leader of the term if it is late, and otherwise "". It also returns "" while this node's own disk is
 // slow.
 func (t *transport) doubts(term uint64) raft.ServerID {
-	if t.waits.longest() >= t.waits.slow {
+	if t.diskIsSlow() {
 		return ""
 	}
 	return t.heartbeats.lateLeader(term)
 }
+
+// confirmsDoubt answers a voter that finds the term's leader late. A long silence is enough, because followers of different
+// patience might otherwise never doubt at the same time.
+func (t *transport) confirmsDoubt(term uint64) bool {
+	silent := t.heartbeats.silentForLong(term) && !t.diskIsSlow()
+	return silent || t.doubts(term) != ""
+}
+
+func (t *transport) diskIsSlow() bool { return t.waits.longest() >= t.waits.slow }
 
 // abandonment records that the transport rejects requests from the leader of a term until a deadline.
 type abandonment struct {

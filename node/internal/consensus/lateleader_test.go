@@ -99,7 +99,7 @@ func TestAbandonedLeaderIsReplacedWithoutTimeout(t *testing.T) {
 		for _, m := range c.others(old) {
 			eventually(t, "no heartbeat", func() bool { return m.trans.heartbeats.lastOf(term) != nil })
 		}
-		c.others(old)[0].abandonLeader(t.Context(), raft.ServerID(old.cfg.ID), term)
+		c.others(old)[0].abandonLeader(t.Context(), term)
 		require.Contains(t, c.leader(old).journal.String(), "leader is silent or late")
 	})
 }
@@ -152,5 +152,19 @@ func TestAbandonedLeaderIsRejectedForAWhile(t *testing.T) {
 		require.False(t, rejects(4), "its successor")
 		<-time.After(time.Second)
 		require.False(t, rejects(3))
+	})
+}
+
+func TestFollowerPassesOnThatLeaderIsAbandoned(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		old := c.leader()
+		<-time.After(rafttest.HeartbeatTimeout)
+		c.isolate(old, true)
+		began := time.Now()
+		c.others(old)[0].trans.abandon <- old.CurrentTerm()
+		c.leader(old)
+		require.Less(t, time.Since(began), rafttest.HeartbeatTimeout/2)
 	})
 }

@@ -121,6 +121,35 @@ func TestStarvedNodesOutlastSilenceUntilTheyRecover(t *testing.T) {
 	})
 }
 
+// A follower that catches up after an absence often lacks processor time, although the cluster is not overloaded.
+func TestOneStarvedFollowerHelpsToReplaceSilentLeader(t *testing.T) {
+	t.Parallel()
+	for follower := range 2 {
+		rafttest.Run(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.done("first")
+			old := c.leader()
+			starve(t, c.others(old)[follower].Raft)
+			healthy := c.others(old)[1-follower]
+			c.isolate(old, true)
+			began := time.Now()
+			c.leader(old)
+			require.Less(t, time.Since(began), 3*rafttest.HeartbeatTimeout)
+			require.False(t, healthy.suspectsSelf(), "it would let the starved one lead")
+		})
+	}
+}
+
+func TestSlowDiskIsExcusedOnlyByOwnStalls(t *testing.T) {
+	t.Parallel()
+	n := &Raft{cfg: Config{HeartbeatTimeout: time.Second}, trans: &transport{}}
+	n.trans.patience.Store(2)
+	require.False(t, n.excusesDiskWait(time.Second), "its predecessors were late")
+	n.processor.tick(time.Second, time.Minute)
+	require.True(t, n.excusesDiskWait(time.Second))
+	require.False(t, n.excusesDiskWait(2*time.Second))
+}
+
 func TestExtendedLeaseConfirmsNothingAndEnds(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {

@@ -189,7 +189,7 @@ func (t *transport) interceptPreVote(rpc raft.RPC) (taken bool) {
 			respondToPreVote(rpc, false)
 		}
 	case doubtAddress:
-		respondToPreVote(rpc, t.doubts(q.Term) != "")
+		respondToPreVote(rpc, t.confirmsDoubt(q.Term))
 	case abandonAddress:
 		respondToPreVote(rpc, true)
 		t.startAbandoning(q.Term)
