@@ -18,9 +18,10 @@ import (
 const (
 	// comeTime limits the wait for a process at a failpoint. If none arrives, there may be nothing to do.
 	comeTime = 8 * time.Second
-	// transferTime limits a leadership transfer. It is below 20 s, after which a former leader that is
-	// held at a failpoint would exit.
-	transferTime = 5 * time.Second
+	// successorTime limits the wait for a successor, which can need the vote of the member with the slow clock. transferTime limits
+	// a leadership transfer. Together they are below 20 s, after which a former leader that is held at a failpoint would exit.
+	successorTime = 7 * time.Second
+	transferTime  = 5 * time.Second
 )
 
 var errNotTransferred = errors.New("leadership was not transferred")
@@ -108,6 +109,11 @@ func (s *testCluster) healAndRelease(heal func(context.Context) error, point fai
 // meanwhile, then the first one again, which proposes the commands of its earlier leadership session.
 func (s *testCluster) proposeLate(_ int, _ *rand.Rand) faults.Fault {
 	return faults.New("propose commands of an earlier session", func(ctx context.Context) (func(context.Context) error, error) {
+		// A second fault of this kind would release the commands that the first one holds.
+		if !s.proposingLate.TryLock() {
+			return nothingDone, nil
+		}
+		defer s.proposingLate.Unlock()
 		member, ok, err := s.holdAt(ctx, node.PointEnqueue)
 		if !ok || err != nil {
 			return nothingDone, err
@@ -118,7 +124,7 @@ func (s *testCluster) proposeLate(_ int, _ *rand.Rand) faults.Fault {
 		if err != nil {
 			return nil, errors.Join(err, s.Points.Release(node.PointEnqueue))
 		}
-		err = await.For(ctx, transferTime, errNotTransferred, func() bool { return s.anotherLeads(ctx, member) })
+		err = await.For(ctx, successorTime, errNotTransferred, func() bool { return s.anotherLeads(ctx, member) })
 		if failed := heal(ctx); failed != nil {
 			return nil, errors.Join(failed, s.Points.Release(node.PointEnqueue))
 		}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ethereum/go-ethereum/ethclient"
@@ -56,6 +57,9 @@ type testCluster struct {
 	// reserve reserves a member's process for a fault, unreserve releases it.
 	reserve   func(member int) bool
 	unreserve func(member int)
+
+	// proposingLate is held during the fault late-proposals.
+	proposingLate sync.Mutex
 }
 
 func startCluster(ctx context.Context, p program, dir string) (s *testCluster, err error) {
