@@ -55,8 +55,8 @@ test-more: setup ## the long tests (root, Linux): crashes, chaos, upgrades, Kube
 	@scripts/test/more $(STEPS)
 
 .PHONY: test-release
-test-release: ## what a release must pass beyond CI (root, Linux): e2e, fuzz, crash, chaos for DURATION (30m), chaos-broken, model
-	@$(MAKE) --no-print-directory -j1 e2e fuzz crash chaos chaos-broken model DURATION='$(or $(DURATION),30m)'
+test-release: ## what a release must pass beyond CI (root, Linux): chaos for DURATION (30m), crash, fuzz, e2e, model, chaos-broken
+	@$(MAKE) --no-print-directory -j1 chaos crash fuzz e2e model chaos-broken DURATION='$(or $(DURATION),30m)'
 
 .PHONY: lint
 lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,6 +20,8 @@ import (
 
 // budget is the duration of the fault injection. With start and audit, the test takes two minutes.
 const budget = 75 * time.Second
+
+var notableLine = regexp.MustCompile(`(?m)^.*(level=ERROR|panic|election|leadership).*$`)
 
 // A cluster violates no guarantee under random faults. CHAOS_DURATION and CHAOS_SEED change duration and seed. The
 // default seed is random and printed.
@@ -61,10 +64,11 @@ func runPhase(t *testing.T, phase string) {
 		t.Log(out.String()[max(0, strings.LastIndex(out.String(), "all faults healed")):])
 		return
 	}
-	t.Log(out.String())
 	for i := range p.nodes {
 		log, _ := os.ReadFile(filepath.Join(dir, "cluster", "n"+strconv.Itoa(i+1), "log"))
-		t.Logf("end of the log of n%d:\n%s", i+1, log[max(0, len(log)-20_000):])
+		lines := notableLine.FindAllString(string(log), -1)
+		t.Logf("last errors and elections of n%d:\n%s", i+1, strings.Join(lines[max(0, len(lines)-40):], "\n"))
 	}
+	t.Log(out.String())
 	require.NoError(t, err)
 }
