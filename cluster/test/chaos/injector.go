@@ -127,7 +127,11 @@ func (t *injector) injectAndHeal(ctx context.Context, s plannedFault, member int
 		defer t.mu.Unlock()
 		t.done = append(t.done, injectedFault{leaderKilled, began, time.Now()})
 	}()
-	t.log("#%d %s, for %s", s.number, fault.Name(), s.duration.Round(time.Millisecond))
+	if s.duration == 0 { // The fault ends by itself.
+		t.log("#%d %s", s.number, fault.Name())
+	} else {
+		t.log("#%d %s, for %s", s.number, fault.Name(), s.duration.Round(time.Millisecond))
+	}
 	// The end of ctx must not interrupt a fault.
 	whole := context.WithoutCancel(ctx)
 	injecting, cancel := context.WithTimeout(whole, injectTime)

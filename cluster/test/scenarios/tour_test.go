@@ -103,7 +103,7 @@ func linkedClone(t *testing.T, root string) string {
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "bin"), 0o700))
-	for _, name := range []string{"Makefile", "VERSION", "docs", "scripts", "bin/tools"} {
+	for _, name := range []string{"Makefile", "VERSION", "cluster", "docs", "scripts", "bin/tools"} {
 		require.NoError(t, os.Symlink(filepath.Join(root, name), filepath.Join(dir, name)))
 	}
 	for _, name := range []string{"keysteward", "keysteward-local"} {
