@@ -91,19 +91,19 @@ generate: setup ## update generated files: from VERSION, api/openapi.yaml, fsm/f
 
 .PHONY: bench
 bench: build ## run benchmarks; BENCH_JSON=file also writes the figures as JSON; ARGS="--only clouds" runs some; DIRK=program adds it
-	@BENCH_JSON='$(BENCH_JSON)' scripts/bench $(if $(DIRK),--dirk '$(DIRK)') $(ARGS)
+	@BENCH_JSON='$(BENCH_JSON)' scripts/test/bench $(if $(DIRK),--dirk '$(DIRK)') $(ARGS)
 
 .PHONY: crash
 crash: setup ## kill, pause and isolate leaders during deposits; RUNS=1 SEED=n POINT=p FAULT=f
-	@scripts/chaos --crash $(foreach v,RUNS SEED POINT FAULT,$(if $($(v)),--$(shell echo $(v) | tr A-Z a-z) '$($(v))'))
+	@scripts/test/chaos --crash $(foreach v,RUNS SEED POINT FAULT,$(if $($(v)),--$(shell echo $(v) | tr A-Z a-z) '$($(v))'))
 
 .PHONY: chaos
 chaos: setup ## random faults in a cluster of real processes; DURATION=2m SEED=n NODES=3 ONLY=kill,pause PHASE=duties
-	@scripts/chaos $(foreach v,DURATION SEED NODES ONLY PHASE,$(if $($(v)),--$(shell echo $(v) | tr A-Z a-z) '$($(v))'))
+	@scripts/test/chaos $(foreach v,DURATION SEED NODES ONLY PHASE,$(if $($(v)),--$(shell echo $(v) | tr A-Z a-z) '$($(v))'))
 
 .PHONY: chaos-broken
 chaos-broken: setup ## check that the chaos test detects broken builds; BROKEN="term-check" tests some
-	@scripts/chaos-broken $(BROKEN)
+	@scripts/test/chaos-broken $(BROKEN)
 
 .PHONY: model
 model: setup ## play HISTORIES (100000) incidents against the model of restores, and check that it fails without any one rule

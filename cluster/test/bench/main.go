@@ -82,7 +82,7 @@ func main() {
 	flag.IntVar(&o.pageKeys, "page-keys", 100_000, "keys on the web page, 50 per pod")
 	flag.IntVar(&o.sharedKeys, "shared-keys", 100_000, "keys of the shared pool")
 	flag.IntVar(&o.sharedPods, "shared-pods", 100, "pods of the shared pool, each with a signer-proxy process")
-	flag.StringVar(&o.postgresql, "postgresql", "scripts/postgresql", "script that prints the folder of PostgreSQL's programs")
+	flag.StringVar(&o.postgresql, "postgresql", "scripts/test/postgresql", "script that prints the folder of PostgreSQL's programs")
 	flag.StringVar(&o.dirk, "dirk", "", "Dirk's program, whose highest rate is then compared in the section signing")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
