@@ -181,6 +181,7 @@ func FuzzOrigin(f *testing.F) {
 	for _, seed := range []string{
 		"https://a", "HTTPS://A:443/", "http://localhost", "http://127.0.0.1.evil.example", "http://[::1]:80", "https://a@b",
 		"http://localhost@evil.example", "//x", "https:a", "http://127.1", "https://[fe80::1%25eth0]", "https://%25",
+		"https://[::%25\xfd]", "https://[::%25é]",
 	} {
 		f.Add(seed)
 	}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"unicode"
 
 	"github.com/keysteward/keysteward/node/outside"
 )
@@ -43,11 +44,14 @@ func parseServer(text string) (*url.URL, error) {
 // checkTarget accepts all https URLs, and http URLs of loopback hosts.
 func checkTarget(u *url.URL) error {
 	unknownScheme := u.Scheme != schemeHTTP && u.Scheme != schemeHTTPS
+	_, zone, _ := strings.Cut(u.Hostname(), "%")
 	switch {
 	case unknownScheme || u.Opaque != "":
 		return fmt.Errorf("%w: %q: expected https://host:port, or http://127.0.0.1:port", ErrServer, u.Redacted())
 	case u.Hostname() == "":
 		return fmt.Errorf("%w: %q has no host", ErrServer, u.Redacted())
+	case strings.ContainsFunc(zone, func(r rune) bool { return r > unicode.MaxASCII }): // url.Parse refuses the escaped form.
+		return fmt.Errorf("%w: the IPv6 zone %q is not ASCII: use the number of the network interface", ErrServer, zone)
 	case u.Scheme == schemeHTTP && !outside.IsLoopback(u.Hostname()):
 		return fmt.Errorf("%w: %s: use https, because plain http would expose the token (only loopback accepts it)", ErrServer, origin(u))
 	}
