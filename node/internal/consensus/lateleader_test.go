@@ -168,3 +168,20 @@ func TestFollowerPassesOnThatLeaderIsAbandoned(t *testing.T) {
 		require.Less(t, time.Since(began), rafttest.HeartbeatTimeout/2)
 	})
 }
+
+func TestPatientFollowerConfirmsOnlyUnbrokenSilence(t *testing.T) {
+	t.Parallel()
+	follower := &transport{waits: &diskWaits{slow: time.Second}}
+	for range 2 {
+		follower.heartbeats.received(&raft.AppendEntriesRequest{Term: 2})
+		for range longSilence * ticksPerTimeout {
+			follower.heartbeats.skipTick()
+		}
+		require.False(t, follower.confirmsDoubt(2))
+	}
+	follower.heartbeats.skipTick()
+	require.True(t, follower.confirmsDoubt(2))
+	require.False(t, follower.confirmsDoubt(3), "another term")
+	follower.waits.pending = []time.Time{time.Now().Add(-time.Second)}
+	require.False(t, follower.confirmsDoubt(2), "its own disk may hold up the heartbeats")
+}

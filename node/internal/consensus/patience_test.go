@@ -129,10 +129,15 @@ func TestOneStarvedFollowerHelpsToReplaceSilentLeader(t *testing.T) {
 			c := newCluster(t, 3)
 			c.done("first")
 			old := c.leader()
-			starve(t, c.others(old)[follower].Raft)
+			starved := c.others(old)[follower]
+			starve(t, starved.Raft)
 			healthy := c.others(old)[1-follower]
 			c.isolate(old, true)
 			began := time.Now()
+			<-time.After(rafttest.HeartbeatTimeout)
+			starved.trans.heartbeats.mu.Lock()
+			starved.trans.heartbeats.skipped -= ticksPerTimeout / 2 // A starved process also misses ticks.
+			starved.trans.heartbeats.mu.Unlock()
 			c.leader(old)
 			require.Less(t, time.Since(began), 3*rafttest.HeartbeatTimeout)
 			require.False(t, healthy.suspectsSelf(), "it would let the starved one lead")
