@@ -64,7 +64,8 @@ func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
 	}
 }
 
-// excusesDiskWait reports whether this node's waits for a processor, which the time of a disk operation includes, can explain it.
+// excusesDiskWait reports whether a lack of processor time can explain a slow disk operation. The measured time includes the
+// waits for a processor.
 func (r *Raft) excusesDiskWait(waited time.Duration) bool {
 	overloaded := r.trans.isPatient() && r.processor.stalledLately()
 	return overloaded && waited < r.trans.patiently(r.cfg.HeartbeatTimeout)

@@ -27,7 +27,7 @@ type heartbeats struct {
 	mu sync.Mutex
 	// newest is the last heartbeat of the highest term, or nil.
 	newest *raft.AppendEntriesRequest
-	// silent and skipped count the ticks since the newest heartbeat arrived.
+	// silent counts the ticks since the newest heartbeat arrived, and skipped those that patience has left out meanwhile.
 	silent, skipped int
 	late            recentDelays
 }

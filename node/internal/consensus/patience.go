@@ -27,7 +27,8 @@ import (
 //  1. A leader whose process has ended is replaced at once, because that needs no timeout (failover.go).
 //  2. A leader that falls silent without having been late adds no patience. So each of several lost machines costs the same.
 //  3. A leader sends its heartbeats at the usual rate, so the members need not agree on their patience.
-//  4. A silent leader is replaced after 2T, unless all followers are more patient. One follower may just be catching up.
+//  4. A silent leader is replaced after about 2T at most, unless all followers are more patient. A single patient one may
+//     just be catching up.
 //
 // Raft's safety depends on no timeout.
 
