@@ -21,7 +21,8 @@ import (
 // budget is the duration of the fault injection. With start and audit, the test takes two minutes.
 const budget = 75 * time.Second
 
-var notableLine = regexp.MustCompile(`(?m)^.*(level=ERROR|panic|election|leadership).*$`)
+// notableLine matches a crash with the top of its stack, or a line about an error or an election.
+var notableLine = regexp.MustCompile(`(?m)^(panic|fatal error):.*(\n.*){0,40}|^.*(level=ERROR|election|leadership).*$`)
 
 // A cluster violates no guarantee under random faults. CHAOS_DURATION and CHAOS_SEED change duration and seed. The
 // default seed is random and printed.
