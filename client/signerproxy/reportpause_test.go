@@ -19,4 +19,6 @@ func TestOnlyAPodAtRestReportsLessOften(t *testing.T) {
 	require.Equal(t, time.Second, pause(false, atRest), "after a failed report or an election")
 	require.Equal(t, time.Second, pause(true, wire.PoolShare{SecondsPerSlot: 12, Ready: true}), "during a handover")
 	require.Equal(t, time.Second, pause(true, wire.PoolShare{SecondsPerSlot: 2, Ready: true, Covered: true}), "short slots")
+	withFormerKey := &sharer{every: time.Second, current: true, share: atRest, loaded: []string{"0x01"}}
+	require.Less(t, withFormerKey.reportPause(), totalTime, "after an election, a request with that key waits for the next report")
 }

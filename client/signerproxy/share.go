@@ -172,11 +172,14 @@ const restingPause = 3
 
 // reportPause returns the time until the next report, unless the client changes before. A ready pod that hands over no keys has
 // nothing to tell, but still reports four times in the slot after which it would count as silent.
+//
+// A client that still has a key beyond its share is not at rest. A new leader allows that key only after the pod's next report,
+// and a signing request cannot wait for as long as restingPause.
 func (s *sharer) reportPause() time.Duration {
 	slot := s.slot()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.current && s.share.Ready && s.share.Covered {
+	if s.current && s.share.Ready && s.share.Covered && slices.Equal(s.loaded, s.share.Keys) {
 		return max(s.every, min(slot/4, restingPause*s.every))
 	}
 	return s.every
