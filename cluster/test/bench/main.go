@@ -67,7 +67,7 @@ func main() {
 	flag.StringVar(&o.only, "only", "", "comma-separated sections to measure: "+sectionNames())
 	flag.StringVar(&o.kubernetes, "kubernetes", "scripts/kubernetes", "script that starts a Kubernetes")
 	flag.StringVar(&o.tool, "tool", "scripts/tool", "script that builds etcd and its load generator")
-	flag.IntVar(&o.rounds, "rounds", 3, "runs of each load that is compared with another program, and starts in shared-start")
+	flag.IntVar(&o.rounds, "rounds", 3, "runs of each load that is compared with another program, kills in shared, starts in shared-start")
 	flag.DurationVar(&o.heartbeat, "heartbeat-timeout", node.DefaultHeartbeatTimeout,
 		"heartbeat timeout of nodes without API, and in the section shared; increase it on a busy machine")
 	flag.BoolVar(&o.markdown, "markdown", false, "print the figures as Markdown")

@@ -24,6 +24,7 @@ const (
 	overloadBacklog = 1500 * time.Millisecond
 	// A key attests once per epoch. With epochs of two slots of a second, 20,000 keys can ask for 10,000 attestations a second.
 	overloadSlotsPerEpoch = 2
+	overloadEpoch         = overloadSlotsPerEpoch * time.Second
 )
 
 // overloadBench asks for more signatures than the cluster can make.
@@ -65,6 +66,9 @@ func measureOverload(ctx context.Context, b *bench) (err error) {
 	o := &overloadBench{signingBench: s, chain: s.votes.chain}
 	o.chain.SecondsPerSlot = 1
 	o.chain.SlotsPerEpoch = overloadSlotsPerEpoch
+	if err := o.createHistories(ctx); err != nil {
+		return err
+	}
 	if err := b.add(o.measureApart(ctx)); err != nil {
 		return err
 	}
@@ -92,9 +96,10 @@ func (o *overloadBench) measureApart(ctx context.Context) (_ []figure, err error
 	return o.measure(ctx, "overload, nodes apart from pods: ")
 }
 
+// measure takes the highest rate before and after the overload, because the speed of a virtual machine drifts within a minute.
 func (o *overloadBench) measure(ctx context.Context, name string) ([]figure, error) {
 	logProgress("  " + name + "the highest rate")
-	highest, err := o.highestRate(ctx)
+	rateBefore, err := o.highestRate(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +111,7 @@ func (o *overloadBench) measure(ctx context.Context, name string) ([]figure, err
 	var blocks clientResult
 	var proposing sync.WaitGroup
 	proposing.Go(func() { blocks, err = attestInOwnProcess(ctx, o.blocks()) })
-	asked, signed := o.flood(ctx, 2*highest)
+	asked, signed := o.flood(ctx, 2*rateBefore)
 	proposing.Wait()
 	if err != nil {
 		return nil, err
@@ -120,9 +125,16 @@ func (o *overloadBench) measure(ctx context.Context, name string) ([]figure, err
 	if err != nil {
 		return nil, err
 	}
+	logProgress("  the highest rate again")
+	rateAfter, err := o.highestRate(ctx)
+	if err != nil {
+		return nil, err
+	}
+	highest := (rateBefore + rateAfter) / 2
 	o.troubled = o.troubled || after > before || blocks.Missed > 0
 	return []figure{
-		{Name: name + "highest rate before it", Unit: "per second", Value: highest},
+		{Name: name + "highest rate before it", Unit: "per second", Value: rateBefore},
+		{Name: name + "highest rate after it", Unit: "per second", Value: rateAfter},
 		{Name: name + "attestations requested", Unit: "per second", Value: asked},
 		{Name: name + "attestations signed", Unit: "per second", Value: signed},
 		{Name: name + "the same, of the highest rate", Unit: "%", Value: 100 * signed / highest},
@@ -133,18 +145,34 @@ func (o *overloadBench) measure(ctx context.Context, name string) ([]figure, err
 	}, nil
 }
 
-// highestRate lets every key attest twice, a slot's duties at a time. The first pass only creates the signing histories.
-func (o *overloadBench) highestRate(ctx context.Context) (float64, error) {
-	for o.used < o.signingKeys { // A key's first attestation must be for the present epoch.
+// createHistories lets every key attest for the first time, which must be for the present epoch.
+func (o *overloadBench) createHistories(ctx context.Context) error {
+	for o.used < o.signingKeys {
 		if _, missed, err := o.conns.attest(ctx, o.next(min(slotDuties, o.signingKeys-o.used))); missed > 0 {
-			return 0, err
+			return err
 		}
 	}
-	if err := sleep.For(ctx, overloadSlotsPerEpoch*time.Second); err != nil {
-		return 0, err
+	return nil
+}
+
+// highestRate lets all keys attest again and again for half of overloadTime, a slot's duties at a time. The waits for another
+// epoch do not count.
+func (o *overloadBench) highestRate(ctx context.Context) (float64, error) {
+	var signed int
+	var took time.Duration
+	for took < overloadTime/2 {
+		if err := sleep.For(ctx, overloadEpoch); err != nil {
+			return 0, err
+		}
+		list := o.next(o.signingKeys)
+		begin := time.Now()
+		if _, err := o.conns.attestAll(ctx, list, slotDuties, time.Hour); err != nil {
+			return 0, err
+		}
+		took += time.Since(begin)
+		signed += len(list)
 	}
-	rate, err := o.conns.attestAll(ctx, o.next(o.signingKeys), slotDuties, time.Hour)
-	return rate.Value, errors.Join(err, sleep.For(ctx, overloadSlotsPerEpoch*time.Second))
+	return float64(signed) / took.Seconds(), sleep.For(ctx, overloadEpoch)
 }
 
 // next returns attestations of the present slot for the next keys.

@@ -26,8 +26,9 @@ const (
 	// importTime is allowed for each key. A slower import costs the wait for another epoch.
 	importTime  = 1300 * time.Microsecond
 	loadTimeout = 5 * time.Minute
-	// watermarkSlots must pass between the confirmation of a key and the first epoch in which it signs.
-	watermarkSlots = 4
+	// watermarkSlots must pass between the confirmation of a key and the first epoch in which it signs. One of them allows
+	// for elections: the time since the confirmation is measured in cluster time, which stands still without a leader.
+	watermarkSlots = 5
 )
 
 // sharedBench measures a shared pool on a chain with mainnet's slots and epochs.
@@ -121,9 +122,9 @@ func (s *sharedBench) fill(ctx context.Context, api *client.Client) (first int64
 }
 
 // killLeader kills the leader while the clients attest, and measures until it has restarted and caught up.
-func (s *sharedBench) killLeader(ctx context.Context) ([]figure, error) {
-	const name = "the leader is killed"
+func (s *sharedBench) killLeader(ctx context.Context, name string) ([]figure, error) {
 	logProgress("  " + name)
+	s.pods.conns.closeIdle() // A proxy closes a connection that has been idle for three minutes.
 	before, err := s.cluster.termOfAll(ctx)
 	if err != nil {
 		return nil, err
@@ -210,8 +211,10 @@ func (s *sharedBench) measure(ctx context.Context) error {
 	if err := s.add(s.health(ctx)); err != nil {
 		return err
 	}
-	if err := s.add(s.killLeader(ctx)); err != nil {
-		return err
+	for round := range s.rounds {
+		if err := s.add(s.killLeader(ctx, fmt.Sprint("the leader is killed, round ", round+1))); err != nil {
+			return err
+		}
 	}
 	s.pods.attestFrom(never)
 	if err := s.setCopies(ctx, 1); err != nil {
