@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -32,12 +33,7 @@ func TestLeaderStopsWhenItsDataFolderIsEmptied(t *testing.T) {
 		}
 	}
 	data := l.DataDir(lost)
-	files, err := filepath.Glob(filepath.Join(data, "*"))
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	for _, file := range files {
-		require.NoError(t, os.RemoveAll(file))
-	}
+	emptyFolder(t, data)
 	began := time.Now()
 	require.Eventually(t, func() bool { return !l.running(lost) }, 2*patience, pollTime, "the process continues without its data")
 	t.Logf("the process ended after %v", time.Since(began))
@@ -57,4 +53,17 @@ func TestLeaderStopsWhenItsDataFolderIsEmptied(t *testing.T) {
 	for _, n := range after.Nodes {
 		require.Equal(t, !strings.HasPrefix(n.ID, nodeName(lost)+"-"), strings.Contains(idsIn(before), n.ID), n.ID)
 	}
+}
+
+// emptyFolder deletes files until none is left. Until its ID file is gone, a running node can create a deleted file again.
+func emptyFolder(t *testing.T, dir string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		files, err := os.ReadDir(dir)
+		require.NoError(t, err)
+		for _, file := range files {
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, file.Name())))
+		}
+		require.Empty(t, files)
+	}, patience, time.Millisecond)
 }
