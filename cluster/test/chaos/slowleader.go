@@ -21,7 +21,8 @@ const (
 	calmTime = 300 * time.Millisecond
 	// maxDelay is the maximum delay of connections to the leader.
 	maxDelay = 500 * time.Millisecond
-	// leaderDelay delays connections from the leader until after the next election.
+	// leaderDelay delays the leader's requests until after the next election. Its answers must not wait, because its successor
+	// could then complete no TLS handshake with it before its lease ends.
 	leaderDelay = 4 * time.Second
 	// learnTime limits the wait until it knows of the later term.
 	learnTime = 4 * time.Second
@@ -84,7 +85,7 @@ func (s *testCluster) isolateOnce(ctx context.Context, member int) error {
 	var undo []func()
 	for other := range s.count {
 		if other != member {
-			undo = append(undo, s.Links.Scatter(other, member, maxDelay), s.Links.Delay(member, other, leaderDelay))
+			undo = append(undo, s.Links.Scatter(other, member, maxDelay), s.Links.DelayRequests(member, other, leaderDelay))
 		}
 	}
 	s.awaitTerm(ctx, member)

@@ -35,9 +35,11 @@ type Links struct {
 	refused  map[direction][]time.Time
 	conns    map[net.Conn]direction
 	late     map[direction]time.Duration
-	scatter  map[direction]time.Duration
-	loss     map[direction]int // in percent
-	changed  chan struct{}     // closed when one of these changes
+	// lateRequests applies only to data from the member that opened the connection.
+	lateRequests map[direction]time.Duration
+	scatter      map[direction]time.Duration
+	loss         map[direction]int // in percent
+	changed      chan struct{}     // closed when one of these changes
 }
 
 type direction struct{ from, to int }
@@ -56,7 +58,7 @@ func newLinks(ctx context.Context, addresses []string, forPods bool) (*Links, er
 		forPods: forPods,
 		blocked: map[direction]int{}, late: map[direction]time.Duration{}, scatter: map[direction]time.Duration{},
 		refusing: map[direction]int{}, refused: map[direction][]time.Time{}, conns: map[net.Conn]direction{}, changed: make(chan struct{}),
-		loss: map[direction]int{},
+		loss: map[direction]int{}, lateRequests: map[direction]time.Duration{},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	var listeners []net.Listener
@@ -142,6 +144,11 @@ func (l *Links) Delay(from, to int, by time.Duration) (undo func()) {
 	return l.slow(l.late, direction{from, to}, by)
 }
 
+// DelayRequests is like [Links.Delay], but only for the connections that the first member opens. So it still answers in time.
+func (l *Links) DelayRequests(from, to int, by time.Duration) (undo func()) {
+	return l.slow(l.lateRequests, direction{from, to}, by)
+}
+
 // Scatter delays each connection from one member to another by a different time up to most, until undo
 // is called. So messages on different connections arrive in another order. It adds to [Links.Delay].
 func (l *Links) Scatter(from, to int, most time.Duration) (undo func()) {
@@ -212,6 +219,14 @@ func (l *Links) delay(d direction, share float64) time.Duration {
 	return l.late[d] + time.Duration(share*float64(l.scatter[d]))
 }
 
+// requestDelay is the delay of data from the member that opened a connection.
+func (l *Links) requestDelay(d direction, share float64) time.Duration {
+	delay := l.delay(d, share)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return delay + l.lateRequests[d]
+}
+
 func (l *Links) accept(listener net.Listener, member int, to string) {
 	for {
 		conn, err := listener.Accept()
@@ -266,8 +281,8 @@ func (l *Links) join(conn net.Conn, caller, member int, to string) {
 	defer l.closeAtEnd(far)()
 	var both sync.WaitGroup
 	var asked, answered error
-	both.Go(func() { asked = l.forward(far, conn, d) })
-	both.Go(func() { answered = l.forward(conn, far, direction{member, caller}) })
+	both.Go(func() { asked = l.forward(far, conn, d, l.requestDelay) })
+	both.Go(func() { answered = l.forward(conn, far, direction{member, caller}, l.delay) })
 	both.Wait()
 	if errors.Is(asked, net.ErrClosed) && answered != nil { // not the caller has ended it
 		l.noteRefusal(d)
@@ -283,7 +298,7 @@ type packet struct {
 const maxPackets = 256
 
 // forward forwards data in order until one connection is closed, then closes both. If there was no data, it returns why reading ended.
-func (l *Links) forward(to, from net.Conn, d direction) (empty error) {
+func (l *Links) forward(to, from net.Conn, d direction, delay func(d direction, share float64) time.Duration) (empty error) {
 	packets := make(chan packet, maxPackets)
 	gone := make(chan struct{})
 	var both sync.WaitGroup
@@ -308,7 +323,7 @@ func (l *Links) forward(to, from net.Conn, d direction) (empty error) {
 		}
 		if n > 0 {
 			select {
-			case packets <- packet{text[:n], time.Now().Add(l.delay(d, share))}:
+			case packets <- packet{text[:n], time.Now().Add(delay(d, share))}:
 			case <-gone:
 			}
 		}

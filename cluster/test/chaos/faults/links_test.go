@@ -191,6 +191,20 @@ func TestLinksDelay(t *testing.T) {
 	requireReceived(t, c, "soon")
 }
 
+func TestLinksDelayOnlyRequests(t *testing.T) {
+	t.Parallel()
+	const late = 300 * time.Millisecond
+	links := newLinkedMembers(t, 2)
+	links.DelayRequests(0, 1, late)
+	links.DelayRequests(1, 0, time.Hour)
+	c := links.call(t, memberHost(0), 1)
+	requireReceived(t, c, "1")
+	began := time.Now()
+	send(t, c, "answered")
+	requireReceived(t, c, "answered")
+	require.GreaterOrEqual(t, time.Since(began), late)
+}
+
 // Closing the links does not wait for blocked connections.
 func TestLinksCloseWhileCut(t *testing.T) {
 	t.Parallel()
