@@ -102,7 +102,11 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if cfg.WithoutClouds {
 		cloudRoutes = clouds.TurnedOff(cloudRoutes)
 	}
-	s, err := httpserver.New(cfg.HTTP, gate, slices.Concat(own, validators.Routes(), cloudRoutes, operation.Routes()))
+	routes := slices.Concat(own, validators.Routes(), cloudRoutes, operation.Routes())
+	if err := httpserver.CheckRoutes(routes); err != nil {
+		return nil, nil, err
+	}
+	s, err := httpserver.New(cfg.HTTP, gate, routes)
 	return s, gate, err
 }
 

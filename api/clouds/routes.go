@@ -46,7 +46,8 @@ func New(secrets Secrets, clusters Clusters) *Service {
 	return &Service{secrets: secrets, clusters: clusters, disclosures: ratelimit.New(disclosuresPerSecond, disclosuresBurst)}
 }
 
-// Routes returns the operations under /v2.
+// Routes returns the operations under /v2. A browser session can download kubeconfigs, so it may not change what they give
+// access to: that could be the namespace in which Keysteward itself runs.
 func (s *Service) Routes() []httpserver.Route {
 	const (
 		get  = http.MethodGet
@@ -61,37 +62,38 @@ func (s *Service) Routes() []httpserver.Route {
 	)
 	return slices.Concat(
 		[]httpserver.Route{
-			op(post, "/v2/projects", projectMakers, onLeader, projects.create),
-			op(get, "/v2/projects", sharedReaders, reads, projects.list),
-			op(get, projectPath, projectReaders, reads, projects.get),
-			op(put, projectPath, projectChangers, onLeader, projects.replace),
-			op(del, projectPath, projectChangers, onLeader, projects.remove),
-			op(post, "/v2/cluster-providers", changers, onLeader, s.createProvider),
-			op(get, "/v2/cluster-providers", sharedReaders, reads, providers.list),
-			op(get, providerPath, sharedReaders, reads, providers.get),
-			op(put, providerPath, changers, onLeader, s.replaceProvider),
-			op(del, providerPath, changers, onLeader, providers.remove),
-			op(post, providerPath+"/clusters", changers, onLeader, s.createCluster),
-			op(get, providerPath+"/clusters", sharedReaders, reads, listClusters, "label", "withLabels"),
-			op(get, clusterPath, sharedReaders, reads, kubernetesClusters.get),
-			op(put, clusterPath, changers, onLeader, s.replaceCluster),
-			op(post, clusterPath+"/check", changers, onLeader, s.checkCluster),
-			op(del, clusterPath, changers, onLeader, kubernetesClusters.remove),
-			op(post, cloudPath+"/instantiate", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
-			op(post, cloudPath+"/update", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_UPDATE)),
-			op(post, cloudPath+"/terminate", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_TERMINATE)),
-			op(post, cloudPath+"/rotate-key", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_ROTATE_KEY)),
-			op(get, cloudPath+"/status", projectReaders, reads, getCloudStatus,
+			op(post, "/v2/projects", projectMakers.WithSessions(), onLeader, projects.create),
+			op(get, "/v2/projects", sharedReaders.WithSessions(), reads, projects.list),
+			op(get, projectPath, projectReaders.WithSessions(), reads, projects.get),
+			op(put, projectPath, projectChangers.WithSessions(), onLeader, projects.replace),
+			op(del, projectPath, projectChangers.WithSessions(), onLeader, projects.remove),
+			op(post, "/v2/cluster-providers", changers.NoSessions(), onLeader, s.createProvider),
+			op(get, "/v2/cluster-providers", sharedReaders.WithSessions(), reads, providers.list),
+			op(get, providerPath, sharedReaders.WithSessions(), reads, providers.get),
+			op(put, providerPath, changers.NoSessions(), onLeader, s.replaceProvider),
+			op(del, providerPath, changers.NoSessions(), onLeader, providers.remove),
+			op(post, providerPath+"/clusters", changers.NoSessions(), onLeader, s.createCluster),
+			op(get, providerPath+"/clusters", sharedReaders.WithSessions(), reads, listClusters, "label", "withLabels"),
+			op(get, clusterPath, sharedReaders.WithSessions(), reads, kubernetesClusters.get),
+			op(put, clusterPath, changers.NoSessions(), onLeader, s.replaceCluster),
+			op(post, clusterPath+"/check", changers.WithSessions(), onLeader, s.checkCluster),
+			op(del, clusterPath, changers.NoSessions(), onLeader, kubernetesClusters.remove),
+			op(post, cloudPath+"/instantiate", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
+			op(post, cloudPath+"/update", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_UPDATE)),
+			op(post, cloudPath+"/terminate", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_TERMINATE)),
+			op(post, cloudPath+"/rotate-key", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_ROTATE_KEY)),
+			op(get, cloudPath+"/status", projectReaders.WithSessions(), reads, getCloudStatus,
 				"status", "output", "instance", "clusters", "resources").WithLists("cluster", "resource"),
-			op(get, cloudPath+"/kubeconfig", kubeconfigReaders, onLeader, notAtLevel0(s.getKubeconfig(ofCloud...)), "wait", "exec", "user"),
-			op(get, cloudPath+"/cluster-references/{reference}/kubeconfig", kubeconfigReaders, onLeader,
+			op(get, cloudPath+"/kubeconfig", kubeconfigReaders.WithSessions(), onLeader, notAtLevel0(s.getKubeconfig(ofCloud...)), "wait", "exec", "user"),
+			op(get, cloudPath+"/cluster-references/{reference}/kubeconfig", kubeconfigReaders.WithSessions(), onLeader,
 				notAtLevel0(s.getKubeconfig(projectParam, cloudParam, referenceParam)), "wait", "exec", "user"),
 		},
-		clouds.checkedBy(s.matchClusterRoles).routes(projectPath+"/logical-clouds", projectChangers, projectReaders),
-		references.routes(cloudPath+"/cluster-references", projectChangers, projectReaders),
-		permissions.checkedBy(s.matchPermission).routes(cloudPath+"/user-permissions", projectChangers, projectReaders),
-		quotas.checkedBy(s.matchQuota).routes(cloudPath+"/cluster-quotas", projectChangers, projectReaders),
-		keyValues.routes(cloudPath+"/kv-pairs", projectChangers, projectReaders),
+		clouds.checkedBy(s.matchClusterRoles).routes(projectPath+"/logical-clouds", projectChangers.NoSessions(), projectReaders.WithSessions()),
+		references.routes(cloudPath+"/cluster-references", projectChangers.NoSessions(), projectReaders.WithSessions()),
+		permissions.checkedBy(s.matchPermission).
+			routes(cloudPath+"/user-permissions", projectChangers.NoSessions(), projectReaders.WithSessions()),
+		quotas.checkedBy(s.matchQuota).routes(cloudPath+"/cluster-quotas", projectChangers.WithSessions(), projectReaders.WithSessions()),
+		keyValues.routes(cloudPath+"/kv-pairs", projectChangers.WithSessions(), projectReaders.WithSessions()),
 		s.emcoRoutes(),
 	)
 }
@@ -109,18 +111,18 @@ func (s *Service) emcoRoutes() []httpserver.Route {
 	)
 	return slices.Concat(
 		[]httpserver.Route{
-			op(http.MethodPost, cloudPath+"/apply", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
-			op(http.MethodPost, cloudPath+"/stop", projectChangers, onLeader, s.act(fsmpb.ActOnCloud_ACTION_STOP)),
-			op(http.MethodPost, pairs, changers, onLeader, clusterKeyValues.create),
-			op(http.MethodGet, pairs, readers, reads, clusterKeyValues.list),
-			op(http.MethodGet, pair, readers, reads, getClusterKeyValues, "key"),
-			op(http.MethodPut, pair, changers, onLeader, clusterKeyValues.replace),
-			op(http.MethodDelete, pair, changers, onLeader, clusterKeyValues.remove),
+			op(http.MethodPost, cloudPath+"/apply", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_INSTANTIATE)),
+			op(http.MethodPost, cloudPath+"/stop", projectChangers.WithSessions(), onLeader, s.act(fsmpb.ActOnCloud_ACTION_STOP)),
+			op(http.MethodPost, pairs, changers.WithSessions(), onLeader, clusterKeyValues.create),
+			op(http.MethodGet, pairs, readers.WithSessions(), reads, clusterKeyValues.list),
+			op(http.MethodGet, pair, readers.WithSessions(), reads, getClusterKeyValues, "key"),
+			op(http.MethodPut, pair, changers.WithSessions(), onLeader, clusterKeyValues.replace),
+			op(http.MethodDelete, pair, changers.WithSessions(), onLeader, clusterKeyValues.remove),
 		},
-		clusterLabels.routes(clusterPath+"/labels", changers, sharedReaders),
-		controllers("controllers").routes("/v2/controllers", changers, readers),
-		controllers("clm-controllers").routes("/v2/clm-controllers", changers, readers),
-		controllers("dtc-controllers").routes("/v2/dtc-controllers", changers, readers),
+		clusterLabels.routes(clusterPath+"/labels", changers.WithSessions(), sharedReaders.WithSessions()),
+		controllers("controllers").routes("/v2/controllers", changers.WithSessions(), readers.WithSessions()),
+		controllers("clm-controllers").routes("/v2/clm-controllers", changers.WithSessions(), readers.WithSessions()),
+		controllers("dtc-controllers").routes("/v2/dtc-controllers", changers.WithSessions(), readers.WithSessions()),
 	)
 }
 

@@ -44,7 +44,9 @@ func New(server httpserver.Config, attention func(access.Caller) (leader string,
 // Routes are the operations on events.
 func (s *Service) Routes() []httpserver.Route {
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
-	return []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/v1/events", readers, httpserver.LocalState, s.open, "after", "follow")}
+	return []httpserver.Route{
+		httpserver.NewRoute(http.MethodGet, "/v1/events", readers.WithSessions(), httpserver.LocalState, s.open, "after", "follow"),
+	}
 }
 
 func (s *Service) open(c *httpserver.Call) (httpserver.Answer, error) {

@@ -55,16 +55,19 @@ func (r Route) OnError(answer func(*Call, *problem.Problem) (Answer, error)) Rou
 	return r
 }
 
-// Access defines which callers may use a route; the zero value denies all requests.
+// Access defines which callers may use a route; the zero value denies all requests. Each route completes it with
+// [Access.WithSessions] or [Access.NoSessions].
 type Access struct {
 	access.Rule
 	// Object returns the resource that the request accesses, so that it can be checked against the caller's limits. If
 	// Object is nil, the request needs access to the whole cluster, and limited callers are denied.
 	Object func(*Call) (access.Object, error)
+
+	sessions sessionUse
 }
 
 // Public routes need no authentication.
-var Public = Access{Rule: access.Rule{Open: func(*http.Request) bool { return true }}}
+var Public = Access{Rule: access.Rule{Open: func(*http.Request) bool { return true }}}.WithSessions()
 
 // OwnOnly is an Access.Object function that skips the check of the caller's limits. The route's handler must then filter the
 // answer itself, so that it contains only what the caller may read.

@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"fmt"
 	"net/http"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -51,18 +52,37 @@ func (c *Call) OffersOIDC() bool { return c.server.gate.OffersOIDC() }
 
 func (c *Call) inSession() bool { return !c.server.gate.SessionEnd(c.Request()).IsZero() }
 
-// notForSessions lists operations that a browser session may not use. They give lasting access to the cluster or its
-// validator keys, or move stakes. The web page needs none of them, so a stolen cookie must not be enough for them.
-var notForSessions = map[[2]string]bool{
-	{http.MethodPost, "/v1/tokens"}: true, {http.MethodPost, "/v1/allocations"}: true, {http.MethodPost, "/v1/keys/export"}: true,
-	{http.MethodGet, "/v1/snapshot"}: true, {http.MethodPut, "/v1/snapshot"}: true, {http.MethodPut, "/v1/seed"}: true,
-	{http.MethodPost, "/v1/backups/{name}/restore"}: true, {http.MethodPost, "/v1/tokens/extend"}: true,
-	{http.MethodPost, "/v1/tokens/{id}/confirm"}: true, {http.MethodPost, "/v1/cluster/members"}: true,
-	{http.MethodPost, "/v1/seal/keys"}:         true,
-	{http.MethodPut, "/v1/stake-changes/{id}"}: true, {http.MethodPost, "/v1/keys/{pubkey}/exit"}: true,
-	{http.MethodPost, "/v1/signed-exits"}: true, {http.MethodPost, "/v1/exit-requests"}: true,
-	{http.MethodPost, "/v1/keys/import"}: true, {http.MethodPost, "/v1/keys/import-history"}: true,
-	{http.MethodPost, "/v2/projects/{project}/logical-clouds/{cloud}/tokens"}: true,
+// sessionUse says whether a browser session may use a route. A route that does not say it denies sessions.
+type sessionUse int
+
+const (
+	sessionsUndeclared sessionUse = iota
+	sessionsAllowed
+	sessionsDenied
+)
+
+// WithSessions lets browser sessions use the route. A cookie is easier to steal than the credential behind it, so the route
+// must neither redirect money nor give lasting access to the cluster or its validator keys.
+func (a Access) WithSessions() Access {
+	a.sessions = sessionsAllowed
+	return a
+}
+
+// NoSessions makes the route need a token or a client certificate.
+func (a Access) NoSessions() Access {
+	a.sessions = sessionsDenied
+	return a
+}
+
+// CheckRoutes returns an error if a route does not declare whether browser sessions may use it.
+func CheckRoutes(routes []Route) error {
+	for _, r := range routes {
+		if r.access.sessions == sessionsUndeclared {
+			return fmt.Errorf("route %s %s does not say whether browser sessions may use it: add WithSessions or NoSessions to its access",
+				r.Method, r.Path)
+		}
+	}
+	return nil
 }
 
 func (c *Call) checkSession(r *Route) error {
@@ -71,7 +91,7 @@ func (c *Call) checkSession(r *Route) error {
 		// saw the real credential, and has already made this check.
 		return nil
 	}
-	if notForSessions[[2]string{r.Method, r.Path}] && c.inSession() {
+	if r.access.sessions != sessionsAllowed && c.inSession() {
 		return c.Deny("session", problem.New(problem.Forbidden,
 			"a browser session does not permit this: use an access token or a client certificate"))
 	}

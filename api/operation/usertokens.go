@@ -22,9 +22,9 @@ func (s *Service) userTokenRoutes() []httpserver.Route {
 		return access.Object{Clouds: true, Project: c.Param("project")}, nil
 	}}
 	return []httpserver.Route{
-		httpserver.NewRoute(http.MethodGet, path, who, httpserver.Reads, listUserTokens),
-		httpserver.NewRoute(http.MethodPost, path, who, httpserver.OnLeader, httpserver.WithBody(s.createUserToken)),
-		httpserver.NewRoute(http.MethodDelete, path+"/{id}", who, httpserver.OnLeader, s.revokeUserToken),
+		httpserver.NewRoute(http.MethodGet, path, who.WithSessions(), httpserver.Reads, listUserTokens),
+		httpserver.NewRoute(http.MethodPost, path, who.NoSessions(), httpserver.OnLeader, httpserver.WithBody(s.createUserToken)),
+		httpserver.NewRoute(http.MethodDelete, path+"/{id}", who.WithSessions(), httpserver.OnLeader, s.revokeUserToken),
 	}
 }
 

@@ -100,13 +100,11 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 // Routes returns the API operations for the overview and the attention list.
 func (s *Service) Routes() []httpserver.Route {
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
+	attention := func(c *httpserver.Call) (httpserver.Answer, error) { return httpserver.OK(s.Attention(c.Caller)), nil }
+	overview := func(c *httpserver.Call) (httpserver.Answer, error) { return httpserver.OK(s.Overview(c.Caller)), nil }
 	return []httpserver.Route{
-		httpserver.NewRoute(http.MethodGet, "/v1/attention", readers, httpserver.LocalState, func(c *httpserver.Call) (httpserver.Answer, error) {
-			return httpserver.OK(s.Attention(c.Caller)), nil
-		}),
-		httpserver.NewRoute(http.MethodGet, "/v1/overview", readers, httpserver.LocalState, func(c *httpserver.Call) (httpserver.Answer, error) {
-			return httpserver.OK(s.Overview(c.Caller)), nil
-		}),
+		httpserver.NewRoute(http.MethodGet, "/v1/attention", readers.WithSessions(), httpserver.LocalState, attention),
+		httpserver.NewRoute(http.MethodGet, "/v1/overview", readers.WithSessions(), httpserver.LocalState, overview),
 	}
 }
 

@@ -64,12 +64,12 @@ func (s *Service) Routes() []httpserver.Route {
 	}
 	routes := []httpserver.Route{
 		op(get, "/", httpserver.Public, withoutState, redirectHome),
-		op(get, "/assignments", assignmentReaders, httpserver.StaleReads, s.anyFormat, viewParameters...),
-		op(get, "/allocations", assignmentReaders, httpserver.StaleReads, s.anyFormat, viewParameters...),
-		op(get, "/assignments.csv", readers, localState, s.downloadCSV, "q", "ns", "pool", "state"),
-		op(get, "/ui/{view}", readers, localState, s.namedView, viewParameters...),
-		op(get, "/actions/{action}", changers, localState, s.showDialog, "object"),
-		op(post, "/actions/{action}", changers, localState, s.submitDialog, "object"),
+		op(get, "/assignments", assignmentReaders.WithSessions(), httpserver.StaleReads, s.anyFormat, viewParameters...),
+		op(get, "/allocations", assignmentReaders.WithSessions(), httpserver.StaleReads, s.anyFormat, viewParameters...),
+		op(get, "/assignments.csv", readers.WithSessions(), localState, s.downloadCSV, "q", "ns", "pool", "state"),
+		op(get, "/ui/{view}", readers.WithSessions(), localState, s.namedView, viewParameters...),
+		op(get, "/actions/{action}", changers.WithSessions(), localState, s.showDialog, "object"),
+		op(post, "/actions/{action}", changers.WithSessions(), localState, s.submitDialog, "object"),
 		op(get, "/static/{file}", httpserver.Public, withoutState, staticFile),
 		op(get, "/sign-in", httpserver.Public, localState, showSignIn, "next", "error"),
 		op(post, "/sign-in", httpserver.Public, localState, signIn),

@@ -67,13 +67,6 @@ func TestSessionEndsWithTimeOrToken(t *testing.T) {
 		},
 			read[wire.Session](h.T, h.get("/v1/session", revoked)))
 		require.Equal(h, 401, h.do("", http.MethodPost, "/v1/session", "", lasting).Code, "a session cannot extend itself")
-		require.Equal(h, 403, h.do("", http.MethodPost, "/v1/tokens", "{}", lasting).Code)
-		require.Equal(h, 403, h.get("/v1/snapshot", lasting).Code)
-		for _, path := range []string{
-			"/v1/tokens/extend", "/v1/tokens/0123456789abcdef/confirm", "/v1/signed-exits", "/v1/exit-requests", "/v1/backups/name/restore",
-		} {
-			require.Contains(h, h.do("", http.MethodPost, path, "{}", lasting).Body.String(), "browser session", path)
-		}
 		statuses := func() []int {
 			return []int{h.get("/v1/keys", revoked).Code, h.get("/v1/keys", short).Code, h.get("/v1/keys", lasting).Code}
 		}

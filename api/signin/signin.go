@@ -25,8 +25,8 @@ func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route {
 		Rule: access.Rule{Roles: append([]access.Role{access.RolePod, access.RoleUser}, access.Readers.Roles...)}, Object: httpserver.OwnOnly,
 	}
 	return []httpserver.Route{
-		op(http.MethodGet, "/v1/session", all, httpserver.LocalState, describe),
-		op(http.MethodPost, "/v1/session", readers, httpserver.LocalState, begin),
+		op(http.MethodGet, "/v1/session", all.WithSessions(), httpserver.LocalState, describe),
+		op(http.MethodPost, "/v1/session", readers.WithSessions(), httpserver.LocalState, begin),
 		op(http.MethodDelete, "/v1/session", httpserver.Public, httpserver.LocalState, end),
 		op(http.MethodGet, startPath, httpserver.Public, httpserver.LocalState, s.startOIDC, "next"),
 		// OIDC providers add their own query parameters to the callback. It is therefore a WithoutState route, because such
