@@ -131,17 +131,34 @@ func (c *Call) forwarded(ctx context.Context, address string, body *forwardedBod
 	if err != nil {
 		return nil, fmt.Errorf("forward to %s: %w", address, err)
 	}
-	out.Header = http.Header{
-		methodHeader: {in.Method}, targetHeader: {in.URL.RequestURI()}, callerHeader: {caller}, echo.HeaderXRequestID: {c.RequestID()},
-	}
-	for _, name := range []string{"Accept", "Content-Type", "Idempotency-Key"} {
-		for _, value := range in.Header.Values(name) {
-			out.Header.Add(name, value)
-		}
-	}
+	out.Header = headersForLeader(in)
+	out.Header.Set(methodHeader, in.Method)
+	out.Header.Set(targetHeader, in.URL.RequestURI())
+	out.Header.Set(callerHeader, caller)
+	out.Header.Set(echo.HeaderXRequestID, c.RequestID())
 	propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(out.Header))
 	body.attachTo(out)
 	return out, nil
+}
+
+// headersForFollower end at the node that the caller has connected to.
+var headersForFollower = []string{
+	// The delegation replaces the credentials.
+	"Authorization", "Proxy-Authorization", "Cookie",
+	// The follower has checked the origin, which the leader cannot do: it has another host name.
+	"Origin", "Sec-Fetch-Site",
+	// These describe one connection (RFC 9110, section 7.6.1), or how the body travels on it.
+	"Connection", "Proxy-Connection", "Keep-Alive", "Te", "Upgrade", "Expect", "Content-Length",
+}
+
+// headersForLeader passes on all other headers, so that a handler sees the same request whichever node received it.
+func headersForLeader(in *http.Request) http.Header {
+	header := in.Header.Clone()
+	for _, name := range headersForFollower {
+		header.Del(name)
+	}
+	header.Set("User-Agent", in.UserAgent()) // An empty value keeps the transport from adding its own.
+	return header
 }
 
 // askLeader waits for the beginning of the leader's answer. That has no time limit, because a restore can take an hour. Instead

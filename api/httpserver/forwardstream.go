@@ -36,11 +36,14 @@ func (c *Call) bodyToForward() (*forwardedBody, error) {
 	return &forwardedBody{content: bytes.NewReader(data), length: int64(len(data))}, err
 }
 
-// attachTo leaves GetBody unset, so that the transport cannot send the body a second time.
+// attachTo gives every request a body that cannot be read twice, even an empty one. If a connection breaks, Go's transport
+// repeats a request without such a body whenever its headers suggest that this is safe, as Idempotency-Key does.
 func (b *forwardedBody) attachTo(r *http.Request) {
-	if b.length != 0 {
-		r.Body = io.NopCloser(b)
-		r.ContentLength = b.length
+	r.Body = io.NopCloser(b)
+	r.GetBody = nil
+	r.ContentLength = b.length
+	if b.length == 0 {
+		r.TransferEncoding = []string{"identity"} // In chunks, the leader would see a body of unknown length.
 	}
 	if b.caller != nil {
 		r.Header.Set("Expect", "100-continue") // The leader can refuse before the caller sends the body.

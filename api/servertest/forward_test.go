@@ -162,3 +162,54 @@ func TestFollowerStreamsAndPassesOnBrokenAnswers(t *testing.T) {
 	})
 	require.EqualValues(t, 3*bodyLimit, received)
 }
+
+// overNetwork puts Go's transport between the follower and a handler that stands for the leader's Raft port.
+func (f *forwarder) overNetwork(port http.HandlerFunc) {
+	server := httptest.NewServer(port)
+	f.Cleanup(server.Close)
+	f.port = func(r *http.Request) (*http.Response, error) {
+		r.URL.Host = server.Listener.Addr().String()
+		return server.Client().Transport.RoundTrip(r)
+	}
+}
+
+func TestFollowerNeverRepeatsAfterBrokenConnection(t *testing.T) {
+	t.Parallel()
+	f := newForwarder(t)
+	var restores, length atomic.Int64
+	f.overNetwork(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.Header.Get("Keysteward-Target"), "/restore") {
+			restores.Add(1)
+			length.Store(r.ContentLength)
+			panic(http.ErrAbortHandler)
+		}
+		f.leader.server.ServeForwarded(w, r)
+	})
+	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
+		for _, body := range []string{"", "{}"} {
+			require.Equal(t, 200, f.get("/v2/projects").Code) // Go repeats requests only on connections that were used before.
+			w := f.do(access.RoleAdmin, http.MethodPost, "/v1/backups/name/restore", body, header(name, "1"))
+			requireProblem(t, w, 503, problem.OutcomeUnknown, "")
+			require.EqualValues(t, 1, restores.Swap(0), "%s, body %q", name, body)
+			require.EqualValues(t, len(body), length.Load())
+		}
+	}
+}
+
+func TestFollowerPassesOnHeadersButNoCredentials(t *testing.T) {
+	t.Parallel()
+	f := newForwarder(t)
+	received := make(chan http.Header, 1)
+	f.overNetwork(func(w http.ResponseWriter, r *http.Request) {
+		received <- r.Header
+		f.leader.server.ServeForwarded(w, r)
+	})
+	w := f.ask("", bearing(f.tokens[access.RoleOperator]), header("Cookie", "a=b"), header("User-Agent", "keysteward/1"),
+		header("Not-Invented-Yet", "1"), header("Origin", "https://other.example"), header("Keysteward-Target", "/v1/tokens"))
+	require.Equal(t, 202, w.Code, w.Body)
+	got := <-received
+	require.Equal(t, "keysteward/1", got.Get("User-Agent"))
+	require.Equal(t, "1", got.Get("Not-Invented-Yet"))
+	require.NotContains(t, got, "Authorization")
+	require.NotContains(t, got, "Cookie")
+}
