@@ -45,7 +45,7 @@ func (s *simulation) proposeBlock() {
 			continue
 		}
 		if _, allowed := s.allow(p, key, shares.Block); allowed {
-			proposed = true
+			proposed = proposed || s.isValid(p)
 			s.checkBlock(p, key)
 		}
 	}

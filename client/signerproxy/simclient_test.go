@@ -30,9 +30,11 @@ type simClient struct {
 	sim  *simulation
 	name string
 	// down means that the client neither answers nor signs.
-	down   bool
-	keys   map[string]*simKey
-	listed []remoteKey
+	down bool
+	// outdated means that the client does not know the fork, and keeps the former version.
+	outdated bool
+	keys     map[string]*simKey
+	listed   []remoteKey
 	// indexKnown has the slot from which Teku knows the validator index of a key.
 	indexKnown map[string]uint64
 	// syncsFrom is the first slot in which the client signs sync messages with any key.
@@ -110,6 +112,8 @@ func (c *simClient) firstSlotOfNewKey() uint64 {
 	slot := c.sim.slot
 	epochStart := slot - slot%simSlots
 	switch {
+	case c.name == simVero && len(c.keys) > 0:
+		return nextEpochStart(slot+1) + simSlots // It already has the attestation duties of the epoch that follows its lookup.
 	case c.name == simVero:
 		return nextEpochStart(slot + 1) // It looks keys up when an epoch's last slot begins.
 	case len(c.keys) == 0 && len(c.indexKnown) == 0, c.name == simLighthouse:

@@ -60,12 +60,15 @@ type simulation struct {
 	nextBlock uint64
 	// blackout means that no beacon node works.
 	blackout bool
+	fork     simFork
 	// settings has the pool's values, which were last changed in the slot settingsSince.
 	settings      [settingCount]string
 	settingsSince uint64
 	// missed counts the blocks, attestations and sync messages that no pod has signed.
-	missed  int
-	history []string
+	missed int
+	// lastLostVote is the last slot with a key that got no attestation signed which the chain accepts.
+	lastLostVote uint64
+	history      []string
 }
 
 // simPod is a proxy with its client.
@@ -265,12 +268,14 @@ func (s *simulation) asks(p *simPod) bool {
 	return !p.ended && !p.client.down && !p.bad && hasBeacon
 }
 
-// simRequest is a request that a node has allowed.
+// simRequest is a request that a node has checked.
 type simRequest struct {
 	shares.Request
 
 	pod *simPod
 	key string
+	// superseded means that the request was refused for its fork version.
+	superseded bool
 }
 
 // doDuties lets every client do the duties of the slot, and tells the leader what the nodes have answered.
@@ -291,8 +296,10 @@ func (s *simulation) doDuties() {
 			}
 			if i < len(s.syncing) && s.slot >= max(k.syncsFrom, p.client.syncsFrom) {
 				r, _ := s.allow(p, key, shares.SyncMessage)
-				s.answer(r, true)
-				synced = true
+				if !r.superseded {
+					s.answer(r, true)
+				}
+				synced = synced || s.isValid(p)
 			}
 			if attests && s.slot >= k.attestsFrom && s.slot != p.client.lateSlot {
 				if r, allowed := s.allow(p, key, shares.Attestation); allowed {
@@ -304,13 +311,18 @@ func (s *simulation) doDuties() {
 			s.miss(key, "a sync message")
 		}
 		if attests && len(votes) == before {
-			s.miss(key, "an attestation")
+			s.loseVote(key)
 		}
 	}
 	s.decide(votes)
 	for _, node := range s.nodes {
 		require.NoError(s.t, s.leader.RecordAnswers(node.TakeAnswers()))
 	}
+}
+
+func (s *simulation) loseVote(key string) {
+	s.lastLostVote = s.slot
+	s.miss(key, "an attestation")
 }
 
 func (s *simulation) miss(key, duty string) {
@@ -320,10 +332,12 @@ func (s *simulation) miss(key, duty string) {
 	}
 }
 
-// allow checks a request as the pod's node does. Only a pause may refuse a key that the client has, except for the
-// block of a failed pod.
+// allow checks a request as the pod's node does. Only a pause or a superseded fork version may refuse a key that the client
+// has, except for the block of a failed pod.
 func (s *simulation) allow(p *simPod, key string, kind shares.Kind) (r simRequest, allowed bool) {
-	r = simRequest{shares.Request{Pod: p.id, Key: s.parsed[key], Kind: kind}, p, key}
+	r = simRequest{Request: shares.Request{Pod: p.id, Key: s.parsed[key], Kind: kind}, pod: p, key: key}
+	version := s.versionOf(p)
+	copy(r.Root[1:], version[:])
 	if kind == shares.Attestation || kind == shares.Block {
 		r.Slot = s.slot
 		r.Root[0] = byte(s.random.IntN(2)) // Beacon nodes can have different heads.
@@ -335,6 +349,11 @@ func (s *simulation) allow(p *simPod, key string, kind shares.Kind) (r simReques
 	}
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.Paused)) && !errors.Is(err, fsm.Refused(shares.PodFailed)) {
 		s.failf("%s has key %.8s, and is refused: %v", p.id.GetName(), key, err)
+	}
+	if err == nil && s.isSuperseded(version) {
+		s.nodes[p.node].RefusedAsOutdated(&r.Request)
+		r.superseded = true
+		return r, false
 	}
 	if err == nil {
 		s.nodes[p.node].Asked(&r.Request)
@@ -359,13 +378,19 @@ func (s *simulation) decide(votes []simRequest) {
 		if refusal == nil || refusal.Code == fsm.LostRace {
 			s.answer(votes[i], refusal == nil)
 		} else {
-			s.miss(votes[i].key, "an attestation") // The keys were imported, so their first attestations are below the low watermark.
+			s.loseVote(votes[i].key) // The keys were imported, so their first attestations are below the low watermark.
+		}
+		if refusal == nil && !s.isValid(votes[i].pod) {
+			s.loseVote(votes[i].key)
 		}
 	}
 }
 
 func (s *simulation) answer(r simRequest, signed bool) {
 	p := r.pod
+	if signed && !s.isValid(p) {
+		s.fork.lastWorthless = s.slot
+	}
 	s.nodes[p.node].Answered(&r.Request, signed)
 	seen := clientRequest{key: r.key, kind: syncMessageType, slot: int64(r.Slot), served: true, teku: p.client.name == simTeku}
 	if r.Kind == shares.Attestation {

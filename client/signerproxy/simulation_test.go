@@ -132,7 +132,7 @@ func (h *history) runSlot() {
 	start := h.genesis.Add(time.Duration(h.slot)*simSlotTime + time.Millisecond)
 	h.change(func() {
 		for _, p := range h.pods {
-			if !p.ended && (!h.asks(p) || p.paused || h.slot == p.client.lateSlot) {
+			if !p.ended && (!h.asks(p) || !h.isValid(p) || p.paused || h.slot == p.client.lateSlot) {
 				p.disturbed = h.slot
 			}
 		}

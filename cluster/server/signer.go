@@ -96,8 +96,12 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 	if err != nil {
 		return err
 	}
+	forkVersions, err := o.newForkVersions(c, chain)
+	if err != nil {
+		return err
+	}
 	c.signer, err = signer.New(signer.Config{
-		Node: c.node, Link: c.link, Keys: keys, Chain: clock, Confirmer: c.confirmer,
+		Node: c.node, Link: c.link, Keys: keys, Chain: clock, Confirmer: c.confirmer, ForkVersions: forkVersions,
 		MaxExitsPerDay: o.maxExitsPerDay, Registry: c.metrics, Logger: c.log,
 	})
 	if err != nil {
@@ -125,6 +129,20 @@ func (o *options) newConfirmer(c *components, chain *validators.Chain) (*beacon.
 	cfg.Metrics = c.metrics
 	slot := time.Duration(chain.SecondsPerSlot) * time.Second
 	return beacon.NewConfirmer(cfg, o.signer.confirmation(), chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
+}
+
+// newForkVersions creates the component that knows the superseded fork versions. It returns nil without --beacon-api.
+func (o *options) newForkVersions(c *components, chain *validators.Chain) (*beacon.ForkVersions, error) {
+	if o.beaconAPI == "" {
+		return nil, nil
+	}
+	cfg, err := o.beaconConfig()
+	if err != nil {
+		return nil, err
+	}
+	cfg.Metrics = c.metrics
+	slot := time.Duration(chain.SecondsPerSlot) * time.Second
+	return beacon.NewForkVersions(cfg, chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
 }
 
 // unfit returns why this node should not be the leader, or an empty string. The possible reasons are an invalid certificate

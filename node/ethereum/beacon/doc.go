@@ -22,6 +22,7 @@
 // [Watcher] is a second controller: it follows the blocks, finds the validators' duties in them, and detects keys that are also
 // being used outside the cluster.
 //
-// [Confirmer] runs on every node, and asks several beacon nodes before an attestation is signed. [Deposits] reads existing
-// deposits from the finalized state, for the deposit index. [Exits] is used for voluntary exits and stake changes.
+// [Confirmer] runs on every node, and asks several beacon nodes before an attestation is signed. [ForkVersions] runs there
+// too, and tells the signer which fork versions are superseded. [Deposits] reads existing deposits from the finalized state, for the
+// deposit index. [Exits] is used for voluntary exits and stake changes.
 package beacon

@@ -121,8 +121,7 @@ func (o *Outlook) setForks(rules *schedule, clock slotClock, now time.Time) {
 		if f.epoch > horizon || len(o.Scheduled) == maxForks {
 			break
 		}
-		name := f.name[:1] + strings.ToLower(f.name[1:min(len(f.name), maxForkName)])
-		fork := Fork{name, f.epoch, clock.startOf(f.epoch).UTC()}
+		fork := Fork{f.title(), f.epoch, clock.startOf(f.epoch).UTC()}
 		if f.epoch <= present {
 			o.Fork = fork
 		} else {

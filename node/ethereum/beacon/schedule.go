@@ -19,6 +19,8 @@ type schedule struct {
 	constants map[string]uint64
 	// forks has the past and the scheduled forks, oldest first.
 	forks []scheduledFork
+	// successors has the fork that ends each version. It lacks the last version.
+	successors map[[4]byte]scheduledFork
 	// slotLengths has the lengths of slots that the configuration sets by epoch instead of by fork.
 	slotLengths []slotLength
 }
@@ -26,6 +28,13 @@ type schedule struct {
 type scheduledFork struct {
 	name  string
 	epoch uint64
+	// version is set only in [schedule.successors].
+	version [4]byte
+}
+
+// title returns the name as people write it.
+func (f scheduledFork) title() string {
+	return f.name[:1] + strings.ToLower(f.name[1:min(len(f.name), maxForkName)])
 }
 
 type slotLength struct {
@@ -63,14 +72,40 @@ func parseSchedule(spec map[string]json.RawMessage) *schedule {
 		}
 		s.constants[name] = uint64(value)
 		if fork, isFork := strings.CutSuffix(name, "_FORK_EPOCH"); isFork && fork != "" && value != farFuture {
-			s.forks = append(s.forks, scheduledFork{fork, uint64(value)})
+			s.forks = append(s.forks, scheduledFork{name: fork, epoch: uint64(value)})
 		}
 	}
 	slices.SortFunc(s.forks, func(a, b scheduledFork) int {
 		return cmp.Or(cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.name, b.name))
 	})
 	slices.SortFunc(s.slotLengths, func(a, b slotLength) int { return cmp.Compare(a.Epoch, b.Epoch) })
+	s.successors = findSuccessors(spec, s.forks)
 	return s
+}
+
+// findSuccessors returns the fork that ends each version. An upgrade without a version of its own ends none.
+func findSuccessors(spec map[string]json.RawMessage, forks []scheduledFork) map[[4]byte]scheduledFork {
+	successors := make(map[[4]byte]scheduledFork)
+	var inForce []scheduledFork
+	for _, f := range slices.Concat([]scheduledFork{{name: knownForks[0]}}, forks) {
+		var version bits
+		if json.Unmarshal(spec[f.name+"_FORK_VERSION"], &version) != nil || len(version) != len(f.version) {
+			continue
+		}
+		f.version = [4]byte(version)
+		remaining := []scheduledFork{f}
+		for _, former := range inForce {
+			// Within one epoch, only the order of known forks is certain.
+			if former.epoch < f.epoch || slices.Contains(knownForks, f.name) {
+				successors[former.version] = f
+			} else {
+				remaining = append(remaining, former)
+			}
+		}
+		delete(successors, f.version)
+		inForce = remaining
+	}
+	return successors
 }
 
 // value returns a constant as it applies in an epoch, or 0 if the configuration lacks it. A fork changes a constant by appending

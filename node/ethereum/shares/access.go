@@ -35,6 +35,8 @@ const (
 	Attestation
 	Block
 	SyncMessage
+	// outdatedAttestation occurs only in [Answers], without keys. Leaders of earlier versions ignore it.
+	outdatedAttestation
 )
 
 // Request is a pod's request for a signature.

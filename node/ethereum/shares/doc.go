@@ -30,7 +30,8 @@
 //	any      working  A node answers an attestation of the pod.                     pod.attest
 //	any      failed   The pod is paused.                                            tracker.note
 //	any      failed   The pod has a due key but does not attest for an epoch,       pod.endEpoch
-//	                  while another pod of the pool does attest.
+//	                  while another pod of the pool does attest, or while its own
+//	                  attestations are refused for their fork version.
 //	failed   new      The pool has no active keys, and the pod is not paused.       tracker.note
 //
 // A key is due once the pod has attested with it, or has had it for four epochs. Below feature level 6 the work is not in the

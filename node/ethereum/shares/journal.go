@@ -117,6 +117,19 @@ func (s *Shares) Answered(r *Request, signed bool) {
 	}
 }
 
+// RefusedAsOutdated records that a request was refused for its fork version. Unlike silence, that shows a fault of the pod itself.
+func (s *Shares) RefusedAsOutdated(r *Request) {
+	p, _, counts := s.locate(r)
+	if !counts || r.Kind != Attestation || s.cfg.View().PoolPod(r.Pod) == nil {
+		return
+	}
+	p.kind = outdatedAttestation
+	j := &s.journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.unsent[p] = nil
+}
+
 // TakeAnswers returns what this node has answered since the last call, for [Shares.RecordAnswers] on the leader.
 // It also forgets old epochs.
 func (s *Shares) TakeAnswers() (list []Answers) {

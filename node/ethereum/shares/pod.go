@@ -34,6 +34,8 @@ type pod struct {
 	signing bool
 	// attestedBefore is one more than the epoch of the pod's latest attestation.
 	attestedBefore uint64
+	// outdatedBefore is the same for the latest attestation that was refused for its fork version.
+	outdatedBefore uint64
 
 	keys          map[validator.PublicKey]*podKey
 	loadedVersion string
@@ -201,13 +203,13 @@ func (p *pod) sync(keys []validator.PublicKey, epoch uint64) {
 }
 
 // endEpoch checks whether the pod missed all of its attestations in an epoch that has ended. If so, the pod stops counting as
-// signing. If other pods of its pool did attest in that epoch, the pod is also marked as failed.
+// signing. It is also marked as failed if the fault is its own: other pods of its pool did attest, or it has missed a fork.
 func (p *pod) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) {
 	if !p.live || p.attestedBefore > epoch || !p.hasDueKey(view, epoch) {
 		return
 	}
 	p.signing = false
-	if othersWorked {
+	if othersWorked || p.outdatedBefore > epoch {
 		p.work = fsmpb.PoolPod_WORK_FAILED
 	}
 }

@@ -204,6 +204,9 @@ func (s *Shares) RecordAnswers(list []Answers) error {
 		if a.Kind == SyncMessage {
 			p.sync(a.Keys, a.Epoch)
 		}
+		if a.Kind == outdatedAttestation {
+			p.outdatedBefore = max(p.outdatedBefore, a.Epoch+1)
+		}
 		if a.Kind == Attestation {
 			if !p.signing {
 				t.changes++

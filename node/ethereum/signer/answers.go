@@ -29,7 +29,8 @@ func (s *Signer) decideAndRecord(r *shares.Request, decide func() error) error {
 	err := decide()
 	refusal := finalRefusal(err)
 	lostRace := refusal != nil && refusal.Code == fsm.LostRace
-	if lostRace && contradicts {
+	late := refusal != nil && refusal.Code == LateRequest
+	if contradicts && (lostRace || late) {
 		return refusedError(&fsm.Refusal{Code: fsm.Slashable, Detail: fmt.Sprintf(
 			"this pod has asked for two different messages of key %s for the duty of slot %d: stop its validator client", r.Key, r.Slot)})
 	}

@@ -25,6 +25,8 @@ var (
 const (
 	WrongRecipient   fsm.Code = "fee-recipient"
 	Unconfirmed      fsm.Code = "unconfirmed"
+	SupersededFork   fsm.Code = "fork-version"
+	LateRequest      fsm.Code = "late-request"
 	TooManyDecisions fsm.Code = "too-many-decisions"
 	TooManyChanges   fsm.Code = "too-many-changes"
 )

@@ -42,7 +42,7 @@ func (m *metrics) register(r prometheus.Registerer, c *clock) error {
 	}
 	// Create these series with the value 0, because Prometheus sees no increase in a counter that first appears with the value
 	// 1.
-	for _, reason := range []fsm.Code{fsm.Slashable, fsm.NotHolder, WrongRecipient, Unconfirmed} {
+	for _, reason := range []fsm.Code{fsm.Slashable, fsm.NotHolder, WrongRecipient, Unconfirmed, SupersededFork} {
 		m.refused.WithLabelValues(string(reason))
 	}
 	offset := prometheus.NewGaugeFunc(prometheus.GaugeOpts{

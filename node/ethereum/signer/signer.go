@@ -35,6 +35,8 @@ type Config struct {
 	// Confirmer checks an attestation's source and target with beacon nodes before it is signed. If it is nil, that check is
 	// skipped.
 	Confirmer *beacon.Confirmer
+	// ForkVersions says which fork versions are superseded. If it is nil, every version is signed.
+	ForkVersions *beacon.ForkVersions
 	// MaxExitsPerDay limits how many validators of each pool may exit per day. It applies while this node is the leader. 0
 	// means no limit.
 	MaxExitsPerDay uint32
@@ -55,8 +57,9 @@ type Signer struct {
 	shares  *shares.Shares
 	leader  *leader
 	clock   *clock
-	// confirmer may be nil.
-	confirmer *beacon.Confirmer
+	// confirmer and forkVersions may be nil.
+	confirmer    *beacon.Confirmer
+	forkVersions *beacon.ForkVersions
 	// This node's state may be stale or incomplete, so it asks the leader before it refuses a signing request. These fields
 	// batch those queries. updates catches up with the leader's state. shareChecks asks whether a pod may use a key.
 	// blockChecks asks whether a pod that is marked as failed may propose a block.
@@ -80,7 +83,7 @@ type Signer struct {
 // New returns a signer for an open node. It signs for pods only while [Signer.Run] runs.
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
-		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), confirmer: cfg.Confirmer,
+		node: cfg.Node, chain: cfg.Chain, secrets: newSecrets(cfg.Keys), confirmer: cfg.Confirmer, forkVersions: cfg.ForkVersions,
 		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout), maxExitsPerDay: cfg.MaxExitsPerDay},
 		turns:  newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
@@ -125,6 +128,9 @@ func (s *Signer) Run(ctx context.Context) error {
 	sending.Go(func() { s.sendAnswers(ctx) })
 	if s.confirmer != nil {
 		sending.Go(func() { s.confirmer.Run(ctx, s.clock.now) })
+	}
+	if s.forkVersions != nil {
+		sending.Go(func() { s.forkVersions.Run(ctx) })
 	}
 	s.prepare(ctx)
 	sending.Wait()
@@ -173,6 +179,9 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if err := s.checkAccess(ctx, access); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
+	if err := s.checkForkVersion(ctx, access, m); err != nil {
+		return validator.Signature{}, err
+	}
 	if err := s.confirm(ctx, m.Attestation, now); err != nil {
 		return validator.Signature{}, err
 	}
@@ -182,7 +191,8 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 		s.turns.beginDuty(slot)
 		defer s.turns.endDuty()
 	}
-	if err := s.decideAndRecord(access, func() error { return s.permit(ctx, by, pubkey, m) }); err != nil {
+	decide := func() error { return s.explainLate(ctx, pubkey, m, s.permit(ctx, by, pubkey, m)) }
+	if err := s.decideAndRecord(access, decide); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
 	if err := checkFeeRecipient(s.node.View(), pubkey, m); err != nil {

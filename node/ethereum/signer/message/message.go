@@ -8,6 +8,9 @@ type Message struct {
 	// HasFork is false for message types that are valid in every fork. GenesisValidatorsRoot is zero for those types.
 	HasFork               bool
 	GenesisValidatorsRoot [32]byte
+	// ForkVersion is the version in Root, and Epoch is the message's epoch, which has selected it. They are set if HasFork is.
+	ForkVersion [4]byte
+	Epoch       uint64
 	// Slot is 0 for messages without a slot.
 	Slot uint64
 	// FeeRecipient is set only for validator registrations, proposer preferences and execution payload envelopes.

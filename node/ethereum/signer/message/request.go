@@ -37,7 +37,9 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 	message := s.message(name, &r)
 	version := network.GenesisForkVersion
 	if !s.genesis {
-		version = s.forkVersion(&r, network.SlotsPerEpoch)
+		message.Epoch = s.epochOf(&r, network.SlotsPerEpoch)
+		message.ForkVersion = r.forkVersion(message.Epoch)
+		version = message.ForkVersion
 	}
 	message.Root = validator.SigningRoot(found[0], validator.Domain(s.domain, version, message.GenesisValidatorsRoot))
 	for i := 2; i <= 3; i++ {
@@ -71,12 +73,16 @@ func (s *spec) message(name Type, r *reader) *Message {
 	return message
 }
 
-// forkVersion is the version of the fork that the message's epoch belongs to.
-func (s *spec) forkVersion(r *reader, slotsPerEpoch uint64) [4]byte {
-	at := r.number(s.epoch)
+// epochOf returns the epoch that determines the message's fork.
+func (s *spec) epochOf(r *reader, slotsPerEpoch uint64) uint64 {
 	if s.epoch == slot {
-		at /= slotsPerEpoch
+		return r.number(slot) / slotsPerEpoch
 	}
+	return r.number(s.epoch)
+}
+
+// forkVersion returns the version that the request's fork_info has for an epoch.
+func (r *reader) forkVersion(at uint64) [4]byte {
 	if at < r.number(forkEpoch) {
 		return [4]byte(r.kept[previousVersion][:])
 	}
