@@ -12,10 +12,12 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/sleep"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
@@ -36,17 +38,19 @@ func TestTotalLoss(t *testing.T) {
 		return newest.MadeAt.After(settled)
 	})
 	s.alarms.Must("restore-unconfirmed")
-	s.alarms.May("no-leader", "member-unreachable", "seed-missing", "keys-unserved")
+	s.alarms.May("no-leader", "member-unreachable", "seed-missing", "keys-unserved", "block-missed")
 	s.replaceAllNodes()
 
 	listed := regexp.MustCompile(`keysteward-\S+`).FindString(s.keysteward(t, "backup", "list"))
 	require.Equal(t, newest.Name, listed, "the empty cluster has made no backup")
-	began := s.Now()
 	s.keysteward(t, "restore", "--stored", listed, "--yes")
 	s.keysteward(t, "tokens", "confirm", "--all")
+	// An operator needs time for the checks, while the proxy reports every second.
+	require.NoError(t, sleep.For(t.Context(), 2*time.Minute))
+	began := s.Now()
 	s.logf(t, "%s", s.keysteward(t, "restore", "confirm", "--validators-stopped", "--wait"))
 	s.await(t, "an attestation", 3, func() bool { return p.status().Working })
-	s.logf(t, "the pool signed %d slots after the restore; an epoch has %d", s.Now()-began, s.FirstSlot(1))
+	s.logf(t, "the pool signed %d slots after restore confirm; an epoch has %d", s.Now()-began, s.FirstSlot(1))
 	require.LessOrEqual(t, s.Now()-began, s.FirstSlot(3)+1)
 
 	first := s.EpochOf(s.Now()) + 1

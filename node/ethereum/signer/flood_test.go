@@ -1,7 +1,9 @@
 package signer
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -15,12 +17,14 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
 // presentSlot stays the slot of a test, because a slot lasts an hour.
@@ -246,5 +250,25 @@ func TestJoinsAreLimitedForEachPodName(t *testing.T) {
 		by := requester(fmt.Sprint("web-", i), strconv.Itoa(1000+i))
 		by.Credential = "flood"
 		require.NoError(t, c.report(by, shares.Up, false), "other pods with the same token")
+	}
+}
+
+func TestReportsDuringARestoreUseUpNoLimit(t *testing.T) {
+	t.Parallel()
+	state := fsmtest.New("c")
+	state.RaiseFeatureLevel()
+	state.Must(&fsmpb.Command{Body: &fsmpb.Command_InstallKeyring{InstallKeyring: &fsmpb.InstallKeyring{Sealed: []byte("keyring")}}})
+	var backup bytes.Buffer
+	_, err := state.View().WriteTo(&backup)
+	require.NoError(t, err)
+	sum := sha256.Sum256(backup.Bytes())
+	finish := &fsmpb.FinishRestore{RestoreId: "r", Sha256: sum[:], Index: state.View().Meta().GetAppliedIndex(), ClusterId: "c", Force: true}
+	state.Must(&fsmpb.Command{Body: &fsmpb.Command_StageRestore{StageRestore: &fsmpb.StageRestore{RestoreId: "r", Data: backup.Bytes()}}})
+	state.Must(&fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: finish}})
+	session := limitedSession{state.Begin(), ratelimit.NewPods(changesPerSecond, changesBurst, changingPods)}
+	join := &fsmpb.SetPoolPod{Pool: "shared", Pod: &fsmpb.PoolPod{Pod: requester("pod", "1").Pod, State: fsmpb.PoolPod_STATE_READY}}
+	for range 5 * changesBurst {
+		_, err := session.Propose(t.Context(), &fsmpb.Command{Caller: &fsmpb.Caller{}, Body: &fsmpb.Command_SetPoolPod{SetPoolPod: join}})
+		require.Equal(t, "restore-unconfirmed", ReasonOf(err))
 	}
 }

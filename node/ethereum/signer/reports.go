@@ -102,6 +102,10 @@ type limitedSession struct {
 func (l limitedSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	by := cmd.GetCaller()
 	p := cmd.GetSetPoolPod().GetPod().GetPod()
+	// The state machine would refuse the command, and the proxy repeats its report every second. That must not use up the limit.
+	if l.View().RestoreOpen() {
+		return nil, &fsm.Refusal{Code: fsm.RestoreUnconfirmed, Detail: restoreIsOpen}
+	}
 	if by != nil && l.changes.Take(by.GetMethod()+" "+by.GetCredential(), p.GetNamespace(), p.GetName(), time.Now()) > 0 {
 		return nil, &fsm.Refusal{
 			Code: TooManyChanges, Detail: fmt.Sprintf("pod %s joins, leaves or changes its state too often: check its client", nameOf(p)),

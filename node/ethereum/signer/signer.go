@@ -260,12 +260,14 @@ func (s *Signer) checkDisk() error {
 	return nil
 }
 
+const restoreIsOpen = "a backup was restored: confirm that with keysteward restore confirm"
+
 func (s *Signer) checkRestore() error {
 	if err := s.node.MissedRestore(); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	if s.node.View().RestoreOpen() {
-		return fmt.Errorf("%w: a backup was restored: confirm that with keysteward restore confirm", ErrUnavailable)
+		return fmt.Errorf("%w: %s", ErrUnavailable, restoreIsOpen)
 	}
 	return nil
 }
