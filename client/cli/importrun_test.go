@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -121,6 +122,24 @@ func TestImportOfRetiredKeys(t *testing.T) {
 	require.Equal(t, ExitFailure, got.code)
 	require.Equal(t, []string{"000.json: imported", "001.json: retired"}, results(report, dir.path)[:2])
 	require.Contains(t, at(cluster).run(t, "keys", "list", "--state", "resting").out, keys[0].String())
+}
+
+func TestRetriedFirstImportSaysImported(t *testing.T) {
+	t.Parallel()
+	cluster, dir, _ := importSetup(t, 1)
+	var lost atomic.Bool
+	cluster.Intercept = func(node int, _ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/v1/keys/import" || lost.Swap(true) {
+			return false
+		}
+		cluster.Serve(node, httptest.NewRecorder(), r)
+		panic(http.ErrAbortHandler)
+	}
+	for _, want := range []string{"000.json: imported", "000.json: known"} {
+		report, got := at(cluster).report(t, dir.path)
+		require.Zero(t, got.code, got.err)
+		require.Equal(t, want, results(report, dir.path)[0])
+	}
 }
 
 // The fake cluster has no chain, so the answer is made up.

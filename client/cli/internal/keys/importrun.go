@@ -166,19 +166,12 @@ func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
 		row := &r.rows[keys[i].row]
 		row.Result = string(result.Result)
 		row.setNoDeposit(result.NoDeposit)
-		if result.Result == wire.ImportResultKnown && r.known[keys[i].public].reimportable {
-			// For a key that was retired before this import, the result "known" is ambiguous. The cluster may have refused to
-			// import the key again. Or the import succeeded, and this is the answer to a retry of the request. Read the key's
-			// current state to find out.
-			key, err := r.client.Key(ctx, keys[i].public)
-			if err != nil {
-				row.Result = resultWould
-				return err
-			}
-			if key.State == wire.KeyStateRetired {
-				row.Result = resultRetired
-				row.remark("it can return once all nodes are upgraded and no deposit for it is pending")
-			}
+		if result.Result != wire.ImportResultKnown {
+			continue
+		}
+		if err := r.explainKnown(ctx, keys[i].public, row); err != nil {
+			row.Result = resultWould
+			return err
 		}
 	}
 	// The cluster returned no result for the remaining keys. It may still have stored them, without their slashing protection.
@@ -186,4 +179,21 @@ func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
 		r.rows[key.row].HistoryFailed = len(r.histories.byKey[key.public]) > 0
 	}
 	return err
+}
+
+// explainKnown corrects the result "known" for a key that was new or retired when this import began. That result can be the answer
+// to a retry of a request that had succeeded, or a refusal to import a retired key again. The key's state tells which.
+func (r *importRun) explainKnown(ctx context.Context, public validator.PublicKey, row *importRow) error {
+	key, err := r.client.Key(ctx, public)
+	switch {
+	case err != nil && r.known[public].reimportable:
+		return err
+	case err != nil: // The key is in the cluster either way, and its slashing protection must follow.
+	case key.State == wire.KeyStateRetired:
+		row.Result = resultRetired
+		row.remark("it can return once all nodes are upgraded and no deposit for it is pending")
+	case key.Imported && key.State == wire.KeyStateResting:
+		row.Result = string(wire.ImportResultImported)
+	}
+	return nil
 }
