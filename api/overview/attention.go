@@ -79,7 +79,7 @@ var kinds = map[string]kind{
 	"key-runs-elsewhere":      {critical, wire.AreaKeys},
 	"signing-paused":          {warning, wire.AreaKeys},
 	"duties-missed":           {warning, wire.AreaKeys},
-	"keys-idle":               {warning, wire.AreaKeys},
+	"keys-idle":               {critical, wire.AreaKeys},
 	"duties-unknown":          {warning, wire.AreaKeys},
 	"pod-waiting":             {warning, wire.AreaKeys},
 	"quarantine-unproven":     {warning, wire.AreaKeys},
@@ -105,6 +105,8 @@ type item struct {
 	// concerns decides whether the item is shown to a caller who can access only part of the cluster, such as one pool. If it
 	// is nil, the item is hidden from all such callers. Callers with access to the whole cluster always see the item.
 	concerns func(*access.Caller) bool
+	// summedUpFor hides the item from the callers who see another item that includes it. It may be nil.
+	summedUpFor func(*access.Caller) bool
 }
 
 type itemKey struct{ code, object, title string }
@@ -135,7 +137,10 @@ func (s *snapshot) eachItem(c *access.Caller, visit func(*item)) {
 	limited := c.Limited()
 	for _, items := range [][]item{s.items, s.found} {
 		for i := range items {
-			if it := &items[i]; !limited || (it.concerns != nil && it.concerns(c)) {
+			it := &items[i]
+			visible := !limited || (it.concerns != nil && it.concerns(c))
+			summedUp := it.summedUpFor != nil && it.summedUpFor(c)
+			if visible && !summedUp {
 				visit(it)
 			}
 		}

@@ -77,6 +77,12 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 			items = append(items, s.stoppedItem(g))
 		}
 	}
+	failingPods := make(map[string]int)
+	for _, g := range s.chain.Pods {
+		if g.Pod != "" && g.Failing > 0 {
+			failingPods[g.Pool]++
+		}
+	}
 	refusals := s.refusals()
 	for _, g := range s.chain.Pods {
 		switch why := s.missReason(g, refusals); {
@@ -101,7 +107,11 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 				action: "Allocate the keys to a pod, or exit the validators.", command: "keysteward keys list --state free",
 			})
 		default:
-			items = append(items, missingItem(&fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, s.missedText(g, why)))
+			it := missingItem(&fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, s.missedText(g, why))
+			if stopped[g.Pool] && failingPods[g.Pool] > 1 { // Pods that stop together have one cause.
+				it.summedUpFor = hasPool(g.Pool)
+			}
+			items = append(items, it)
 		}
 	}
 	for pool, n := range s.chain.ElsewhereByPool {

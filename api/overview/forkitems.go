@@ -8,6 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const forkTimeLayout = "2 January 2006 15:04 MST"
@@ -56,22 +58,35 @@ func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
 	return items
 }
 
-// outdatedItems names the pods that attest, but ask for none of the fork's new messages.
-func (s *snapshot) outdatedItems(view *fsm.View) (items []item) {
+// outdatedItems names the pods that ask with a superseded fork version, and those that attest but ask for none of the fork's new
+// messages. Each pod gets one item.
+func (s *snapshot) outdatedItems(view *fsm.View, epoch time.Duration) (items []item) {
 	named := make(map[string]bool)
+	add := func(p *fsmpb.Pod, since time.Time, predicate, text string) {
+		it := podItem("client-outdated", p, since)
+		if _, serves := poolOfPod(view, p); !serves || named[it.object] {
+			return
+		}
+		named[it.object] = true
+		it.title = it.object + " " + predicate
+		it.text = text
+		it.action = "Update its validator client to a version that signs this fork's messages remotely (docs/validators/forks.md)."
+		items = append(items, it)
+	}
+	for _, r := range s.refusals() {
+		if r.Reason == string(signer.SupersededFork) && !s.isOver(view, r, epoch) {
+			text := withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
+			add(&fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}, r.First, "has missed a fork", text)
+		}
+	}
 	for _, m := range s.cluster.Members {
-		for _, outdated := range s.reports[m.ID].Outdated {
-			p := &fsmpb.Pod{Namespace: outdated.Namespace, Name: outdated.Pod, Uid: outdated.UID}
-			it := podItem("client-outdated", p, time.Time{})
-			if _, serves := poolOfPod(view, p); !serves || named[it.object] || s.reports[m.ID].unreachable {
-				continue
-			}
-			named[it.object] = true
-			it.title = it.object + " asks for none of the messages of Gloas"
-			it.text = fmt.Sprintf("It had %d attestations signed, but no vote on a payload. Such a client also loses its blocks or their fees.",
-				outdated.Attestations)
-			it.action = "Update its validator client to a version that signs these messages remotely (docs/validators/forks.md)."
-			items = append(items, it)
+		if s.reports[m.ID].unreachable {
+			continue
+		}
+		for _, o := range s.reports[m.ID].Outdated {
+			text := fmt.Sprintf("It had %d attestations signed, but no vote on a payload. Such a client also loses its blocks or their fees.",
+				o.Attestations)
+			add(&fsmpb.Pod{Namespace: o.Namespace, Name: o.Pod, Uid: o.UID}, time.Time{}, "asks for none of the messages of Gloas", text)
 		}
 	}
 	return items

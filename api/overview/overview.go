@@ -135,7 +135,8 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
 		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(),
 		next.certificateItems(s.cfg.Gate.ExpiringCertificates(now)),
-		next.mispaidItems(), next.confirmationItems(), next.proposalItems(view), next.outlookItems(s.cfg.Epoch), next.outdatedItems(view),
+		next.mispaidItems(), next.confirmationItems(), next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
+		next.outdatedItems(view, s.cfg.Epoch),
 	))
 	s.last = next
 	return next

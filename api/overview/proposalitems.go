@@ -36,25 +36,24 @@ const (
 		"(docs/validators/forks.md)."
 	checkLogs       = "Read the logs of the validator client and its beacon node for that slot."
 	checkPublishing = "Check that the beacon node is synced and has peers, and that the builder delivers."
-	noAction        = "Nothing needs to be repaired. This item ends an hour after the slot."
 )
 
-// proposalTexts has the explanation and the advice for each reason of a failed proposal.
+// needNoItem has the reasons for which a failed proposal is only counted. A start needs no action. Each of the others has an item
+// of its own while it lasts, and needs no action afterwards.
+var needNoItem = []wire.MissReason{wire.MissReasonStarting, wire.MissReasonUnassigned, wire.MissReasonPaused, wire.MissReasonRestore}
+
+// proposalTexts has the explanation and the advice for each other reason of a failed proposal.
 var proposalTexts = map[wire.MissReason]struct{ why, action string }{
 	wire.MissReasonNotAsked:  {"No validator client asked for its signature", checkForkSupport},
 	wire.MissReasonNotSigned: {"The remote signer did not sign it; whether it was asked is unknown", checkForkSupport},
 	wire.MissReasonRefused: {
 		"The remote signer refused to sign it", "Look up that reason in docs/operate/monitoring.md, and remove its cause.",
 	},
-	wire.MissReasonLate:       {"It was signed, but published too late or not at all", checkPublishing},
-	wire.MissReasonUnassigned: {"No pod had the key", "Allocate the key to a pod, or exit the validator."},
-	wire.MissReasonPaused:     {"Signing was paused", "Resume signing once that is safe."},
-	wire.MissReasonOutage:     {"The cluster had no leader", "Find the cause in the nodes' logs."},
-	wire.MissReasonRestore:    {"A restore kept the key from signing", "Confirm the restore, if it is still open."},
-	wire.MissReasonStarting:   {"The key had just left its quarantine or changed its pool", noAction},
-	wire.MissReasonChain:      {"The chain lacks all votes of that slot too", "Compare your beacon node with a block explorer."},
-	wire.MissReasonBuilder:    {"Its builder did not deliver it", "Stop trusting that builder's promises of payment."},
-	wire.MissReasonUnknown:    {"The reason is unknown", checkLogs},
+	wire.MissReasonLate:    {"It was signed, but published too late or not at all", checkPublishing},
+	wire.MissReasonOutage:  {"The cluster had no leader", "Find the cause in the nodes' logs."},
+	wire.MissReasonChain:   {"The chain lacks all votes of that slot too", "Compare your beacon node with a block explorer."},
+	wire.MissReasonBuilder: {"Its builder did not deliver it", "Stop trusting that builder's promises of payment."},
+	wire.MissReasonUnknown: {"The reason is unknown", checkLogs},
 }
 
 func proposalOf(p beacon.Proposal) wire.Proposal {
@@ -120,10 +119,20 @@ func (s *snapshot) knowsRequestsAt(at time.Time) bool {
 	return true
 }
 
-// proposalItems returns an item for each recent proposal that has failed, and for each pool whose proposals fail repeatedly.
+// cause is what the failed proposals of one item have in common.
+type cause struct {
+	pool, namespace string
+	lacks           failure
+	why             wire.MissReason
+	refusal         string
+}
+
+// proposalItems returns an item for each cause of recently failed proposals, and for each pool whose proposals fail repeatedly.
 func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
 	chain := cmp.Or(s.chain, &beacon.Summary{})
 	inHour := make(map[string]int)
+	var causes []cause
+	failed := make(map[cause][]beacon.Proposal)
 	add := func(list []beacon.Proposal, lacks failure) {
 		for _, p := range slices.Backward(list) {
 			if s.at.Sub(p.At) > blockMemory {
@@ -132,20 +141,34 @@ func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
 			if p.IsFaultOfPod() {
 				inHour[p.Pool]++
 			}
-			if lacks == noPayload || len(s.unpausedSignersOf(view, p.Slot)) == 0 { // Otherwise the item block-lost names the pod.
-				items = append(items, proposalItem(p.Holder, s.explain(view, p, lacks), lacks))
+			explained := s.explain(view, p, lacks)
+			inBlockLost := lacks == noBlock && len(s.unpausedSignersOf(view, p.Slot)) > 0
+			if inBlockLost || slices.Contains(needNoItem, explained.Why) {
+				continue
 			}
+			c := cause{p.Pool, p.Namespace, lacks, explained.Why, explained.Refusal}
+			if failed[c] == nil {
+				causes = append(causes, c)
+			}
+			failed[c] = append(failed[c], p)
 		}
 	}
 	add(chain.Missed, noBlock)
 	add(s.withRefusedPayloads(view, chain.WithoutPayload), noPayload)
+	for _, c := range causes {
+		items = append(items, proposalItem(c, failed[c]))
+	}
+	return append(items, s.failingPoolItems(inHour, chain.Streaks)...)
+}
+
+func (s *snapshot) failingPoolItems(inHour map[string]int, streaks map[string]beacon.Streak) (items []item) {
 	failing := make(map[string]string)
 	for pool, n := range inHour {
 		if n >= failuresInHour {
 			failing[pool] = fmt.Sprintf("%d of its proposals within an hour", n)
 		}
 	}
-	for pool, streak := range chain.Streaks {
+	for pool, streak := range streaks {
 		if streak.Count >= failuresInRow && s.at.Sub(streak.Last) < streakMemory {
 			failing[pool] = fmt.Sprintf("Its last %d proposals", streak.Count)
 		}
@@ -190,18 +213,34 @@ func holderItem(code string, h beacon.Holder, since time.Time, predicate string)
 	return it
 }
 
-func proposalItem(h beacon.Holder, p wire.Proposal, lacks failure) item {
-	it := holderItem("block-missed", h, p.At, fmt.Sprint("missed the block of slot ", p.Slot))
-	if lacks == noPayload {
-		it = holderItem("payload-lost", h, p.At, fmt.Sprint("lost the payload of slot ", p.Slot))
+// proposalItem sums up the failed proposals of one cause, which come newest first. It names their pod if they have only one.
+func proposalItem(c cause, failed []beacon.Proposal) item {
+	last := failed[0]
+	holder := last.Holder
+	if slices.ContainsFunc(failed, func(p beacon.Proposal) bool { return p.Holder != last.Holder }) {
+		holder = beacon.Holder{Pool: c.pool}
+	}
+	which := func(noun string) string {
+		if len(failed) == 1 {
+			return fmt.Sprintf("the %s of slot %d", noun, last.Slot)
+		}
+		return fmt.Sprintf("%d %ss for one reason, the last in slot %d", len(failed), noun, last.Slot)
+	}
+	since := failed[len(failed)-1].At
+	it := holderItem("block-missed", holder, since, "missed "+which("block"))
+	if c.lacks == noPayload {
+		it = holderItem("payload-lost", holder, since, "lost "+which("payload"))
 		it.text = "The block earned no fees without its payload. "
 	}
-	texts := cmp.Or(proposalTexts[p.Why], proposalTexts[wire.MissReasonUnknown])
-	it.text += withReason(texts.why, p.Refusal)
+	it.concerns = func(caller *access.Caller) bool {
+		return !slices.ContainsFunc(failed, func(p beacon.Proposal) bool { return !seesHolder(caller, p.Holder) })
+	}
+	texts := cmp.Or(proposalTexts[c.why], proposalTexts[wire.MissReasonUnknown])
+	it.text += withReason(texts.why, c.refusal)
 	it.action = texts.action
-	if p.Refusal == string(signer.WrongRecipient) {
+	if c.refusal == string(signer.WrongRecipient) {
 		it.action = "Give the validator client and its beacon node the pool's fee recipient."
 	}
-	it.command = "keysteward keys show " + shell(p.Pubkey)
+	it.command = "keysteward keys show " + shell(last.Pubkey)
 	return it
 }

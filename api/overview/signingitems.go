@@ -46,7 +46,7 @@ func (s *snapshot) refusals() []wire.SigningRefusals {
 var refusalGraces = map[string]time.Duration{
 	"malformed": 0, "invalid": 0, "clock-differs": conflictGrace, "unauthenticated": conflictGrace, "unknown-key": conflictGrace,
 	"fee-recipient": 0, "unconfirmed": 0, "no-share": conflictGrace, "not-in-share": 15 * time.Minute,
-	"too-much-at-once": conflictGrace, "too-many-decisions": conflictGrace,
+	"late-request": conflictGrace, "too-much-at-once": conflictGrace, "too-many-decisions": conflictGrace,
 	"too-many-reports": conflictGrace, "too-many-changes": conflictGrace,
 }
 

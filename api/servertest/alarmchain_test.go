@@ -35,6 +35,8 @@ type alarmChain struct {
 	// votes wait for the next block.
 	votes []jsonObject
 	queue []jsonObject
+	// missHead has a bit for each member of a committee that votes for an older block.
+	missHead uint8
 }
 
 // simBlock says how a block is built. An empty builder means a block from before Gloas.
@@ -63,11 +65,16 @@ func (c *alarmChain) change(do func()) {
 }
 
 func (c *alarmChain) vote(slot uint64, ours bool) {
-	members := "0xfe01"
+	voters := uint8(0xfe)
 	if ours {
-		members = "0xff01"
+		voters = 0xff
 	}
-	c.votes = append(c.votes, jsonObject{"aggregation_bits": members, "committee_bits": "0x01", "data": jsonObject{"slot": decimalOf(slot)}})
+	add := func(members uint8, head uint64) {
+		data := jsonObject{"slot": decimalOf(slot), "beacon_block_root": simRoot(head)}
+		c.votes = append(c.votes, jsonObject{"aggregation_bits": fmt.Sprintf("0x%02x01", members), "committee_bits": "0x01", "data": data})
+	}
+	add(voters&^c.missHead, c.head)
+	add(voters&c.missHead, 0)
 }
 
 func (c *alarmChain) propose(slot uint64, b simBlock) {

@@ -58,10 +58,10 @@ var alarmScenarios = map[string]struct {
 	}},
 	"a registration races with a changed address": {"signing-failed", func(w *alarmWorld) {
 		w.setAddress(otherAddress)
-		w.refuseRegistration()
+		w.refuse("fee-recipient", 0)
 	}},
 	"a registration has another address": {"fee-recipient", func(w *alarmWorld) {
-		w.refuseRegistration()
+		w.refuse("fee-recipient", 0)
 	}},
 	"a relay pays from its own account": {"", func(w *alarmWorld) {
 		w.block.recipient = otherAddress
@@ -102,7 +102,9 @@ var alarmScenarios = map[string]struct {
 		w.proposes = true
 		w.run(3)
 		require.Contains(w, w.First("block-missed").Text, "No validator client asked")
-		require.Len(w, w.needs("block-missed"), 2, "a block ends the streak")
+		items := w.needs("block-missed") // A block has ended the streak.
+		require.Len(w, items, 1)
+		require.Contains(w, items[0].Title, "missed 2 blocks")
 		require.NotContains(w, w.overviewPage(), "100 %")
 	}},
 	"an outdated client is replaced": {"client-outdated", func(w *alarmWorld) {
@@ -110,6 +112,32 @@ var alarmScenarios = map[string]struct {
 		w.run(1)
 		w.setPod(w.pod, fsmpb.PoolPod_STATE_UNSPECIFIED)
 		w.needs("")
+	}},
+	"one of two clients misses a fork": {"client-outdated", func(w *alarmWorld) {
+		w.join("b")
+		w.chain.change(func() { w.ofSigner.Outdated = []signer.OutdatedPod{{Namespace: "ns", Pod: "a", UID: "a"}} })
+		w.refuse("fork-version", 0)
+		items := w.needs("client-outdated")
+		require.Len(w, items, 1)
+		require.Equal(w, "ns/a has missed a fork", items[0].Title)
+		w.chain.change(func() { w.ofSigner.Outdated = nil })
+		w.run(3)
+		w.needs("")
+	}},
+	"requests come late after an outage, and later all the time": {"", func(w *alarmWorld) {
+		w.refuse("late-request", simSlot)
+		w.Must("signing-failed")
+		w.refuse("late-request", time.Minute)
+	}},
+	"a builder withholds the payloads of blocks with few votes": {"", func(w *alarmWorld) {
+		w.block = simBlock{recipient: poolAddress, builder: "7", gwei: "1"}
+		w.chain.change(func() { w.chain.missHead = 0b0111 })
+		w.during(&w.block.withheld, true)
+		require.Zero(w, w.day().PaymentUnknown, "five of eight votes oblige it")
+		w.chain.change(func() { w.chain.missHead = 0b1111 })
+		w.during(&w.block.withheld, true)
+		w.run(2)
+		require.EqualValues(w, 1, w.day().PaymentUnknown, "four do only if it delivers")
 	}},
 	"Gloas blocks pay the pool": {"", func(w *alarmWorld) {
 		w.block.builder = selfBuilder
@@ -179,8 +207,9 @@ func (w *alarmWorld) overviewPage() string {
 	return w.pageText("/ui/overview", bearing(w.tokens[access.RoleOperator]))
 }
 
-func (w *alarmWorld) refuseRegistration() {
-	refusal := wire.SigningRefusals{Namespace: "ns", Pod: "a", PodUID: "a", Reason: "fee-recipient", First: time.Now(), Last: time.Now()}
+// refuse reports that the signer has refused requests of pod a for some time, until now.
+func (w *alarmWorld) refuse(reason string, lasted time.Duration) {
+	refusal := wire.SigningRefusals{Namespace: "ns", Pod: "a", PodUID: "a", Reason: reason, First: time.Now().Add(-lasted), Last: time.Now()}
 	w.chain.change(func() { w.ofSigner.Refusals = []wire.SigningRefusals{refusal} })
 	w.run(1)
 }
@@ -198,6 +227,17 @@ func TestScenariosRaiseExactlyTheirAlarms(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestBlocksMissedWhileAnImportStartsNeedNoAttention(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newImportingWorld(h)
+		w.run(1)
+		w.startClient()
+		require.Equal(w, wire.MissReasonStarting, w.overview().ChainDuties.MissedProposals[0].Why)
+		require.NoError(w, w.Verdict())
+	})
 }
 
 func TestJudgeFindsFalseEarlyAndMissingAlarms(t *testing.T) {

@@ -57,6 +57,13 @@ func simKey(i uint64) []byte { return bytes.Repeat([]byte{byte(i + 1)}, 48) }
 
 // newAlarmWorld imports the keys as the manual says, and returns once they work. So every scenario judges an import.
 func newAlarmWorld(h *harness) *alarmWorld {
+	w := newImportingWorld(h)
+	w.startClient()
+	return w
+}
+
+// newImportingWorld returns when the quarantine of the imported keys ends.
+func newImportingWorld(h *harness) *alarmWorld {
 	w := &alarmWorld{
 		harness: h, genesis: time.Now(), stopLeader: func() {}, includesVotes: true, finalizes: true, publishes: true,
 		block:    simBlock{recipient: poolAddress, gwei: "0"},
@@ -89,11 +96,14 @@ func newAlarmWorld(h *harness) *alarmWorld {
 		}}})
 	}
 	w.run(4)
+	return w
+}
+
+func (w *alarmWorld) startClient() {
 	w.attests = true
 	w.proposes = true
 	w.run(3)
 	require.Positive(w, w.day().Attested)
-	return w
 }
 
 func (w *alarmWorld) importKey(i uint64) {

@@ -12,6 +12,8 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
@@ -61,6 +63,28 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 		h.pass(time.Hour)
 		h.needs("pool-stopped duties-missed")
 		require.Len(h, h.overview().ChainDuties.PaidElsewhere, 1)
+	})
+}
+
+func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+		report := h.reporting()
+		chain := &beacon.Summary{Epoch: 9, Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}, Stopped: true}}}
+		for slot, name := range []string{"a", "b"} {
+			h.remoteKeys(name, name, 1)
+			pod := beacon.Holder{Pool: "default", Namespace: "default", Pod: name}
+			chain.Pods = append(chain.Pods, beacon.Group{Holder: pod, Failing: 1})
+			chain.Missed = append(chain.Missed, beacon.Proposal{Holder: pod, Slot: uint64(slot), At: time.Now()})
+		}
+		report(overview.Report{Chain: chain})
+		items := h.needs("pool-stopped block-missed")
+		require.Len(h, items, 2)
+		require.Equal(h, "Pool default missed 2 blocks for one reason, the last in slot 1", items[1].Title)
+		ofNamespace := h.overview(h.limited(access.RoleViewer, []string{"default"}, nil)).Attention
+		require.Equal(h, 3, ofNamespace.Total, "a caller who cannot see the pool's item gets those of the pods")
+		h.needs("", h.limited(access.RoleViewer, []string{"other"}, nil))
 	})
 }
 

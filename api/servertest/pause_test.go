@@ -226,7 +226,7 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		refusing := report
 		own.Store(&report)
 		h.pass(5 * time.Second)
-		require.Contains(h, h.needs("duties-missed keys-idle")[0].Text+h.overview().Attention.Items[1].Text, "was not asked")
+		require.Contains(h, h.needs("keys-idle duties-missed")[1].Text, "was not asked")
 		o := h.overview()
 		require.Equal(h, []any{int64(5), 1, 0}, []any{o.ChainDuties.Day.Attested, len(o.ChainDuties.Upcoming), o.Duties.SilentKeys})
 		require.Len(h, h.overview(h.limited(access.RoleViewer, []string{"default"}, nil)).ChainDuties.Pods, 1)

@@ -197,6 +197,12 @@ func TestAlertsFireInPrometheus(t *testing.T) {
 			withItem("b", "beacon-node", "warning", "0x11 1x8 0x10").
 			fires("5m30s", "alertname", "KeystewardBeaconNodeDown").fires("7m", "alertname", "KeystewardBeaconNodeDown").
 			fires("14m", "alertname", ""),
+		newScene("a proxy reaches no node").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0+1x240").
+			fires("15m", "alertname", "KeystewardProxyUnanswered"),
+		newScene("a proxy loses one request").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0x4 1x236").
+			fires("12m", "alertname", "").fires("13m", "alertname", ""),
+		newScene("a proxy never becomes ready").with("keysteward_proxy_ready", "p", "", "0x240").
+			fires("30m", "alertname", "").fires("36m", "alertname", "KeystewardProxyNotReady"),
 		newScene("bulk work waits").withSignatures("ATTESTATION", 1000, 0).withSignatures("AGGREGATION_SLOT", 500, 500).
 			withSignatures("VALIDATOR_REGISTRATION", 500, 500).fires("15m", "alertname", ""),
 		newScene("bulk work hides no slow duty").withSignatures("ATTESTATION", 95, 5).withSignatures("AGGREGATION_SLOT", 1000, 0).

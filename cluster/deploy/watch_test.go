@@ -18,6 +18,7 @@ import (
 
 var (
 	documented = regexp.MustCompile("(?m)^\\| `(keysteward_[a-z0-9_]+)` \\| (\\w+) \\| ([^|]*)\\|")
+	ofProxy    = regexp.MustCompile("(?m)^- `(keysteward_proxy_[a-z_]+)`(?:[^`\n]* by `(\\w+)`)?")
 	selection  = regexp.MustCompile(`^([a-z_:0-9]+){([^}]*)}$`)
 	// others are metrics of other programs, and the labels of every target.
 	others    = regexp.MustCompile(`^(go|process|kubelet_volume_stats)_`)
@@ -40,6 +41,9 @@ func metrics(t *testing.T) map[string]string {
 		for _, suffix := range []string{"_bucket", "_sum", "_count"} {
 			list[m[1]+suffix] = labels + ",le"
 		}
+	}
+	for _, m := range ofProxy.FindAllStringSubmatch(string(text), -1) {
+		list[m[1]] = m[2]
 	}
 	require.Greater(t, len(list), 50)
 	return list

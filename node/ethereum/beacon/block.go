@@ -72,7 +72,7 @@ type bid struct {
 
 	ParentHash bytes32 `json:"parent_block_hash"`
 	Builder    number  `json:"builder_index"`
-	// Gwei is what the protocol pays from the builder's balance, even if the builder withholds the payload.
+	// Gwei is what the protocol pays from the builder's balance. For a withheld payload, see [window.mayBeUnpaid].
 	Gwei number `json:"value"`
 }
 
@@ -89,8 +89,9 @@ type attestation struct {
 	// Committees is set from Electra on. Before that, Data.Index names the only committee.
 	Committees bits `json:"committee_bits"`
 	Data       struct {
-		Slot  number `json:"slot"`
-		Index number `json:"index"`
+		Slot  number  `json:"slot"`
+		Index number  `json:"index"`
+		Head  bytes32 `json:"beacon_block_root"`
 	} `json:"data"`
 }
 

@@ -14,6 +14,9 @@ import (
 // fewDuties is a noise threshold: up to this many missed duties in one epoch can be bad luck rather than a fault.
 const fewDuties = 3
 
+// startEpochs is the number of missed epochs that no start of a client explains, even with a doppelganger check.
+const startEpochs = 4
+
 // HolderOf returns the pool and the pod that have a key now.
 func HolderOf(view *fsm.View, k *fsmpb.Key) Holder {
 	h := Holder{Pool: view.PoolOf(k)}
@@ -70,6 +73,8 @@ type podTally struct {
 	// unexcused counts the missed attestations for which [isExcused] is false. stopped
 	// counts the same misses, but only for keys that are known to have attested in the past.
 	unexcused, stopped int64
+	// overdue is true if a key that a pod should serve has missed startEpochs in a row.
+	overdue bool
 }
 
 func (w *Watcher) newTally(view *fsm.View, r *epochRecord) *tally {
@@ -146,6 +151,11 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 	d.MissedInRow = 1
 	if before.Epoch+1 == t.epoch && before.since == d.since {
 		d.MissedInRow += before.MissedInRow
+		d.neglected = before.neglected
+	}
+	d.neglected++
+	if isExcused(d.Why) || d.Why == WhyUnassigned {
+		d.neglected = 0
 	}
 	t.keys[index] = d
 	pod.reasons[d.Why]++
@@ -162,6 +172,7 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 	if d.MissedInRow > 1 && !isExcused(before.Why) && k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
 		pod.Failing++
 	}
+	pod.overdue = pod.overdue || d.neglected >= startEpochs
 }
 
 // addSyncMessages counts the sync committee messages of the given keys. For every block, each committee seat of a key counts
@@ -222,9 +233,11 @@ func (t *tally) groups() (pools, pods []Group) {
 		pool.FailingSync += p.FailingSync
 		pool.unexcused += p.unexcused
 		pool.stopped += p.stopped
+		pool.overdue = pool.overdue || p.overdue
 	}
 	for _, pool := range byPool {
-		pool.Stopped = pool.Attested == 0 && (pool.stopped > fewDuties || (pool.unexcused > fewDuties && t.w.hasStopped(pool.Pool)))
+		stillStopped := pool.unexcused > 0 && t.w.hasStopped(pool.Pool)
+		pool.Stopped = pool.Attested == 0 && (pool.stopped > fewDuties || pool.overdue || stillStopped)
 		pools = append(pools, pool.Group)
 	}
 	slices.SortFunc(pods, worstFirst)

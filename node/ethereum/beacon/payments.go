@@ -138,9 +138,33 @@ func (w *Watcher) builderPayment(ctx context.Context, p *payload, d debt) (payme
 }
 
 // lostPayload reports whether a block earned nothing because the next block did not build on its payload.
-func (w *window) lostPayload(b *block) bool {
+func (w *window) lostPayload(b *block) bool { return w.lacksPayload(b) && b.bid.Gwei == 0 }
+
+// builderQuorumPercent is BUILDER_PAYMENT_THRESHOLD_NUMERATOR over its denominator in the consensus specifications.
+const builderQuorumPercent = 60
+
+// mayBeUnpaid reports whether a builder's payload is missing, and the block got too few of its slot's votes to make the builder pay
+// anyway (process_builder_pending_payments). The protocol weighs votes by balance. Blocks do not show that, so each counts as one.
+func (w *window) mayBeUnpaid(b *block, k *committees) bool {
+	if !w.lacksPayload(b) {
+		return false
+	}
+	var voters bits
+	for _, later := range w.blocks {
+		for _, a := range later.attestations {
+			forBlock := uint64(a.Data.Slot) == b.slot && a.Data.Head == b.root
+			if forBlock && k.addVoters(&voters, a) != nil {
+				return true
+			}
+		}
+	}
+	votersPerSlot := float64(k.active) / float64(w.perEpoch)
+	return 100*float64(voters.count()) < builderQuorumPercent*votersPerSlot
+}
+
+func (w *window) lacksPayload(b *block) bool {
 	next := w.lengthUpTo(b.root)
-	if b.bid == nil || b.bid.Gwei > 0 || next == len(w.blocks) {
+	if b.bid == nil || next == len(w.blocks) {
 		return false
 	}
 	nextBid := w.blocks[next].bid

@@ -55,7 +55,11 @@ func (t *tally) addBlock(ctx context.Context, c *client, k *fsmpb.Key, b *block)
 	}
 	t.succeeded = append(t.succeeded, p)
 	owed := t.debtOf(k, b.slot)
-	switch result, paidTo := t.w.paymentOf(ctx, c, b, owed); result {
+	result, paidTo := t.w.paymentOf(ctx, c, b, owed)
+	if result == paidAsOwed && t.w.chain.mayBeUnpaid(b, t.committees) {
+		result = paymentUnknown
+	}
+	switch result {
 	case paidAsOwed:
 	case paymentUnknown:
 		t.count(k, b.slot, Counts{PaymentUnknown: 1})

@@ -69,7 +69,7 @@ type Group struct {
 	// Why is the most frequent reason for missed attestations.
 	Why string `json:"why,omitempty"`
 	// Stopped is true if a whole pool has stopped attesting. None of its keys attested in this epoch, although several of
-	// them had attested earlier and were still allowed to sign.
+	// them had attested earlier and were still allowed to sign, or although a pod has had startEpochs to attest with one.
 	Stopped bool `json:"stopped,omitempty"`
 }
 
@@ -85,6 +85,8 @@ type KeyDuties struct {
 	NextProposal time.Time
 	// since is when the key was assigned to its pod, in Unix milliseconds. MissedInRow restarts when that changes.
 	since int64
+	// neglected counts the latest misses in a row for which a pod had the key and no excuse.
+	neglected int
 }
 
 // Proposal is a block that a validator has or had to propose.

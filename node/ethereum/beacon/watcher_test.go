@@ -187,9 +187,9 @@ func TestMissedDutyHasTheReasonThatHeldThen(t *testing.T) {
 func TestPoolStopsWithOneEpochIfFourKeysHaveAttested(t *testing.T) {
 	t.Parallel()
 	for keys, stops := range map[uint32]bool{3: false, 4: true} {
-		w := newWatched(t, 8)
+		w := newWatched(t, uint64(keys))
 		w.confirm(false)
-		w.allocate("files", 8)
+		w.allocate("files", keys)
 		w.until(13)
 		require.False(t, w.watcher.Summary().Pools[0].Stopped, "no key has attested before")
 		w.onChain = func(epoch, i uint64) bool { return epoch == 13 && i < uint64(keys) }
@@ -199,6 +199,24 @@ func TestPoolStopsWithOneEpochIfFourKeysHaveAttested(t *testing.T) {
 		w.until(17)
 		require.Equal(t, stops, w.watcher.Summary().Pools[0].Stopped, "%d keys, under a new leader", keys)
 	}
+}
+
+func TestPoolThatNeverAttestsStopsAfterFourEpochs(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 1)
+	w.confirm(false)
+	w.until(14)
+	w.allocate("files", 1)
+	w.until(18)
+	require.False(t, w.watcher.Summary().Pools[0].Stopped, "a doppelganger check can take the epochs 14 to 16")
+	w.until(19)
+	require.True(t, w.watcher.Summary().Pools[0].Stopped)
+	w.changeLeader(w.watcher.Summary(), Span{})
+	w.onChain = func(epoch, _ uint64) bool { return epoch >= 21 }
+	w.until(22)
+	require.True(t, w.watcher.Summary().Pools[0].Stopped, "under a new leader")
+	w.until(23)
+	require.False(t, w.watcher.Summary().Pools[0].Stopped)
 }
 
 func TestSlashingPausesThePoolWithinASlot(t *testing.T) {

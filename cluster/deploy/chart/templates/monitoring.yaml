@@ -189,7 +189,7 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
   - alert: KeystewardDutiesMissed
     runbook: duties-are-missed
     attention: [duties-missed, keys-idle]
-    for: 2m
+    for: 30s
     annotations:
       summary: Validators miss their attestations
       description: "Each missed duty costs rewards and a penalty. `keysteward status` names the pod or pool, and the reason if the signer knows it."
@@ -200,6 +200,24 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
     annotations:
       summary: Keys of a shared pool lack working validator clients
       description: "Keys without any client miss every duty. `keysteward status` names the pool, and `keysteward pools get` its pods."
+  # Proxies run in the validators' namespaces. Only they see the requests that reach no node.
+  - alert: KeystewardProxyUnanswered
+    expr: >-
+      sum by (namespace, pod) (rate(keysteward_proxy_requests_total{result="unanswered"}[10m]))
+      > 0.1 * sum by (namespace, pod) (rate(keysteward_proxy_requests_total[10m]))
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ "No node answers signing requests of {{ $labels.namespace }}/{{ $labels.pod }}" }}'
+      description: These duties are missed, unless another pod does them. The log of its signer-proxy has the reason.
+  # A pod can take four epochs to start or to stop.
+  - alert: KeystewardProxyNotReady
+    expr: min by (namespace, pod) (keysteward_proxy_ready) == 0
+    for: 35m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ "The validator client of {{ $labels.namespace }}/{{ $labels.pod }} does not serve its keys" }}'
+      description: The /readyz of its signer-proxy has the reason.
   - alert: KeystewardPoolStopped
     runbook: duties-are-missed
     attention: [pool-stopped]
