@@ -29,13 +29,16 @@ func TestGloas(t *testing.T) {
 	w := newWorld(t, behindRelays(t, relays, "--confirm-attestations", "2"), func(o *Options) { o.Gloas = gloasEpoch })
 	g := &crossing{sharedPool: &sharedPool{world: w, T: t}, ofCluster: relays, ofFiles: startBeaconRelay(t, w.BeaconAPI)}
 	g.importKeys()
+	g.assertNoVersionRefused(t) // A restart resets the counters.
 	g.restartNodes()
 	assert.Regexp(t, fmt.Sprint("Gloas on .* in epoch ", gloasEpoch), w.logStatus(t))
 	w.awaitSlot(t, w.FirstSlot(gloasEpoch))
+	assert.NotContains(t, w.metric(t, "keysteward_enforced_fork_epoch"), "-1", "all nodes check versions when the fork begins")
 	// The new keys get no client, and Prysm serves the former sync committee in the first epoch of a period.
 	w.alarms.May("duties-missed")
 	together(t, map[string]func(*testing.T){"remote signer": g.loseBlocks, "keystores": g.loseFees, "deposits": g.queueDeposits})
 	w.logStatus(t)
+	t.Run("fork versions", g.checkForkVersions)
 	t.Run("syncing", g.syncTogether)
 	t.Run("finality", g.stopFinality)
 }
@@ -43,6 +46,7 @@ func TestGloas(t *testing.T) {
 type crossing struct {
 	*sharedPool
 
+	remote    *poolPod
 	files     *pod
 	ofCluster []*beaconRelay
 	ofFiles   *beaconRelay
@@ -57,13 +61,13 @@ func (g *crossing) importKeys() {
 	g.add(keys[:OutsideKeys/2])
 	require.NoError(g, g.client.Pool(filesPool).MoveKeys(g.Context(), keys[OutsideKeys/2:]))
 	g.keysteward(g.T, "keys", "confirm-stopped", "--all-imported")
-	remote := g.start("a")
+	g.remote = g.start("a")
 	g.await(g.T, "the end of the quarantine", 6, func() bool { return len(g.keysIn(g.T, wire.KeyStateResting)) == 0 })
 	g.files = g.pod("files", OutsideKeys/2)
 	g.files.allocate(g.T, "--pool", filesPool, "--out", g.files.path("keys"), "--slashing-protection", g.files.path("protection.json"))
 	_, start := g.files.documented(g.T)
 	g.files.startClient(g.T, append(start, g.ofFiles.validatorFlags()...)...)
-	g.settle(remote)
+	g.settle(g.remote)
 }
 
 func (g *crossing) setFilesRecipient(t *testing.T, address string) {
@@ -155,6 +159,7 @@ func (g *crossing) loseFees(t *testing.T) {
 // queueDeposits pays more deposits than an epoch takes, and compares the estimate for the last one with the chain.
 func (g *crossing) queueDeposits(t *testing.T) {
 	t.Helper()
+	g.alarms.May("pool-stopped") // These keys get no client.
 	staker := g.pod("staker", 9)
 	staker.allocate(t, "--remote-signer", "--out", staker.path("config"))
 	var last wire.Key

@@ -62,6 +62,7 @@ func restartWithKeystores(t *testing.T, p *pod) {
 	for _, restarts := range []int{2, 1} {
 		p.awaitSlot(t, p.FirstSlot(p.EpochOf(from)+2)-p.FirstSlot(1)/2)
 		p.expect(t, name, from, p.Now())
+		p.alarms.May("block-missed") // Each restart blocks the rest of its epoch.
 		for range restarts {
 			p.stop(t)
 			from = p.startKeystores(t)
@@ -88,7 +89,7 @@ func signRemotely(t *testing.T, first, second *pod) uint64 {
 		first.expect(t, "signer, leader killed", slot, w.Now())
 	}
 	w.awaitSlot(t, max(w.nextEpoch(1), w.FirstSlot(ForkEpoch+2))+1)
-	w.alarms.May("proposals-failing") // The keys have no client until the next pod runs.
+	w.alarms.May("block-missed", "proposals-failing") // The keys have no client until the next pod runs.
 	end := first.stop(t)
 	first.expect(t, "signer", from, end)
 	first.expect(t, "signer, after the fork", w.FirstSlot(ForkEpoch), end)

@@ -44,6 +44,7 @@ func TestShared(t *testing.T) {
 	stopB()
 	s.noneMissed("rolling restart")
 
+	s.alarms.May("block-missed") // Once the keys have moved, the cluster cannot tell why they missed their last blocks.
 	s.add(all[:addedKeys])
 	s.expectKeys("keys added", all[:addedKeys], s.FirstSlot(s.EpochOf(s.Now()+1)+1), s.nextEpoch(3)) // Prysm begins with an epoch
 	s.keys = all[addedKeys:]

@@ -187,8 +187,8 @@ func (w *world) awaitProposer(t *testing.T, wanted func(index uint64) bool) {
 // exportOutside stops the outside validator client, and returns a folder with its keystores and slashing protection.
 func (w *world) exportOutside(t *testing.T) string {
 	t.Helper()
-	// The keys wait for their confirmation, and can have to propose before their new client runs.
-	w.alarms.May("keys-unconfirmed", "block-missed")
+	// Blocks need no excuse here: those of the quarantine and of the client's start raise no item.
+	w.alarms.May("keys-unconfirmed")
 	order, _ := new(big.Int).SetString("73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000001", 16) // of BLS12-381
 	keys := make([]keystore.Key, OutsideKeys)
 	for i := range keys { // as Prysm derives interop keys

@@ -41,7 +41,7 @@ func TestWatching(t *testing.T) {
 	require.NoError(t, w.launchInterop(t.Context(), "returned", int(index(free[0])), 1))
 	w.awaitSlot(t, max(from+4, w.nextEpoch(1)+6))
 	w.alarms.Must("duties-missed")
-	w.alarms.May("proposals-failing", "pool-stopped")
+	w.alarms.May("block-missed", "proposals-failing", "pool-stopped")
 	stopped := p.stop(t)
 	w.killLeader(t)
 
