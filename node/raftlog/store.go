@@ -332,17 +332,31 @@ func (s *Store) lowerMark(last uint64) error {
 }
 
 // Set implements raft.StableStore.
-func (s *Store) Set(name, value []byte) error {
+func (s *Store) Set(name, value []byte) error { return s.setValues(map[string][]byte{string(name): value}) }
+
+// SetVote stores the values KeyLastVoteTerm and KeyLastVoteCand atomically, with one sync.
+func (s *Store) SetVote(term uint64, candidate []byte) error {
+	return s.setValues(map[string][]byte{KeyLastVoteTerm: binary.BigEndian.AppendUint64(nil, term), KeyLastVoteCand: candidate})
+}
+
+func (s *Store) setValues(values map[string][]byte) error {
 	return s.change(func() error {
-		if err := s.db.Set(valueKey(name), AddChecksum(name, value), pebble.Sync); err != nil {
-			return err
-		}
+		batch := s.db.NewBatch()
+		defer batch.Close()
 		m := s.marker.mark
-		switch string(name) {
-		case KeyCurrentTerm:
-			m.term = binary.BigEndian.Uint64(value)
-		case KeyLastVoteTerm:
-			m.voteTerm = binary.BigEndian.Uint64(value)
+		for name, value := range values {
+			if err := batch.Set(valueKey([]byte(name)), AddChecksum([]byte(name), value), nil); err != nil {
+				return err
+			}
+			switch name {
+			case KeyCurrentTerm:
+				m.term = binary.BigEndian.Uint64(value)
+			case KeyLastVoteTerm:
+				m.voteTerm = binary.BigEndian.Uint64(value)
+			}
+		}
+		if err := batch.Commit(pebble.Sync); err != nil {
+			return err
 		}
 		return s.marker.raise(m)
 	})

@@ -76,6 +76,10 @@ func (s *Store) Set(name, value []byte) error {
 	if err := s.copy.Set(name, value); err != nil {
 		return err
 	}
+	return s.setRecord(name, value)
+}
+
+func (s *Store) setRecord(name, value []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broken != nil {
@@ -98,7 +102,7 @@ func (s *Store) Get(name []byte) ([]byte, error) {
 	return value, err
 }
 
-func get(path string, db *raftboltdb.BoltStore, name []byte) (value []byte, err error) {
+func getRecord(path string, db *raftboltdb.BoltStore, name []byte) (value []byte, err error) {
 	err = recovered(path, func() error {
 		stored, err := db.Get(name)
 		if err == nil {
