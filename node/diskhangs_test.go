@@ -166,13 +166,13 @@ func TestLeaderKeepsOfficeIfOthersAreSealed(t *testing.T) {
 		c, freeze := freezableCluster(t)
 		leader := c.leader()
 		for _, m := range c.others(leader) {
-			leader.RecordReport(m.ID(), MemberReport{Sealed: true})
+			m.sealer.seal("no key")
 		}
 		freeze(leader)
 		proposeLater(t.Context(), leader, "hangs")
 		eventually(t, "the disk does not hang", func() bool { return leader.DiskHangs() != nil })
 		require.True(t, leader.Leads())
-		leader.RecordReport(c.others(leader)[0].ID(), MemberReport{})
+		c.others(leader)[0].sealer.unseal()
 		eventually(t, "it does not give way to a member that could lead", func() bool { return !leader.Leads() })
 	})
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -106,4 +107,15 @@ func (n *Node) starved() bool {
 		return n.cfg.starved()
 	}
 	return n.raft.Starved()
+}
+
+// DiskSpeedCheck fails while a sync takes longer than the heartbeat timeout is made for. It must not decide readiness, because all
+// nodes may have such disks.
+func (n *Node) DiskSpeedCheck() Check {
+	took := n.raft.SyncTime()
+	limit := n.cfg.HeartbeatTimeout / 5
+	// The time of a sync includes the waits for a processor.
+	ok := took < limit || !n.ProcessorCheck().OK
+	detail := fmt.Sprintf("a sync takes %v, and should take less than %v", took.Round(time.Millisecond), limit)
+	return Check{Name: "disk-speed", OK: ok, Detail: detail}
 }

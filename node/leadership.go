@@ -97,8 +97,7 @@ func (n *Node) runLeadership(ctx context.Context) error {
 	if err := n.awaitEligible(ctx); err != nil {
 		return err
 	}
-	// Discard the members' status reports from the last time that this node led.
-	n.reports.Clear()
+	n.leaderships.Add(1)
 	for ctx.Err() == nil {
 		term, err := n.beginSession(ctx)
 		if err != nil {

@@ -83,8 +83,8 @@ func TestCloseWhileProposalsWait(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		var answers sync.Map
 		isolated := make(chan struct{})
-		controller := ControllerFunc("stubborn", func(_ context.Context, s *Session) error {
-			for i := 0; ; i++ {
+		controller := ControllerFunc("stubborn", func(ctx context.Context, s *Session) error {
+			for i := range 7 {
 				if i > 5 {
 					<-isolated
 				}
@@ -94,6 +94,8 @@ func TestCloseWhileProposalsWait(t *testing.T) {
 					return err
 				}
 			}
+			<-ctx.Done() // This is a successor.
+			return nil
 		})
 		c := newCluster(t, 3, func(m *member) { m.controllers = []Controller{controller} })
 		leader := c.leader()

@@ -23,6 +23,7 @@ var (
 	descSnapTime  = gauge.Desc("snapshot_timestamp_seconds", "Unix time at which this node's newest snapshot was created.")
 	descFiles     = gauge.Desc("data_size_bytes", "Size of the data folder, by content: log, snapshots, deposit-events, other.", "file")
 	descHangs     = gauge.Desc("disk_hangs", "1 while the disk of the data folder does not answer.")
+	descSync      = gauge.Desc("disk_sync_seconds", "Time of a sync in the data folder: the median of the last five writes.")
 	descPatience  = gauge.Desc("timeout_factor", "Factor by which this node has lengthened its heartbeat timeout because of overload.")
 	descMembers   = gauge.Desc("members", "Members in this node's Raft configuration, by vote: yes, no.", "vote")
 	descLag       = gauge.Desc("member_lag_entries", "Log entries that a member has not applied yet, on the leader.", "member")
@@ -41,7 +42,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	}
 	for _, d := range []*prometheus.Desc{
 		descTerm, descSession, descCommitted, descContact, descEntries, descSnapIndex, descSnapSize, descSnapTime, descFiles, descHangs,
-		descMembers, descLag, descSilent, descPatience,
+		descMembers, descLag, descSilent, descPatience, descSync,
 	} {
 		ch <- d
 	}
@@ -88,6 +89,7 @@ func (c collector) collectDisk(emit gauge.Tell) {
 		}
 		emit(descEntries, entries)
 	}
+	emit(descSync, c.n.raft.SyncTime().Seconds())
 	hangs := c.n.DiskHangs() != nil
 	emit(descHangs, gauge.OneIf(hangs))
 	if hangs {

@@ -39,8 +39,9 @@ type Node struct {
 	// lastTransfer is the time of the latest attempt.
 	transfers    int
 	lastTransfer time.Time
-	// reports maps a node ID to its lastReport. It is cleared when this node becomes the leader.
-	reports sync.Map
+	// reports maps a node ID to its lastReport. leaderships counts how often this node has begun to work as the leader.
+	reports     sync.Map
+	leaderships atomic.Uint64
 
 	controllers []Controller
 	// working maps the name of each running controller to a channel that is closed when it stops.

@@ -12,7 +12,7 @@ type raftHost struct{ node *Node }
 // MayStand implements consensus.Host.
 func (h raftHost) MayStand() bool {
 	_, eligible := h.node.mayLead()
-	return eligible && h.node.unfitReason() == ""
+	return eligible
 }
 
 // IsUnsealed implements consensus.Host.

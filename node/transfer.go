@@ -65,7 +65,7 @@ func (n *Node) transferDue() bool {
 	return true
 }
 
-// transferToAny offers leadership to the other voters in the order of the configuration, beginning after this node. With
+// transferToAny offers leadership to the other voters in the order of [Node.transferCandidates]. With
 // this order, repeated transfers reach every voter, instead of alternating between two that are not eligible.
 func (n *Node) transferToAny(ctx context.Context) error {
 	return n.transferTo(ctx, func(raft.Server) bool { return true })
@@ -99,28 +99,53 @@ func (n *Node) TransferLeadership(ctx context.Context, accept func(id string) bo
 	return nil
 }
 
-// transferCandidates returns the other voters, with the best targets for a leadership transfer first. The best targets answer
-// heartbeats and have also answered the leader's last status poll. Voters that answer no heartbeats come last, because a
-// transfer to them blocks all commands until it times out. Equally good voters keep the order of the Raft configuration,
+// fitness says how well a member would do as the leader. Lower is better.
+type fitness int
+
+const (
+	fit fitness = iota
+	// fitButSlow is for a member with a slow disk, or one that has much to apply before it can work.
+	fitButSlow
+	fitnessUnknown
+	// unfitToLead is for a member that would pass leadership on, or that takes no new connections.
+	unfitToLead
+	unableToLead
+	// absent comes last, because a transfer to a member that answers no heartbeats blocks all commands until it times out.
+	absent
+)
+
+// maxTransferLag is how many entries a fit member's report may be behind the leader. The report can be a second old.
+const maxTransferLag = 5000
+
+func (n *Node) fitnessOf(s raft.Server) fitness {
+	switch h, polled := n.anyReportOf(string(s.ID)); {
+	case !n.raft.AnswersHeartbeats(s.ID):
+		return absent
+	case !polled:
+		return fitnessUnknown
+	case h.Sealed, h.DiskHangs:
+		return unableToLead
+	case h.Unfit, h.LowDisk, h.silent:
+		return unfitToLead
+	case h.SlowDisk, h.Applied+maxTransferLag < n.appliedIndex():
+		return fitButSlow
+	}
+	return fit
+}
+
+// transferCandidates returns the other voters, the fittest first. Equally fit voters keep the order of the Raft configuration,
 // beginning after this node.
 func (n *Node) transferCandidates() []raft.Server {
 	servers := n.raft.Servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == n.ID() })
-	var answering, notPolled, silent []raft.Server
+	var byFitness [absent + 1][]raft.Server
 	for _, s := range slices.Concat(servers[i+1:], servers[:max(i, 0)]) {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		switch h, polled := n.lastReportOf(string(s.ID)); {
-		case !n.raft.AnswersHeartbeats(s.ID):
-			silent = append(silent, s)
-		case polled && !h.silent:
-			answering = append(answering, s)
-		default:
-			notPolled = append(notPolled, s)
+		if s.Suffrage == raft.Voter {
+			f := n.fitnessOf(s)
+			byFitness[f] = append(byFitness[f], s)
 		}
 	}
-	return slices.Concat(answering, notPolled, silent)
+	return slices.Concat(byFitness[:]...)
 }
 
 // StepDown stops accepting work and transfers leadership before the context ends. The node
@@ -157,17 +182,16 @@ func (n *Node) spawn(f func()) bool {
 	return true
 }
 
-// transferBeforeStop transfers the leadership of a node that is stopping. It first lets Raft choose the most up-to-date
-// follower, and then tries all voters until a transfer succeeds.
+// transferBeforeStop transfers the leadership of a node that is stopping. It tries until a transfer succeeds, and turns to an
+// unfit voter only if there is no other.
 func (n *Node) transferBeforeStop(ctx context.Context) error {
 	if len(n.transferCandidates()) == 0 {
 		return errNoCandidate
 	}
-	if n.raft.TransferToNewest() == nil {
-		return nil
-	}
-	for {
-		err := n.transferToAny(ctx)
+	mayBeFit := func(s raft.Server) bool { return n.fitnessOf(s) < unfitToLead }
+	for n.raft.State() == raft.Leader {
+		hasChoice := slices.ContainsFunc(n.transferCandidates(), mayBeFit)
+		err := n.transferTo(ctx, func(s raft.Server) bool { return !hasChoice || mayBeFit(s) })
 		if err == nil || ctx.Err() != nil || n.ctx.Err() != nil {
 			return err
 		}
@@ -175,4 +199,5 @@ func (n *Node) transferBeforeStop(ctx context.Context) error {
 			return err
 		}
 	}
+	return nil
 }

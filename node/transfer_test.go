@@ -74,3 +74,24 @@ func TestAbsentMemberIsLastCandidateForTransfer(t *testing.T) {
 		eventually(t, "the absent member is tried first", func() bool { return leader.transferCandidates()[1].ID == first })
 	})
 }
+
+func TestStoppingLeaderTransfersToFitMember(t *testing.T) {
+	t.Parallel()
+	for name, report := range map[string]MemberReport{
+		"expired certificate": {Unfit: true}, "sealed": {Sealed: true}, "full disk": {LowDisk: true}, "slow disk": {SlowDisk: true},
+	} {
+		for position := range 2 {
+			rafttest.Run(t, func(t *testing.T) {
+				c := newCluster(t, 3)
+				old := c.leader()
+				<-time.After(rafttest.HeartbeatTimeout)
+				others := c.others(old)
+				old.RecordReport(others[position].ID(), MemberReport{})
+				old.RecordReport(others[1-position].ID(), report)
+				old.leaderships.Add(1) // In a rolling restart, the reports can be older than the leadership.
+				require.NoError(t, old.StepDown(t.Context()))
+				require.Equal(t, others[position].ID(), c.leader(old).ID(), name)
+			})
+		}
+	}
+}

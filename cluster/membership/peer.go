@@ -34,6 +34,8 @@ type Identity struct {
 	LowDisk bool `json:"lowDisk,omitempty"`
 	// DiskHangs is true while the node's disk does not answer, so that the node cannot help to commit.
 	DiskHangs bool `json:"diskHangs,omitempty"`
+	// SlowDisk is true while the node's syncs are slow.
+	SlowDisk bool `json:"slowDisk,omitempty"`
 	// Unfit is true while the node should not lead, for example because clients cannot connect to it.
 	Unfit bool `json:"unfit,omitempty"`
 	// FeatureLevel is the highest feature level that the node supports.
@@ -152,7 +154,7 @@ func (p *peers) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(Identity{ //nolint:errchkjson // the client disconnected
 		ID: p.node.ID(), Name: p.node.Name(), ClusterID: p.node.ClusterID(),
 		HasState: p.node.HasState(), Joining: p.node.Joining(), Applied: status.AppliedIndex, Sealed: status.Sealed, LowDisk: status.LowDisk,
-		DiskHangs: status.DiskHangs, Unfit: status.Unfit,
+		DiskHangs: status.DiskHangs, SlowDisk: !p.node.DiskSpeedCheck().OK, Unfit: status.Unfit,
 		FeatureLevel: fsm.FeatureLevel, Mark: lastMark(p.node), Restore: p.node.LastRestore(),
 		Raft: p.address, Founders: describe(p.founders),
 	})

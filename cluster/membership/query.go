@@ -12,7 +12,7 @@ import (
 // address and certificate work.
 const queriesPerConnection = 10
 
-// queryMembers periodically asks the other members for their status. The leader records each member's applied index and
+// queryMembers periodically asks the other members for their status. Each node records each member's applied index and
 // health. Every node also learns from the answers whether it has missed a restore from a backup. Followers cannot leave that
 // check to the leader, which may run an older version without it.
 func queryMembers(ctx context.Context, p *peers) error {
@@ -34,29 +34,27 @@ func (p *peers) queryAll(ctx context.Context) {
 	var asked sync.WaitGroup
 	for _, peer := range status.Peers {
 		if peer.ID != status.NodeID {
-			asked.Go(func() { p.queryMember(ctx, peer, status.IsLeader) })
+			asked.Go(func() { p.queryMember(ctx, peer) })
 		}
 	}
 	asked.Wait()
 }
 
-func (p *peers) queryMember(ctx context.Context, peer node.Peer, leads bool) {
+func (p *peers) queryMember(ctx context.Context, peer node.Peer) {
 	ctx, cancel := context.WithTimeout(ctx, queryInterval)
 	defer cancel()
 	id, err := askIdentity(ctx, p.queries, peer.Raft)
 	if err == nil {
 		p.noteRestore(peer, id)
 	}
-	switch {
-	case !leads:
-	case err == nil && id.ID == peer.ID:
-		p.node.RecordReport(peer.ID, node.MemberReport{
-			Applied: id.Applied, Sealed: id.Sealed, LowDisk: id.LowDisk, DiskHangs: id.DiskHangs, Unfit: id.Unfit,
-			FeatureLevel: id.FeatureLevel, Mark: id.Mark,
-		})
-	default:
+	if err != nil || id.ID != peer.ID {
 		p.node.RecordNoAnswer(peer.ID)
+		return
 	}
+	p.node.RecordReport(peer.ID, node.MemberReport{
+		Applied: id.Applied, Sealed: id.Sealed, LowDisk: id.LowDisk, DiskHangs: id.DiskHangs, SlowDisk: id.SlowDisk, Unfit: id.Unfit,
+		FeatureLevel: id.FeatureLevel, Mark: id.Mark,
+	})
 }
 
 // refreshAlive queries all members to find out which are reachable. The leader's last reports can be a second old, and a new

@@ -16,6 +16,8 @@ const (
 )
 
 // RaftEnded returns a channel that receives a value after an incoming Raft connection has closed.
+//
+// Deprecated: A connection of [Link.DialTerms] shows which member has ended.
 func (k *Link) RaftEnded() <-chan struct{} { return k.raftEnded }
 
 // Refuses reports whether a member's port refuses connections. A connection that the other side closes at once counts as

@@ -92,7 +92,8 @@ func TestFormerLeaderKeepsItsTermUntilItHasWritten(t *testing.T) {
 		defer store.Close()
 		disk := newHeldLog(raft.NewInmemStore())
 		defer disk.release()
-		stable := stableStore{store, &backgroundLog{LogStore: disk, needsFollowers: func() bool { return true }}, &diskWaits{}}
+		log := &backgroundLog{LogStore: disk, needsFollowers: func() bool { return true }}
+		stable := &stableStore{VoteStore: store, log: log, waits: &diskWaits{}}
 		stored := func() uint64 {
 			synctest.Wait()
 			v, err := stable.GetUint64(term)

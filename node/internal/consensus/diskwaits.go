@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -9,78 +10,147 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// diskWaits times Raft's reads and writes, so that the node notices a disk that does not answer.
+// diskWaits times Raft's reads and writes. Times are for each sync, so that different writes can be compared.
 type diskWaits struct {
-	// slow is the duration from which an operation counts as slow.
-	slow time.Duration
+	heartbeatTimeout time.Duration
 
 	mu sync.Mutex
-	// pending has the start of each unfinished operation, oldest first.
-	pending []time.Time
-	// lastSlow is when the latest slow operation ended.
-	lastSlow time.Time
+	// pending has the unfinished operations, and writes the last finished ones with a sync. Both begin with the oldest.
+	pending, writes []diskOperation
+	// peaks has each recent write that took longer than all later ones.
+	peaks []diskOperation
 }
 
-// timed runs a disk operation and tracks how long it takes.
-func (w *diskWaits) timed(operation func() error) error {
+// keptWrites is few, because an idle cluster writes only every few seconds.
+const keptWrites = 5
+
+type diskOperation struct {
+	began, ended time.Time
+	syncs        int
+}
+
+// took returns the time so far if the operation has not ended.
+func (o diskOperation) took() time.Duration {
+	return cmp.Or(o.ended, time.Now()).Sub(o.began) / time.Duration(max(o.syncs, 1))
+}
+
+// timed runs a disk operation that makes the given number of syncs.
+func (w *diskWaits) timed(syncs int, operation func() error) error {
 	w.mu.Lock()
-	began := time.Now()
-	w.pending = append(w.pending, began)
+	o := diskOperation{began: time.Now(), syncs: syncs}
+	w.pending = append(w.pending, o)
 	w.mu.Unlock()
-	defer w.finish(began)
+	defer w.finish(o)
 	return operation()
 }
 
-func (w *diskWaits) finish(began time.Time) {
+func (w *diskWaits) finish(o diskOperation) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	i := slices.IndexFunc(w.pending, began.Equal)
+	i := slices.Index(w.pending, o)
 	w.pending = slices.Delete(w.pending, i, i+1)
-	if time.Since(began) >= w.slow {
-		w.lastSlow = time.Now()
+	if o.syncs == 0 {
+		return
 	}
+	o.ended = time.Now()
+	w.writes = append(w.writes, o)
+	w.writes = slices.Delete(w.writes, 0, max(0, len(w.writes)-keptWrites))
+	w.peaks = slices.DeleteFunc(w.peaks, func(peak diskOperation) bool { return peak.took() <= o.took() || !w.isRecent(peak) })
+	w.peaks = append(w.peaks, o)
 }
 
-// longest returns how long the oldest unfinished operation has waited, or 0 if there is none.
+func (w *diskWaits) isRecent(o diskOperation) bool {
+	return o.ended.IsZero() || time.Since(o.ended) < 2*w.heartbeatTimeout
+}
+
+// longest returns how long the oldest unfinished operation has waited in all, or 0 if there is none.
 func (w *diskWaits) longest() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.pending) == 0 {
 		return 0
 	}
-	return time.Since(w.pending[0])
+	return time.Since(w.pending[0].began)
 }
 
-// untilSlow returns how long it takes at least until an unfinished operation is slow.
-func (w *diskWaits) untilSlow() time.Duration { return w.slow - w.longest() }
+// diskDelay says how slow a disk is at the moment.
+type diskDelay struct {
+	// pending is how long the oldest unfinished operation has waited.
+	pending time.Duration
+	// steady is the time that the last two writes have both taken.
+	steady time.Duration
+}
 
-// isStalled reports whether the disk is too slow for this node to lead. It looks at the oldest unfinished operation. The disk
-// is stalled if that operation has taken 2*w.slow, or if it has taken w.slow and directly follows another slow operation. The
-// second rule catches a disk that is steadily slow. One signature can wait for five writes, so it can be late although no
-// single write reaches 2*w.slow.
-func (w *diskWaits) isStalled() bool {
+// perWrite counts a single wait half, so that one stall weighs as much as two of half its length.
+func (d diskDelay) perWrite() time.Duration { return max(d.pending/2, d.steady) }
+
+func (w *diskWaits) delay() (d diskDelay) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.pending) == 0 {
-		return false
+	n := len(w.writes)
+	if n >= 2 && time.Since(w.writes[n-1].ended) < w.heartbeatTimeout {
+		d.steady = w.bothTook(w.writes[n-2], w.writes[n-1])
 	}
-	began := w.pending[0]
-	// Count this as a second slow operation only if it began after the previous one ended. Two overlapping operations may
-	// both have been delayed by a single stall.
-	followsSlow := !began.Before(w.lastSlow) && began.Sub(w.lastSlow) < w.slow
-	steadilySlow := followsSlow && time.Since(began) >= w.slow
-	return time.Since(began) >= 2*w.slow || steadilySlow
+	if len(w.pending) > 0 {
+		d.pending = w.pending[0].took()
+	}
+	if len(w.pending) > 0 && n >= 1 {
+		d.steady = max(d.steady, w.bothTook(w.writes[n-1], w.pending[0]))
+	}
+	return d
 }
 
-// wasSlow reports whether an operation is slow now, or a slow one has ended within the given time.
-func (w *diskWaits) wasSlow(within time.Duration) bool {
-	if w.longest() >= w.slow {
-		return true
+// bothTook is 0 for operations that overlap, because a single stall may have delayed both, and for those that are far apart.
+func (w *diskWaits) bothTook(first, second diskOperation) time.Duration {
+	if between := second.began.Sub(first.ended); between < 0 || between >= 2*w.heartbeatTimeout {
+		return 0
 	}
+	return min(first.took(), second.took())
+}
+
+// slowestLately covers the last two heartbeat timeouts. A small test write alone would prove too little: the leader may be waiting for a
+// large entry that is just as slow on this disk.
+func (w *diskWaits) slowestLately() (slowest time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return time.Since(w.lastSlow) < within
+	for _, o := range slices.Concat(w.pending, w.peaks) {
+		if w.isRecent(o) {
+			slowest = max(slowest, o.took())
+		}
+	}
+	return slowest
 }
+
+func (w *diskWaits) wroteWithin(d time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.writes) > 0 && time.Since(w.writes[len(w.writes)-1].ended) < d
+}
+
+// provedFaster reports whether a write has just ended, and no recent one has reached the limit.
+func (w *diskWaits) provedFaster(limit time.Duration) bool {
+	return w.wroteWithin(w.heartbeatTimeout/2) && w.slowestLately() < limit
+}
+
+// needsTest reports whether provedFaster will soon lack nothing but a write.
+func (w *diskWaits) needsTest(limit time.Duration) bool {
+	return w.longest() == 0 && !w.wroteWithin(w.heartbeatTimeout/4) && w.slowestLately() < limit
+}
+
+// typical returns the median time of the last writes.
+func (w *diskWaits) typical() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var times [keptWrites]time.Duration
+	for i, o := range w.writes {
+		times[i] = o.took()
+	}
+	slices.Sort(times[:])
+	return times[keptWrites/2]
+}
+
+// SyncTime returns how long a sync of this node's disk takes: the median of the last five writes.
+func (r *Raft) SyncTime() time.Duration { return r.waits.typical() }
 
 // hangFactor is the number of heartbeat timeouts after which a disk that does not answer makes a node not ready.
 const hangFactor = 4
@@ -114,7 +184,7 @@ type timedLog struct {
 
 // GetLog implements raft.LogStore.
 func (t timedLog) GetLog(index uint64, l *raft.Log) error {
-	return t.waits.timed(func() error { return t.DiskLog.GetLog(index, l) })
+	return t.waits.timed(0, func() error { return t.DiskLog.GetLog(index, l) })
 }
 
 // StoreLog implements raft.LogStore.
@@ -122,13 +192,13 @@ func (t timedLog) StoreLog(l *raft.Log) error { return t.StoreLogs([]*raft.Log{l
 
 // StoreLogs implements raft.LogStore.
 func (t timedLog) StoreLogs(logs []*raft.Log) error {
-	return t.waits.timed(func() error { return t.DiskLog.StoreLogs(logs) })
+	return t.waits.timed(1, func() error { return t.DiskLog.StoreLogs(logs) })
 }
 
 // DeleteRange implements raft.LogStore.
 func (t timedLog) DeleteRange(from, to uint64) error {
-	return t.waits.timed(func() error { return t.DiskLog.DeleteRange(from, to) })
+	return t.waits.timed(1, func() error { return t.DiskLog.DeleteRange(from, to) })
 }
 
 // TestWrite implements DiskLog.
-func (t timedLog) TestWrite() error { return t.waits.timed(t.DiskLog.TestWrite) }
+func (t timedLog) TestWrite() error { return t.waits.timed(1, t.DiskLog.TestWrite) }

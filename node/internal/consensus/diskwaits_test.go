@@ -12,19 +12,19 @@ import (
 func TestDiskIsStalledByOneLongOperationOrTwoSlowOnesInARow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const ms = time.Millisecond
-		w := &diskWaits{slow: 250 * ms}
+		w := &diskWaits{heartbeatTimeout: 500 * ms}
 		// stalls runs an operation, and reports whether the disk counted as stalled just before its end.
 		stalls := func(takes time.Duration) (stalled bool) {
-			require.NoError(t, w.timed(func() error {
+			require.NoError(t, w.timed(1, func() error {
 				<-time.After(takes)
-				stalled = w.isStalled()
+				stalled = w.delay().perWrite() >= 250*ms
 				return nil
 			}))
 			return stalled
 		}
 		require.False(t, stalls(455*ms))
 		require.True(t, stalls(250*ms))
+		stalls(249 * ms)
 		require.False(t, stalls(249*ms))
 		<-time.After(time.Second)
 		require.True(t, stalls(500*ms))

@@ -3,6 +3,7 @@ package consensus
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/raftlog"
 	"github.com/keysteward/keysteward/node/rafttest"
 )
 
@@ -37,9 +39,15 @@ func (willingHost) ReplacesLateLeader()              {}
 func (willingHost) GaveWay(uint64, time.Duration)    {}
 func (willingHost) WaitedForProcessor(time.Duration) {}
 
-type memoryLog struct{ *raft.InmemStore }
+type memoryStore struct{ *raft.InmemStore }
 
-func (memoryLog) TestWrite() error { return nil }
+func newMemoryStore() memoryStore { return memoryStore{raft.NewInmemStore()} }
+
+func (memoryStore) TestWrite() error { return nil }
+
+func (s memoryStore) SetVote(term uint64, candidate []byte) error {
+	return errors.Join(s.SetUint64([]byte(raftlog.KeyLastVoteTerm), term), s.Set([]byte(raftlog.KeyLastVoteCand), candidate))
+}
 
 // member runs a Raft with stores in memory, and a state machine that only collects its commands. It can be restarted.
 type member struct {
@@ -119,7 +127,7 @@ func newCluster(t *testing.T, size int, options ...func(*member)) *testCluster {
 		log := slog.New(slog.NewTextHandler(m.journal, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		m.cfg = Config{
 			ID: fmt.Sprint("n", i+1), Host: willingHost{}, Logger: log, RaftLogger: NewLogger(log, func() bool { return false }),
-			Log: memoryLog{raft.NewInmemStore()}, Stable: raft.NewInmemStore(), Snapshots: raft.NewInmemSnapshotStore(),
+			Log: newMemoryStore(), Stable: newMemoryStore(), Snapshots: raft.NewInmemSnapshotStore(),
 			HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
 		}
 		for _, option := range options {
@@ -149,7 +157,7 @@ func stableLeader(t *testing.T) (*testCluster, *member) {
 
 func (c *testCluster) electNow(m *member) {
 	c.t.Helper()
-	m.trans.campaign(c.t.Context(), func() bool { return true })
+	m.trans.inject(c.t.Context(), &raft.TimeoutNowRequest{RPCHeader: stranger()})
 	eventually(c.t, "it is not elected", func() bool { return m.State() == raft.Leader })
 }
 

@@ -33,7 +33,7 @@ func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, q *raft.A
 // isExcused reports whether this node has a reason to extend its lease, and the member has answered within the longer one. A
 // single stall is such a reason, because the lease would end during the second.
 func (t *transport) isExcused(id raft.ServerID) bool {
-	overloaded := t.isPatient() || t.stalledLately()
+	overloaded := t.patience.Load() > 1 || t.stalledLately()
 	return overloaded && t.absences.answeredWithin(id, maxPatience*t.heartbeatTimeout)
 }
 

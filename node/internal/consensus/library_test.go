@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -57,14 +58,16 @@ func TestHeartbeatsOfTheLibraryAreNeverLate(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		leader := c.leader()
-		heartbeats := &c.others(leader)[0].trans.heartbeats
-		term := leader.CurrentTerm()
-		eventually(t, "no heartbeat", func() bool { return heartbeats.lastOf(term) != nil })
+		w := c.others(c.leader())[0].watch
+		last := func() time.Duration {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return w.leader.heartbeats.last
+		}
 		for range 100 {
-			before := heartbeats.lastOf(term)
+			before := last()
 			<-time.After(rafttest.HeartbeatTimeout / 4) // That leaves some time for the network.
-			require.NotSame(t, before, heartbeats.lastOf(term))
+			require.Greater(t, last(), before)
 		}
 	})
 }
@@ -91,7 +94,7 @@ func TestIdleLeaderKeepsItsPipelines(t *testing.T) {
 }
 
 // fillableStable cannot store a term from fullAt on.
-type fillableStable struct{ raft.StableStore }
+type fillableStable struct{ VoteStore }
 
 const fullAt = 100
 
@@ -99,7 +102,7 @@ func (s fillableStable) SetUint64(name []byte, term uint64) error {
 	if term >= fullAt {
 		return errFull
 	}
-	return s.StableStore.SetUint64(name, term)
+	return s.VoteStore.SetUint64(name, term)
 }
 
 func TestTermThatCannotBeStoredIsNeverAccepted(t *testing.T) {
@@ -117,5 +120,46 @@ func TestTermThatCannotBeStoredIsNeverAccepted(t *testing.T) {
 		require.True(t, accepts(fullAt-1))
 		require.False(t, accepts(fullAt))
 		require.EqualValues(t, fullAt-1, m.CurrentTerm())
+	})
+}
+
+type countedStable struct {
+	VoteStore
+
+	writes *atomic.Int32
+}
+
+func (s countedStable) SetUint64(name []byte, v uint64) error {
+	s.writes.Add(1)
+	return s.VoteStore.SetUint64(name, v)
+}
+
+func (s countedStable) SetVote(term uint64, candidate []byte) error {
+	s.writes.Add(1)
+	return s.VoteStore.SetVote(term, candidate)
+}
+
+func TestVoteIsStoredInOneWriteBeforeItIsGranted(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c, _ := stableLeader(t)
+		m := c.members[2]
+		c.isolate(m, true)
+		var writes atomic.Int32
+		m.cfg.Stable = countedStable{m.cfg.Stable, &writes}
+		grantsAfterRestart := func(candidate string) bool {
+			m.down()
+			m.up()
+			from, _, _ := twoTransports(t)
+			q := &raft.RequestVoteRequest{RPCHeader: stranger(), Term: 9, LastLogTerm: 8}
+			q.ID = []byte(candidate)
+			var a raft.RequestVoteResponse
+			require.NoError(t, from.RequestVote(raft.ServerID(m.cfg.ID), raft.ServerAddress(m.address), q, &a))
+			return a.Granted
+		}
+		require.True(t, grantsAfterRestart("n1"))
+		require.False(t, grantsAfterRestart("n2"))
+		require.True(t, grantsAfterRestart("n1"))
+		require.EqualValues(t, 2, writes.Load(), "the term, and the vote")
 	})
 }

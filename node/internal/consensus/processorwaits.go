@@ -1,11 +1,16 @@
 package consensus
 
 import (
+	"context"
 	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 const (
+	// ticksPerTimeout is the number of ticks in a heartbeat timeout.
+	ticksPerTimeout = 10
 	// stallTicks is the delay, in ticks, that counts as a stall. Shorter delays add up, as far as they exceed half a tick.
 	stallTicks = 2
 	// waitPeriod is the time over which the waits are summed.
@@ -19,17 +24,67 @@ type processorWaits struct {
 	stalls recentDelays
 	// backlog is the sum of the delays since the last stall.
 	backlog time.Duration
-	// stallsAt is the time from which the next tick will count as a stall.
-	stallsAt time.Time
+	// tickedAt is the time of the last tick, and interval that between two punctual ones.
+	tickedAt time.Time
+	interval time.Duration
+	// awake is the value of [processorWaits.now] at the last tick.
+	awake time.Duration
 	// elapsed and waited are sums over the current period. share is their ratio in the last complete one.
 	elapsed, waited time.Duration
 	share           float64
+}
+
+// recentDelays has a countdown, in ticks, for each of the last two delays. It reaches 0 when its delay is older than lateWindow.
+type recentDelays struct{ last, previous int }
+
+func (d *recentDelays) add() {
+	d.previous = d.last
+	d.last = lateWindow * ticksPerTimeout
+}
+
+func (d *recentDelays) tick() {
+	d.last = max(0, d.last-1)
+	d.previous = max(0, d.previous-1)
+}
+
+func (d *recentDelays) repeated() bool { return d.previous > 0 }
+
+// keepTime makes the ticks by which this node measures its own delays and the leader's, until the context ends.
+func (r *Raft) keepTime(ctx context.Context) {
+	interval := r.cfg.HeartbeatTimeout / ticksPerTimeout
+	r.processor.tick(interval, 0)
+	for last := time.Now(); sleep.For(ctx, interval-time.Since(last)) == nil; {
+		delay := max(0, time.Since(last)-interval)
+		last = time.Now()
+		r.processor.tick(interval, delay)
+		r.watch.reviewSoon()
+		r.setRaftTimeouts()
+		r.cfg.Host.WaitedForProcessor(delay)
+	}
+}
+
+// now reads a clock that stands still while this process does not run, so that it does not blame others for its own delays. A starved
+// process would then hardly ever notice a silence. So its clock counts each stall, up to half a heartbeat timeout.
+func (w *processorWaits) now() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.awake + w.sinceTick()
+}
+
+func (w *processorWaits) sinceTick() time.Duration {
+	if w.stalls.repeated() {
+		return min(time.Since(w.tickedAt), w.interval*ticksPerTimeout/2)
+	}
+	return min(time.Since(w.tickedAt), w.interval)
 }
 
 // tick records that a sleep of the given interval has ended with a delay.
 func (w *processorWaits) tick(interval, delay time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.awake += w.sinceTick()
+	w.tickedAt = time.Now()
+	w.interval = interval
 	w.stalls.tick()
 	w.backlog += delay
 	if w.backlog >= stallTicks*interval {
@@ -37,7 +92,6 @@ func (w *processorWaits) tick(interval, delay time.Duration) {
 		w.backlog = 0
 	}
 	w.backlog = max(0, w.backlog-interval/2)
-	w.stallsAt = time.Now().Add((1 + stallTicks) * interval)
 	w.elapsed += interval + delay
 	w.waited += delay
 	if w.elapsed >= waitPeriod {
@@ -58,7 +112,7 @@ func (w *processorWaits) starved() bool {
 func (w *processorWaits) stalledLately() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	overdue := !w.stallsAt.IsZero() && time.Now().After(w.stallsAt)
+	overdue := !w.tickedAt.IsZero() && time.Since(w.tickedAt) > (1+stallTicks)*w.interval
 	return overdue || w.stalls.last > 0
 }
 

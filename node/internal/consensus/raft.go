@@ -5,12 +5,12 @@
 package consensus
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,7 +34,7 @@ type Config struct {
 
 	Machine   raft.FSM
 	Log       DiskLog
-	Stable    raft.StableStore
+	Stable    VoteStore
 	Snapshots raft.SnapshotStore
 
 	HeartbeatTimeout, ElectionTimeout, LeaseTimeout time.Duration
@@ -44,7 +44,7 @@ type Config struct {
 
 // Host is the member that runs a [Raft]. It is not called before [Raft.Run] or [Raft.GiveWayIfDiskHangs].
 type Host interface {
-	// MayStand reports whether this member should stand in an early election.
+	// MayStand reports whether this member could work as the leader.
 	MayStand() bool
 	// IsUnsealed reports whether another member could work as the leader, as far as this one knows.
 	IsUnsealed(member raft.Server) bool
@@ -64,7 +64,7 @@ type Host interface {
 //	instead of                   use
 //	VerifyLeader                 [Raft.NewReadIndex]
 //	AppliedIndex                 [Raft.AppliedThrough]
-//	LeadershipTransfer           [Raft.TransferToNewest]
+//	LeadershipTransfer           [Raft.TransferTo]
 //	LeadershipTransferToServer   [Raft.TransferTo]
 //	Shutdown                     [Raft.Close]
 type Raft struct {
@@ -77,16 +77,25 @@ type Raft struct {
 	cache    *logCache
 	entries  *backgroundLog
 	timedLog timedLog
+	stable   *stableStore
 	waits    *diskWaits
 	// started is true once the field Raft is set. The library's goroutines begin before that.
 	started atomic.Bool
 	// processor notices when this node lacks processor time.
 	processor processorWaits
-	// shouldNotLead is true while this node is sealed or unfit. reloading serializes the changes of Raft's timeouts.
+	// shouldNotLead is true while this node is sealed or unfit.
 	shouldNotLead atomic.Bool
-	reloading     sync.Mutex
-	// suspected is when this node last saw a sign that its own link or process is slow, or nil. See [Raft.suspectSelf].
-	suspected atomic.Pointer[time.Time]
+	// reloading serializes the changes of Raft's timeouts, and guards backoff.
+	reloading sync.Mutex
+	backoff   backoff
+
+	watch  *watch
+	served servedVoters
+	// abandonedTerm is the last term whose leader another voter has abandoned. toldAbandoned signals such a message.
+	abandonedTerm atomic.Uint64
+	toldAbandoned chan struct{}
+	// testWrites carries a leader's questions about this node's disk; see released.go.
+	testWrites chan raft.RPC
 }
 
 const (
@@ -99,16 +108,20 @@ const (
 
 // New starts the library, which then votes and replicates.
 func New(cfg Config) (_ *Raft, err error) {
-	r := &Raft{cfg: cfg, log: cfg.Logger, waits: &diskWaits{slow: cfg.HeartbeatTimeout / 2}}
+	r := &Raft{
+		cfg: cfg, log: cfg.Logger, waits: &diskWaits{heartbeatTimeout: cfg.HeartbeatTimeout},
+		served: servedVoters{byConn: map[net.Conn]time.Time{}}, toldAbandoned: make(chan struct{}, 1), testWrites: make(chan raft.RPC),
+	}
+	r.watch = newWatch(r)
 	r.timedLog = timedLog{cfg.Log, r.waits}
 	r.entries = r.newBackgroundLog()
 	r.cache = newLogCache(r.entries)
-	rpcTimeout := cmp.Or(cfg.RPCTimeout, transportTimeout)
-	r.trans = newTransportWithin(cfg.Link, cfg.ID, rpcTimeout, cfg.HeartbeatTimeout, r.waits, cfg.RaftLogger, r.log)
+	r.stable = &stableStore{VoteStore: cfg.Stable, log: r.entries, waits: r.waits}
+	r.trans = newTransport(cfg, r.waits, r.watch.intercept)
 	r.trans.stalledLately = r.processor.stalledLately
 	r.trans.awaitDisk = r.entries.await
 	r.trans.absences.replicates = r.replicates
-	r.Raft, err = raft.NewRaft(r.raftConfig(), cfg.Machine, r.cache, stableStore{cfg.Stable, r.entries, r.waits}, cfg.Snapshots, r.trans)
+	r.Raft, err = raft.NewRaft(r.raftConfig(), cfg.Machine, r.cache, r.stable, cfg.Snapshots, r.trans)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start raft: %w", err), r.trans.Close())
 	}
@@ -121,7 +134,7 @@ func New(cfg Config) (_ *Raft, err error) {
 // Run watches the leader and this process until the context ends. Without it, only the library's timeouts begin elections.
 func (r *Raft) Run(ctx context.Context) {
 	var running sync.WaitGroup
-	for _, work := range []func(context.Context){r.watchLeader, r.watchHeartbeats, r.watchRole, r.keepTime, r.answerTestWrites} {
+	for _, work := range []func(context.Context){r.watch.run, r.watchRole, r.keepTime, r.answerTestWrites} {
 		running.Go(func() { work(ctx) })
 	}
 	running.Wait()

@@ -3,42 +3,73 @@ package consensus
 import (
 	"errors"
 	"runtime"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
+// VoteStore keeps the term and the vote on disk.
+type VoteStore interface {
+	raft.StableStore
+	// SetVote stores the term and the candidate of a vote in one write.
+	SetVote(term uint64, candidate []byte) error
+}
+
+// stableSyncs is the number of syncs in one write to a [VoteStore]: one of Pebble, and two of bolt.
+const stableSyncs = 3
+
 // stableStore keeps Raft's term and votes. Raft panics if storing a term returns an error, and the panic would interrupt the
 // node's shutdown. So a failed write ends the calling goroutine instead. That goroutine is Raft's main loop, which must not
 // continue without the stored term.
 type stableStore struct {
-	raft.StableStore
+	VoteStore
 
 	log   *backgroundLog
 	waits *diskWaits
+	// newTerm is the last term that Raft has begun to store.
+	newTerm atomic.Uint64
+	// voteTerm waits for its candidate. Raft sets the two in a row, and counts or grants the vote only after both.
+	voteTerm uint64
 }
 
 // Set implements raft.StableStore.
-func (s stableStore) Set(name, value []byte) error {
-	return s.waits.timed(func() error { return s.StableStore.Set(name, value) })
+func (s *stableStore) Set(name, value []byte) error {
+	if string(name) == raftlog.KeyLastVoteCand {
+		s.write(func() error { return s.SetVote(s.voteTerm, value) })
+	} else {
+		s.write(func() error { return s.VoteStore.Set(name, value) })
+	}
+	return nil
 }
 
-// SetUint64 implements raft.StableStore. If the write fails, it ends the calling goroutine (see [stableStore]).
+// SetUint64 implements raft.StableStore.
 //
 // An unchanged value is not written. This protects the goroutine that calls New: Raft stores the unchanged term from that
 // goroutine at startup, and a failed write must not end it.
-func (s stableStore) SetUint64(name []byte, v uint64) error {
+func (s *stableStore) SetUint64(name []byte, v uint64) error {
+	switch string(name) {
+	case raftlog.KeyLastVoteTerm:
+		s.voteTerm = v
+		return nil
+	case raftlog.KeyCurrentTerm:
+		s.newTerm.Store(v)
+	}
 	had, err := s.GetUint64(name)
 	if had == v && (err == nil || errors.Is(err, raftlog.ErrNotFound)) {
 		return nil
 	}
-	err = s.log.awaitAll()
-	if err == nil {
-		err = s.waits.timed(func() error { return s.StableStore.SetUint64(name, v) })
-	}
-	if err != nil {
-		runtime.Goexit() // The failed store has already reported the error.
-	}
+	s.write(func() error { return s.VoteStore.SetUint64(name, v) })
 	return nil
 }
+
+// write ends the calling goroutine if the write fails.
+func (s *stableStore) write(operation func() error) {
+	if s.log.awaitAll() != nil || s.waits.timed(stableSyncs, operation) != nil {
+		runtime.Goexit() // The failed store has already reported the error.
+	}
+}
+
+// newestTerm is ahead of CurrentTerm while a new term is being stored.
+func (r *Raft) newestTerm() uint64 { return r.stable.newTerm.Load() }

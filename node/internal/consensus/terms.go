@@ -12,20 +12,26 @@ import (
 	"github.com/keysteward/keysteward/node/link"
 )
 
-// The term protocol asks a member for its Raft term. The client sends one byte of any value, and the member answers with its
-// term in 8 big-endian bytes.
+// The term protocol asks a member for its Raft term. The client sends a zero byte, and the member answers with its term in 8
+// big-endian bytes. Two other values of that byte are probes (probe.go).
 
 // redialAfter is how long a termClient waits after a failure before it connects again. During that time, queries for the
 // member's Raft term fail immediately.
 const redialAfter = 100 * time.Millisecond
 
 func (r *Raft) answerTerms(conn net.Conn) {
+	defer r.served.set(conn, false)
 	var b [8]byte
 	for {
 		if _, err := io.ReadFull(conn, b[:1]); err != nil {
 			return
 		}
-		binary.BigEndian.PutUint64(b[:], r.CurrentTerm())
+		if question := b[0]; question == probePlain || question == probeServed {
+			r.served.set(conn, question == probeServed)
+			b = r.ownHealth().encode()
+		} else {
+			binary.BigEndian.PutUint64(b[:], r.CurrentTerm())
+		}
 		if _, err := conn.Write(b[:]); err != nil {
 			return
 		}

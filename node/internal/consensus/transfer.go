@@ -23,12 +23,6 @@ func (r *Raft) TransferTo(to raft.Server) error {
 	return err
 }
 
-// TransferToNewest transfers leadership to the voter with the newest log.
-func (r *Raft) TransferToNewest() error {
-	r.trans.absences.transferTerm.Store(r.CurrentTerm())
-	return r.LeadershipTransfer().Error()
-}
-
 // AnswersHeartbeats reports whether a member has answered this leader within the heartbeat timeout.
 func (r *Raft) AnswersHeartbeats(id raft.ServerID) bool {
 	return r.trans.absences.answeredWithin(id, r.cfg.HeartbeatTimeout)

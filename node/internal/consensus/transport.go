@@ -2,19 +2,16 @@ package consensus
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"github.com/keysteward/keysteward/node/link"
 )
 
 const (
@@ -29,38 +26,28 @@ const (
 //   - It adds a candidate's ID to the candidate's address, because the library remembers a vote by the address alone.
 //     Otherwise a member that took over the address of another could get a second vote in the same term.
 //   - It records the first commit index that a leader sends.
-//   - It answers the pre-votes for an early election, and can start such an election: see failover.go.
+//   - It shows each request to the [watch], which may answer it in Raft's place.
 //   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose disk hangs: see giveway.go.
-//   - It times heartbeats, and can reject a leader that is late: see lateleader.go.
 //   - It extends the lease of a leader that lacks processor time: see lease.go.
 //   - It resumes replication as soon as an absent member answers again: see [absences].
 //   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
 type transport struct {
 	*raft.NetworkTransport
-	rpcs        chan raft.RPC
-	closed      chan struct{}
-	once        sync.Once
-	running     sync.WaitGroup
-	moves       moves
-	downTracker downTracker
-	heartbeats  heartbeats
-	absences    absences
-	// campaigns passes requests for an early election from [transport.campaign] to the goroutine that runs [transport.forward].
-	campaigns chan func() bool
-	// testWrites carries the requests in which the leader asks this node to test whether its disk is fast; see giveway.go.
-	testWrites chan raft.RPC
-	// These fields let a follower reject a leader whose heartbeats arrive late (lateleader.go). To start the rejection, send
-	// the leader's term on abandon. [transport.forward] stores the rejection in abandoning, and acknowledges on abandoned.
-	// Only the goroutine of forward uses abandoning.
-	abandon, abandoned chan uint64
-	abandoning         abandonment
+	rpcs     chan raft.RPC
+	closed   chan struct{}
+	once     sync.Once
+	running  sync.WaitGroup
+	moves    moves
+	absences absences
+	// intercept reports whether it has answered a request. It does not block.
+	intercept func(raft.RPC) bool
 	// silenced is the last term in which this node gave up leadership because its disk hung, or 0.
 	silenced atomic.Uint64
 	waits    *diskWaits
 	// timeout limits the wait for another member's response.
 	timeout          time.Duration
 	heartbeatTimeout time.Duration
-	// patience is the factor by which this node lengthens its timeouts (patience.go).
+	// patience is the factor by which this node lengthens its timeouts (backoff.go).
 	patience atomic.Int64
 	// These fields extend a leader's lease (lease.go). pendingHeartbeats has at most one entry for each member and term.
 	stalledLately     func() bool
@@ -80,60 +67,49 @@ var (
 	_ raft.WithClose   = (*transport)(nil)
 )
 
-// newTransportWithin returns a transport whose requests have the given timeout.
-func newTransportWithin(
-	k *link.Link, nodeID string, timeout, heartbeatTimeout time.Duration, waits *diskWaits, logger hclog.Logger, log *slog.Logger,
-) *transport {
+func newTransport(cfg Config, waits *diskWaits, intercept func(raft.RPC) bool) *transport {
+	timeout := cmp.Or(cfg.RPCTimeout, transportTimeout)
 	t := &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-			Stream:  k.RaftLayer(nodeID, log),
-			MaxPool: transportPool, Timeout: timeout, Logger: logger,
+			Stream:  cfg.Link.RaftLayer(cfg.ID, cfg.Logger),
+			MaxPool: transportPool, Timeout: timeout, Logger: cfg.RaftLogger,
 		}),
 		rpcs: make(chan raft.RPC), closed: make(chan struct{}), pipelines: make(map[*pipeline]bool),
-		awaitDisk: func(uint64) error { return nil }, campaigns: make(chan func() bool),
-		testWrites: make(chan raft.RPC), abandon: make(chan uint64), abandoned: make(chan uint64, 1),
-		waits: waits, timeout: timeout, heartbeatTimeout: heartbeatTimeout,
+		awaitDisk: func(uint64) error { return nil }, intercept: intercept,
+		waits: waits, timeout: timeout, heartbeatTimeout: cfg.HeartbeatTimeout,
 	}
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
-	t.absences.log = log
+	t.absences.log = cfg.Logger
 	t.patience.Store(1)
 	t.stalledLately = func() bool { return false }
 	t.running.Go(t.forward)
 	return t
 }
 
-// forward passes requests of other members to Raft, one after another.
+// forward passes requests of other members to Raft. One that must wait for Raft holds up no other. That keeps the order on each
+// connection, because the library reads the next request only after it has answered the last.
 func (t *transport) forward() {
 	for {
 		var rpc raft.RPC
 		select {
 		case <-t.closed:
 			return
-		case may := <-t.campaigns:
-			if !may() {
-				continue
-			}
-			rpc.Command = &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-			rpc.RespChan = make(chan raft.RPCResponse, 1)
-		case term := <-t.abandon:
-			t.startAbandoning(term)
-			continue
 		case rpc = <-t.NetworkTransport.Consumer():
-			if t.interceptPreVote(rpc) || t.interceptLeader(rpc) || t.downTracker.intercept(rpc) {
-				continue
-			}
-			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
-				t.committed.CompareAndSwap(0, r.LeaderCommitIndex)
-			}
-			if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
-				r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
-				// Raft denies votes until its own timer finds the leader silent, except during a leadership transfer. So if
-				// the leader's heartbeat is overdue, mark the request as a transfer. The candidate already has a majority of
-				// pre-votes, and denying the vote would only waste an election.
-				r.LeadershipTransfer = r.LeadershipTransfer || t.heartbeats.overdue()
-			}
 		}
-		t.deliver(rpc)
+		if t.intercept(rpc) {
+			continue
+		}
+		if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
+			t.committed.CompareAndSwap(0, r.LeaderCommitIndex)
+		}
+		if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
+			r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
+		}
+		select {
+		case t.rpcs <- rpc:
+		default:
+			t.running.Go(func() { t.deliver(rpc) })
+		}
 	}
 }
 
@@ -173,67 +149,25 @@ func isHeartbeat(request any) bool {
 	return ok && len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
 }
 
-// interceptPreVote handles the pre-vote requests that must not reach Raft, and reports whether rpc was one of them. Members
-// send their own messages about slow disks (giveway.go) and late leaders (lateleader.go) as pre-votes with a special sender
-// address. Those are always intercepted. Real pre-votes are intercepted, and denied, only while this node's disk hangs.
-func (t *transport) interceptPreVote(rpc raft.RPC) (taken bool) {
-	q, ok := rpc.Command.(*raft.RequestPreVoteRequest)
-	if !ok {
-		return false
-	}
-	switch string(q.Addr) {
-	case testWriteAddress:
-		select {
-		case t.testWrites <- rpc:
-		default: // The previous test write has not ended.
-			respondToPreVote(rpc, false)
-		}
-	case doubtAddress:
-		respondToPreVote(rpc, t.confirmsDoubt(q.Term))
-	case abandonAddress:
-		respondToPreVote(rpc, true)
-		t.startAbandoning(q.Term)
-	default:
-		// Deny the pre-vote if the disk hangs. This node could not store its vote, so a candidate that counted on it would
-		// begin an election that it cannot win.
-		if t.waits.longest() < t.heartbeatTimeout {
-			return false
-		}
-		respondToPreVote(rpc, false)
-	}
-	return true
-}
-
-// interceptLeader rejects a leader's entries and heartbeats if the followers have agreed to replace that leader because its
-// heartbeats arrive late. It reports whether it rejected rpc. For any other leader, it records when heartbeats arrive.
-func (t *transport) interceptLeader(rpc raft.RPC) (rejected bool) {
-	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
-	if ok && t.abandoning.covers(q.Term) {
-		rpc.Respond(nil, errAbandoned)
-		return true
-	}
-	if isHeartbeat(rpc.Command) {
-		t.heartbeats.received(q)
-	}
-	return false
-}
-
-func respondToPreVote(rpc raft.RPC, granted bool) {
-	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Granted: granted}, nil)
-}
-
 // silenceTerm stops this node from sending as the leader of the term. All further heartbeats, entries and snapshots of that
 // term fail.
 func (t *transport) silenceTerm(term uint64) { t.silenced.Store(term) }
 
 func (t *transport) isSilenced(term uint64) bool { return term > 0 && term == t.silenced.Load() }
 
-// campaign makes Raft begin an election immediately, skipping Raft's own pre-votes. It does so only if the given callback
-// returns true. No other request reaches Raft between that callback and the start of the election.
-func (t *transport) campaign(ctx context.Context, may func() bool) {
+// inject passes a request of this node's own making to Raft, and reports whether Raft has handled it before the context ended.
+func (t *transport) inject(ctx context.Context, request any) bool {
+	handled := make(chan raft.RPCResponse, 1)
 	select {
-	case t.campaigns <- may:
+	case t.rpcs <- raft.RPC{Command: request, RespChan: handled}:
 	case <-ctx.Done():
+		return false
+	}
+	select {
+	case <-handled:
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -304,7 +238,11 @@ func (t *transport) awaitOwnCopy(q *raft.AppendEntriesRequest) error {
 
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return t.NetworkTransport.RequestVote(id, t.at(id, to), q, a)
+	err := t.NetworkTransport.RequestVote(id, t.at(id, to), q, a)
+	if err == nil { // A new leader's lease can then be extended before its first heartbeat is answered.
+		t.absences.answered(id)
+	}
+	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.

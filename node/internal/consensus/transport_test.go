@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -20,7 +21,8 @@ func twoTransports(t *testing.T) (from, to *transport, address raft.ServerAddres
 	t.Helper()
 	make1 := func(id string) (*transport, *link.Link) {
 		k := rafttest.Link(t, rafttest.Address(), "", nil)
-		tr := newTransport(k, id, NewLogger(slog.New(slog.DiscardHandler), func() bool { return false }), slog.New(slog.DiscardHandler))
+		cfg := Config{ID: id, Link: k, Logger: slog.New(slog.DiscardHandler), RaftLogger: hclog.NewNullLogger(), HeartbeatTimeout: time.Second}
+		tr := newTransport(cfg, &diskWaits{}, func(raft.RPC) bool { return false })
 		t.Cleanup(func() { _ = k.Close(); _ = tr.Close() })
 		return tr, k
 	}
@@ -106,10 +108,6 @@ func TestRequestsForAnotherNode(t *testing.T) {
 		cancel()
 		running.Wait()
 	})
-}
-
-func newTransport(k *link.Link, nodeID string, logger hclog.Logger, log *slog.Logger) *transport {
-	return newTransportWithin(k, nodeID, transportTimeout, rafttest.HeartbeatTimeout, &diskWaits{}, logger, log)
 }
 
 func stranger() raft.RPCHeader {

@@ -19,7 +19,7 @@ func starve(t *testing.T, nodes ...*Raft) (end func()) {
 	go func() {
 		for sleep.For(ctx, rafttest.HeartbeatTimeout/4) == nil {
 			for _, n := range nodes {
-				n.processor.tick(time.Millisecond, time.Second)
+				n.processor.tick(rafttest.HeartbeatTimeout/ticksPerTimeout, time.Second)
 			}
 		}
 	}()
@@ -36,7 +36,7 @@ func newStarvedCluster(t *testing.T) (c *testCluster, end func()) {
 
 func TestPatienceGrowsWithLateSuccessorsAndRelaxes(t *testing.T) {
 	t.Parallel()
-	terms := lateTerms{heartbeatTimeout: time.Second, patience: 1}
+	terms := slowTerms{heartbeatTimeout: time.Second, patience: 1}
 	for _, step := range []struct {
 		second int64
 		term   uint64
@@ -108,7 +108,7 @@ func TestStarvedNodesOutlastSilenceUntilTheyRecover(t *testing.T) {
 		term := leader.CurrentTerm()
 		interrupt := func() {
 			c.isolate(leader, true)
-			<-time.After(3 * rafttest.HeartbeatTimeout)
+			<-time.After(rafttest.HeartbeatTimeout * 13 / 10)
 			c.isolate(leader, false)
 			c.done("next")
 		}
@@ -119,40 +119,6 @@ func TestStarvedNodesOutlastSilenceUntilTheyRecover(t *testing.T) {
 		interrupt()
 		require.Greater(t, c.leader().CurrentTerm(), term)
 	})
-}
-
-// A follower that catches up after an absence often lacks processor time, although the cluster is not overloaded.
-func TestOneStarvedFollowerHelpsToReplaceSilentLeader(t *testing.T) {
-	t.Parallel()
-	for follower := range 2 {
-		rafttest.Run(t, func(t *testing.T) {
-			c := newCluster(t, 3)
-			c.done("first")
-			old := c.leader()
-			starved := c.others(old)[follower]
-			starve(t, starved.Raft)
-			healthy := c.others(old)[1-follower]
-			c.isolate(old, true)
-			began := time.Now()
-			<-time.After(rafttest.HeartbeatTimeout)
-			starved.trans.heartbeats.mu.Lock()
-			starved.trans.heartbeats.skipped -= ticksPerTimeout / 2 // A starved process also misses ticks.
-			starved.trans.heartbeats.mu.Unlock()
-			c.leader(old)
-			require.Less(t, time.Since(began), 3*rafttest.HeartbeatTimeout)
-			require.False(t, healthy.suspectsSelf(), "it would let the starved one lead")
-		})
-	}
-}
-
-func TestSlowDiskIsExcusedOnlyByOwnStalls(t *testing.T) {
-	t.Parallel()
-	n := &Raft{cfg: Config{HeartbeatTimeout: time.Second}, trans: &transport{}}
-	n.trans.patience.Store(2)
-	require.False(t, n.excusesDiskWait(time.Second), "its predecessors were late")
-	n.processor.tick(time.Second, time.Minute)
-	require.True(t, n.excusesDiskWait(time.Second))
-	require.False(t, n.excusesDiskWait(2*time.Second))
 }
 
 func TestExtendedLeaseConfirmsNothingAndEnds(t *testing.T) {

@@ -1,0 +1,161 @@
+package consensus
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file slows down elections that do not help. T stands for the configured heartbeat timeout.
+//
+//   - Each term without a leader doubles the library's timeouts, because storing a term and a vote can take longer than T.
+//   - A slow leader that follows a slow leader doubles the patience of the verdict, because the load probably follows the leader.
+//     Patience is halved again 60T after its last change.
+//
+// These invariants hold:
+//
+//  1. A leader whose process has ended is replaced at once, because that needs no timeout.
+//  2. A leader that has worked well and then falls silent adds no patience. So each of several lost machines costs the same.
+//  3. A leader sends its heartbeats at the usual rate, so the members need not agree on their timeouts.
+
+const (
+	// maxPatience keeps the default heartbeat timeout below the 2.5 s that a signing request may take.
+	maxPatience = 4
+	// successorWindow and patientFor are in heartbeat timeouts.
+	successorWindow = 10
+	patientFor      = 60
+	// maxBackoff lets an election succeed while a sync takes about a heartbeat timeout.
+	maxBackoff = 8
+	// UnfitTimeoutFactor multiplies the election timeout of a node that should not lead, so that other nodes tend to win elections.
+	UnfitTimeoutFactor = 4
+)
+
+// slowTerms derives patience from the terms whose leaders were slow.
+type slowTerms struct {
+	heartbeatTimeout time.Duration
+	patience         int64
+	changedAt        time.Time
+	// lastTerm is the last term whose leader was slow, and lastAt is when this node last found that.
+	lastTerm uint64
+	lastAt   time.Time
+}
+
+// observe records whether the leader of the current term has been slow recently, and returns the resulting patience.
+func (s *slowTerms) observe(now time.Time, term uint64, isSlow bool) int64 {
+	followsSlowLeader := term > s.lastTerm && now.Sub(s.lastAt) < successorWindow*s.heartbeatTimeout
+	switch {
+	case isSlow && followsSlowLeader:
+		s.patience = min(2*s.patience, maxPatience)
+		s.changedAt = now
+	case now.Sub(s.changedAt) >= patientFor*s.heartbeatTimeout:
+		s.patience = max(s.patience/2, 1)
+		s.changedAt = now
+	}
+	if isSlow {
+		s.lastTerm = term
+		s.lastAt = now
+	}
+	return s.patience
+}
+
+// adjustPatience needs the mutex.
+func (w *watch) adjustPatience() {
+	l := w.leader
+	workedFor := w.now() - w.leaderSilence() - l.since
+	silentFromTheStart := l.answered && workedFor < 2*w.timeout && w.leaderSilence() >= w.lateAfter() && l.refusedSince.IsZero()
+	isSlow := silentFromTheStart || w.leaderDelays() > 0 || l.health.disk.steady >= w.lateAfter()
+	patience := w.slowTerms.observe(time.Now(), l.term, w.isCurrent() && isSlow)
+	if w.raft.Starved() { // The library's timers cannot tell this node's delays from the leader's.
+		patience = maxPatience
+	}
+	w.raft.trans.patience.Store(patience)
+}
+
+// leadershipEnded lets the other voters stand first for a while: however leadership was lost, this node may have been the cause. If it
+// was lost at once, the term counts as slow, so that a node that keeps losing its lease gets a longer one.
+func (w *watch) leadershipEnded(term uint64, began time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.suspectedAt = time.Now()
+	transferred := w.raft.trans.absences.transferTerm.Load() == term
+	w.slowTerms.observe(time.Now(), term, !transferred && time.Since(began) < 3*w.timeout)
+}
+
+func (w *watch) patiently(timeout time.Duration) time.Duration {
+	return time.Duration(w.slowTerms.patience * int64(timeout))
+}
+
+// Patience returns the factor by which this node lengthens the library's timeouts and its lease because of overload.
+func (r *Raft) Patience() int64 { return r.trans.patience.Load() }
+
+// SetUnfit says whether other nodes should lead instead of this one.
+func (r *Raft) SetUnfit(unfit bool) {
+	r.shouldNotLead.Store(unfit)
+	r.setRaftTimeouts()
+}
+
+// watchRole adjusts the timeouts as soon as this node's role changes, until the context ends.
+func (r *Raft) watchRole(ctx context.Context) {
+	changes := make(chan raft.Observation, 1)
+	observer := raft.NewObserver(changes, false, func(o *raft.Observation) bool {
+		_, isRole := o.Data.(raft.RaftState)
+		return isRole
+	})
+	r.RegisterObserver(observer)
+	defer r.DeregisterObserver(observer)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-changes:
+			r.setRaftTimeouts()
+		}
+	}
+}
+
+// backoff is the factor for the terms without a leader, of which term is the last.
+type backoff struct {
+	term   uint64
+	factor int64
+}
+
+func (b *backoff) observe(term uint64, hasLeader bool) int64 {
+	if hasLeader || b.term == 0 {
+		b.factor = 1
+	} else if term > b.term {
+		b.factor = min(2*b.factor, maxBackoff)
+	}
+	b.term = term
+	return b.factor
+}
+
+// setRaftTimeouts gives Raft the timeouts for this node's patience, backoff, role and fitness to lead.
+func (r *Raft) setRaftTimeouts() {
+	r.reloading.Lock()
+	defer r.reloading.Unlock()
+	term := r.newestTerm()
+	leader, _ := r.LeaderWithID()
+	factor := max(r.Patience(), r.backoff.observe(term, leader != ""))
+	old := r.ReloadableConfig()
+	next := old
+	// The heartbeat timeout grows too, or a voter would stand while its candidate still waits for other votes.
+	next.HeartbeatTimeout = time.Duration(factor * int64(r.cfg.HeartbeatTimeout))
+	next.ElectionTimeout = max(r.cfg.ElectionTimeout, next.HeartbeatTimeout)
+	if r.shouldNotLead.Load() {
+		next.ElectionTimeout += (UnfitTimeoutFactor - 1) * r.cfg.ElectionTimeout
+	}
+	if r.State() == raft.Leader {
+		// A leader derives the interval of its heartbeats from the first timeout. The second limits a leadership transfer, for which
+		// the successor stores a term and a vote, probably on a disk like this one.
+		next.HeartbeatTimeout = r.cfg.HeartbeatTimeout
+		storing := (2 * stableSyncs * r.SyncTime()).Round(r.cfg.HeartbeatTimeout)
+		next.ElectionTimeout += min(storing, 2*r.cfg.HeartbeatTimeout)
+	}
+	if next == old {
+		return
+	}
+	if err := r.ReloadConfig(next); err != nil {
+		r.log.Warn("cannot change Raft's timeouts", "error", err)
+	}
+}

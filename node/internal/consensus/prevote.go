@@ -1,0 +1,255 @@
+package consensus
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+// This file has the asking side of the pre-vote that replaces a leader. The answering side is in grant.go, and the states are in
+// watch.go.
+
+// Our messages travel as the library's pre-vote requests, with one of these markers in place of the sender's address.
+const (
+	// leaderDownAddress marks the pre-vote: "is the leader down for you too, and would you elect me?".
+	leaderDownAddress = "refused-by-the-leader"
+	// abandonAddress marks the message that a majority has found the leader of a term down.
+	abandonAddress = "abandons-the-leader"
+)
+
+const (
+	// rankDelay makes a split vote unlikely: the voters ask to be elected in the order of their IDs, one rankDelay apart.
+	rankDelay = 10 * time.Millisecond
+	// suspectRanks is the number of extra rankDelays for a node that may be a bad leader. It wins only if no other node does.
+	suspectRanks = 12
+	// suspectFor is how long a node suspects itself, in heartbeat timeouts.
+	suspectFor = 20
+	// abandonFor is how long a follower rejects an abandoned leader, in heartbeat timeouts.
+	abandonFor = 4
+	// firstAskPause is the shortest pause between two pre-votes. The other voters may reach their verdict a moment later.
+	firstAskPause = 2 * time.Millisecond
+)
+
+// preVote is a node's part in replacing one leader.
+type preVote struct {
+	// ballots has the last answer of each other voter.
+	ballots map[raft.ServerID]ballot
+	// competedAt is when this node last asked to be elected, and stoodAt is when it began the election.
+	competedAt, stoodAt time.Time
+	// askedAt is when another voter last asked this node.
+	askedAt time.Time
+	// yieldedTo is the last voter that got this node's pre-vote, or asked for its vote.
+	yieldedTo raft.ServerID
+	yieldedAt time.Time
+}
+
+// ballot is a voter's answer to a pre-vote. Its verdict is well if the asking node would be no better.
+type ballot struct {
+	verdict verdict
+	granted bool
+	at      time.Time
+}
+
+func (w *watch) hasAbandoned() bool { return time.Since(w.leader.abandonedAt) < abandonFor*w.timeout }
+
+// holdsLog reports whether this node takes no entries from the leader, so that logs can be compared. A refusal allows that for a
+// moment without a majority, which saves a round of pre-votes after a crash.
+func (w *watch) holdsLog() bool { return w.hasAbandoned() || w.wasJustRefused() }
+
+func (w *watch) wasJustRefused() bool { return time.Since(w.leader.refusedSince) < w.timeout }
+
+// isStanding is true while this node may still be storing its term and vote. It keeps asking, so that the voters keep yielding.
+func (w *watch) isStanding() bool {
+	return time.Since(w.leader.stoodAt) < 2*w.timeout && w.raft.State() == raft.Candidate
+}
+
+// keepAsking asks one voter for its pre-vote, and acts on the answers, until the context ends.
+func (w *watch) keepAsking(ctx context.Context, l *watchedLeader, voter raft.Server) {
+	for ctx.Err() == nil {
+		q, pause := w.nextRequest(l, voter, w.raft.cfg.Host.MayStand())
+		if q != nil {
+			b := w.ask(ctx, voter, q)
+			if cause := w.count(l, voter, b); cause != well {
+				w.stand(context.WithoutCancel(ctx), l, cause)
+			}
+		}
+		_ = sleep.For(ctx, pause)
+	}
+}
+
+// nextRequest returns the pre-vote to send, if any, and the pause after it. Until it is this node's turn, the request names an empty
+// log, so that the voter answers with its verdict but grants nothing.
+func (w *watch) nextRequest(l *watchedLeader, voter raft.Server, mayStand bool) (q *raft.RequestPreVoteRequest, pause time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	unchangedFor := min(time.Since(l.downSince), time.Since(l.abandonedAt))
+	pause = max(firstAskPause, min(unchangedFor/8, w.timeout/ticksPerTimeout))
+	p := l.voters[voter.ID]
+	unreachable := p != nil && w.now()-p.answers.last >= w.silentAfter()
+	competes := w.isStanding() || w.hasTurn(mayStand)
+	// A node that cannot lead must not make the others abandon the leader.
+	mayAsk := mayStand || competes
+	if l != w.leader || unreachable || !mayAsk {
+		return nil, pause
+	}
+	q = w.raft.markedRequest(leaderDownAddress, l.term+1)
+	if competes {
+		l.competedAt = time.Now()
+		last := w.lastEntry()
+		q.LastLogTerm = last.term
+		q.LastLogIndex = last.index
+	}
+	return q, pause
+}
+
+// hasTurn reports whether this node may ask to be elected. One that cannot lead comes last. It wins only if its log is the newest,
+// and then transfers leadership.
+func (w *watch) hasTurn(mayStand bool) bool {
+	l := w.leader
+	voters, _ := w.raft.otherVoters(l.server.ID)
+	var wait time.Duration
+	for _, s := range voters {
+		if string(s.ID) < w.raft.cfg.ID {
+			wait += rankDelay
+		}
+	}
+	if time.Since(w.suspectedAt) < suspectFor*w.timeout {
+		wait += suspectRanks * rankDelay
+	}
+	slowDisk := w.raft.waits.typical() >= w.timeout/2
+	if !mayStand || w.raft.shouldNotLead.Load() || slowDisk {
+		wait += w.timeout / 2
+	}
+	heldSince := l.abandonedAt
+	if w.wasJustRefused() {
+		heldSince = l.refusedSince
+	}
+	held := time.Since(heldSince)
+	// A node that reaches no majority must not keep the pre-votes that another one needs.
+	canWin := held < w.timeout || w.majorityAgrees()
+	return w.holdsLog() && held >= wait && canWin && !w.yields()
+}
+
+func (w *watch) ask(ctx context.Context, voter raft.Server, q *raft.RequestPreVoteRequest) ballot {
+	ctx, cancel := context.WithTimeout(ctx, 2*w.timeout)
+	defer cancel()
+	a, answered := w.raft.send(ctx, voter, q)
+	b := ballot{verdict: well, granted: a.Granted}
+	if v, has := verdictIn(a); has {
+		b.verdict = v
+	} else if answered {
+		b.verdict = w.verdictOfReleased(ctx, voter, q.Term-1, a.Granted)
+	}
+	b.at = time.Now()
+	return b
+}
+
+// count records a ballot, and abandons the leader if a majority has found it down. If this node is to stand now, count returns why,
+// and otherwise well.
+func (w *watch) count(l *watchedLeader, voter raft.Server, b ballot) (cause verdict) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l.ballots[voter.ID] = b
+	if l != w.leader || !w.isCurrent() || !l.stoodAt.IsZero() || w.verdict() == well {
+		return well
+	}
+	granted := w.majority(func(b ballot) bool { return b.granted })
+	if granted && w.holdsLog() && !w.yields() {
+		l.stoodAt = time.Now()
+		if w.verdict() == refusing && w.majority(func(b ballot) bool { return b.verdict == refusing }) {
+			return refusing
+		}
+		return abandoned
+	}
+	if !w.holdsLog() && w.majorityAgrees() {
+		w.abandon(l.term)
+	}
+	return well
+}
+
+func (w *watch) majorityAgrees() bool {
+	return w.majority(func(b ballot) bool { return b.verdict != well })
+}
+
+// majority reports whether this node and the voters with such a recent ballot are a majority.
+func (w *watch) majority(counts func(ballot) bool) bool {
+	voters, quorum := w.raft.otherVoters(w.leader.server.ID)
+	n := 1
+	for _, s := range voters {
+		b := w.leader.ballots[s.ID]
+		if time.Since(b.at) < w.yieldTime() && counts(b) {
+			n++
+		}
+	}
+	return n >= quorum
+}
+
+// abandon begins to reject the leader of a term. Each node passes the message on once, because the first may not reach all.
+func (w *watch) abandon(term uint64) {
+	if term != w.leader.term || w.hasAbandoned() {
+		return
+	}
+	w.raft.log.Debug("abandoning leader", "leader", w.leader.server.ID, "term", term, "seen", w.symptom())
+	w.leader.abandonedAt = time.Now()
+	w.raft.tellToAbandon(term)
+	w.reviewSoon()
+}
+
+// stand makes Raft begin an election at once, without its own pre-votes. Only a follower can be told that. Raft may have become a
+// candidate by its own timeout, so it first gets a heartbeat in the leader's name.
+func (w *watch) stand(ctx context.Context, l *watchedLeader, cause verdict) {
+	r := w.raft
+	ctx, cancel := context.WithTimeout(ctx, w.timeout)
+	defer cancel()
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.server.ID), Addr: []byte(l.server.Address)}
+	handled := r.trans.inject(ctx, &raft.AppendEntriesRequest{RPCHeader: header, Term: l.term})
+	if !handled || r.State() != raft.Follower || r.newestTerm() != l.term {
+		return
+	}
+	r.trans.inject(ctx, &raft.TimeoutNowRequest{RPCHeader: header})
+	if cause == refusing {
+		r.log.Warn("leader refuses connections: starting an election", "leader", l.server.ID, "term", l.term)
+	} else {
+		r.cfg.Host.ReplacesLateLeader()
+		r.log.Warn("leader is silent or late: starting an election", "leader", l.server.ID, "term", l.term)
+	}
+}
+
+func (r *Raft) tellToAbandon(term uint64) {
+	voters, _ := r.otherVoters("")
+	for _, s := range voters {
+		r.startRequest(s, r.markedRequest(abandonAddress, term))
+	}
+}
+
+func (r *Raft) markedRequest(marker string, term uint64) *raft.RequestPreVoteRequest {
+	return &raft.RequestPreVoteRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.ID), Addr: []byte(marker)},
+		Term:      term,
+	}
+}
+
+// startRequest sends a request in the background, which ends at the latest with the transport's timeout, or when the link is closed.
+// If it fails, the channel is closed without an answer.
+func (r *Raft) startRequest(to raft.Server, q *raft.RequestPreVoteRequest) <-chan raft.RequestPreVoteResponse {
+	answer := make(chan raft.RequestPreVoteResponse, 1)
+	go func() {
+		defer close(answer)
+		var a raft.RequestPreVoteResponse
+		if r.trans.RequestPreVote(to.ID, to.Address, q, &a) == nil {
+			answer <- a
+		}
+	}()
+	return answer
+}
+
+func (r *Raft) send(ctx context.Context, to raft.Server, q *raft.RequestPreVoteRequest) (a raft.RequestPreVoteResponse, answered bool) {
+	select {
+	case a, answered = <-r.startRequest(to, q):
+	case <-ctx.Done():
+	}
+	return a, answered
+}

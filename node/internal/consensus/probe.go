@@ -1,0 +1,238 @@
+package consensus
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+// A probe asks a member whether it would decide a request in time. Like a request, it travels on a connection that the asking node
+// has dialed. It is a question of the term protocol (terms.go), so a member of version 0.5.0 or older answers with its term, which
+// shows only that it runs.
+
+// These are the questions. A voter sends probeServed to a leader that serves it, and whose entries it can store.
+const (
+	probePlain  byte = 'p'
+	probeServed byte = 's'
+)
+
+const (
+	// probesPerTimeout is high enough that the pauses of a mild CPU limit make no late answer, and low enough that a lost packet does.
+	probesPerTimeout = 6
+	// renewAfter is the age of a connection, in heartbeat timeouts, at which its successor is dialed. At twice that age it is closed
+	// even without a successor, because a firewall can drop new connections and keep the old ones.
+	renewAfter = 4
+)
+
+// health is the answer to a probe.
+type health struct {
+	disk diskDelay
+	// servesMinority is true unless a majority of the voters says that this member serves them.
+	servesMinority bool
+}
+
+// In an encoded answer, the first byte is healthMark, which no term begins with. The second has the flags. Then come the two delays
+// of the disk, in milliseconds and 2 bytes each.
+const (
+	healthMark   = 0x80
+	minorityFlag = 1
+)
+
+func (h health) encode() (b [8]byte) {
+	b[0] = healthMark
+	if h.servesMinority {
+		b[1] = minorityFlag
+	}
+	for i, delay := range []time.Duration{h.disk.pending, h.disk.steady} {
+		binary.BigEndian.PutUint16(b[2+2*i:], uint16(min(delay.Milliseconds(), math.MaxUint16))) //nolint:gosec // it is not negative
+	}
+	return b
+}
+
+func decodeHealth(b [8]byte) health {
+	if b[0] != healthMark {
+		return health{}
+	}
+	delay := func(at int) time.Duration { return time.Duration(binary.BigEndian.Uint16(b[at:])) * time.Millisecond }
+	return health{disk: diskDelay{pending: delay(2), steady: delay(4)}, servesMinority: b[1]&minorityFlag != 0}
+}
+
+// servedVoters has the time of the last probeServed on each open connection.
+type servedVoters struct {
+	mu     sync.Mutex
+	byConn map[net.Conn]time.Time
+}
+
+func (s *servedVoters) set(conn net.Conn, served bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if served {
+		s.byConn[conn] = time.Now()
+	} else {
+		delete(s.byConn, conn)
+	}
+}
+
+func (s *servedVoters) count(within time.Duration) (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, at := range s.byConn {
+		if time.Since(at) < within {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *Raft) ownHealth() health {
+	_, quorum := r.otherVoters("")
+	served := 1 + r.served.count(2*r.cfg.HeartbeatTimeout)
+	return health{disk: r.waits.delay(), servesMinority: served < quorum}
+}
+
+// probed is what the probes of one member have shown. The mutex of the [watch] guards all but server.
+type probed struct {
+	server raft.Server
+	// answers has the time at which probing began, until answered is true.
+	answers  arrivals
+	answered bool
+	health   health
+	// refusedSince is zero unless the member's port has refused the last connection.
+	refusedSince time.Time
+}
+
+// probe keeps probing a member until the context ends.
+func (w *watch) probe(ctx context.Context, p *probed) {
+	var connections sync.WaitGroup
+	defer connections.Wait()
+	closePrevious := func() {}
+	for failures := time.Duration(0); sleep.For(ctx, min(failures*w.timeout/ticksPerTimeout, w.timeout/2)) == nil; {
+		conn, err := w.connect(ctx, p)
+		if err != nil {
+			failures++
+			w.explainFailure(ctx, p, err)
+			continue
+		}
+		failures = 0
+		closePrevious()
+		open, closeIt := context.WithTimeout(ctx, 2*renewAfter*w.timeout)
+		closePrevious = closeIt
+		context.AfterFunc(open, func() { _ = conn.Close() })
+		connections.Go(func() {
+			defer closeIt()
+			w.probeOn(conn, p)
+		})
+		_ = sleep.For(open, renewAfter*w.timeout)
+	}
+}
+
+// connect returns a connection on which the member has answered a probe.
+func (w *watch) connect(ctx context.Context, p *probed) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, renewAfter*w.timeout)
+	defer cancel()
+	conn, err := w.raft.cfg.Link.DialTerms(ctx, p.server)
+	if err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	// The previous connection is still open, so probeServed would count twice.
+	if _, err := w.exchange(conn, p, probePlain); err != nil {
+		_ = conn.Close()
+		return nil, errors.Join(err, ctx.Err())
+	}
+	return conn, nil
+}
+
+// explainFailure finds out whether a connection has failed because the port refuses it, or because the member knows no probes.
+func (w *watch) explainFailure(ctx context.Context, p *probed, failure error) {
+	timedOut := errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, os.ErrDeadlineExceeded)
+	refused := !timedOut && w.raft.cfg.Link.Refuses(ctx, string(p.server.Address))
+	w.noteFailure(p, refused)
+	if !timedOut && !refused {
+		w.probeFirstRelease(ctx, p)
+	}
+}
+
+// probeOn probes until the connection fails.
+func (w *watch) probeOn(conn net.Conn, p *probed) {
+	for {
+		next := time.Now().Add(w.timeout / probesPerTimeout)
+		h, err := w.exchange(conn, p, w.questionFor(p))
+		if err != nil {
+			return
+		}
+		pause := time.Until(next)
+		if untilTooSlow := w.timeout - h.disk.pending; untilTooSlow > 0 {
+			pause = min(pause, untilTooSlow)
+		}
+		// Reading during the pause notices at once that the member's process has ended.
+		_ = conn.SetReadDeadline(time.Now().Add(pause))
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return
+		}
+		_ = conn.SetReadDeadline(time.Time{})
+	}
+}
+
+func (w *watch) exchange(conn net.Conn, p *probed, question byte) (health, error) {
+	if _, err := conn.Write([]byte{question}); err != nil {
+		return health{}, err
+	}
+	var answer [8]byte
+	if _, err := io.ReadFull(conn, answer[:]); err != nil {
+		return health{}, err
+	}
+	h := decodeHealth(answer)
+	w.noteAnswer(p, h)
+	return h, nil
+}
+
+func (w *watch) questionFor(p *probed) byte {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	canStore := w.raft.waits.delay().perWrite() < w.lateAfter()
+	if p == w.leader.probed && w.symptom() == well && canStore && w.raft.isVoter() {
+		return probeServed
+	}
+	return probePlain
+}
+
+func (w *watch) noteAnswer(p *probed, h health) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := w.now()
+	if !p.answered { // The time for connecting is no delay.
+		p.answers.last = now
+	}
+	p.answers.add(now, w.timeout)
+	p.answered = true
+	p.health = h
+	p.refusedSince = time.Time{}
+	if p == w.leader.probed && !h.servesMinority {
+		w.leader.servedMajority = now
+	}
+	if h.disk.perWrite() >= w.lateAfter()/2 {
+		w.reviewSoon()
+	}
+}
+
+func (w *watch) noteFailure(p *probed, refused bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !refused {
+		p.refusedSince = time.Time{}
+	} else if p.refusedSince.IsZero() {
+		p.refusedSince = time.Now()
+		w.reviewSoon()
+	}
+}

@@ -1,0 +1,178 @@
+package consensus
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
+)
+
+// script is a history that needs one rule. The judge sees all its phases, and want sees the last.
+type script struct {
+	size   int
+	before change
+	faults []change
+	want   func(*phase) error
+	// without takes the rule out of the source; see sim_broken_test.go.
+	without edit
+}
+
+type edit struct{ file, from, to string }
+
+// servesTwo cuts two followers off from the leader, and leaves them too few to replace it alone.
+var servesTwo = firewall(follower1|follower2, theLeader, rafttest.Drops)
+
+var scripts = map[string]script{
+	"followers probe the leader": {
+		3, repair, []change{firewall(followers, theLeader, rafttest.Drops)}, replacedWithin(1300 * ms),
+		edit{"verdict.go", "min(w.leader.answers.last, w.leader.heartbeats.last)", "w.leader.heartbeats.last"},
+	},
+	"followers need heartbeats too": {
+		3, pause(followers, mildLimit), []change{firewall(theLeader, followers, rafttest.Drops)}, replacedWithin(2000 * ms),
+		edit{"verdict.go", "min(w.leader.answers.last, w.leader.heartbeats.last)", "w.leader.answers.last"},
+	},
+	"probes need new connections": {
+		3, repair, []change{firewall(followers, theLeader, rafttest.DropsNew)}, replacedWithin(5500 * ms),
+		edit{"probe.go", "2*renewAfter*w.timeout", "time.Hour"},
+	},
+	"a refusal needs no timeout": {
+		5, repair, []change{crash(theLeader)}, replacedWithin(askEvery + 100*ms),
+		edit{"probe.go", "w.noteFailure(p, refused)", ""},
+	},
+	"late answers count": {
+		3, repair, []change{pause(theLeader, rhythm{runs: 120 * ms, paused: 300 * ms})}, replacedWithin(2000 * ms),
+		edit{"verdict.go", "w.leaderDelays() >= 2", "false"},
+	},
+	"one late answer does not count": {
+		3, repair, []change{pause(theLeader, rhythm{runs: 2500 * ms, paused: 300 * ms})}, termsAtMost(0),
+		edit{"verdict.go", "w.leaderDelays() >= 2", "w.leaderDelays() >= 1"},
+	},
+	"a write that hangs counts": {
+		3, repair, []change{syncs(theLeader, forever)}, replacedWithin(1300 * ms),
+		edit{"diskwaits.go", "max(d.pending/2, d.steady)", "d.steady"},
+	},
+	"slow writes count": {
+		3, repair, []change{syncs(theLeader, 300*ms)}, replacedWithin(1500 * ms),
+		edit{"diskwaits.go", "max(d.pending/2, d.steady)", "d.pending / 2"},
+	},
+	"slowness counts only with a fast write": {
+		3, repair, []change{syncs(everyone, 400*ms)}, termsAtMost(0),
+		edit{"verdict.go", "!w.raft.waits.provedFaster(w.fastWrite())", "false"},
+	},
+	"starved followers wait two timeouts at most": {
+		3, pause(followers, mildLimit), []change{freeze(theLeader)}, replacedWithin(2000 * ms),
+		edit{"verdict.go", "2*w.timeout", "4*w.timeout"},
+	},
+	"starved followers ignore late answers": {
+		3, pause(followers, mildLimit), []change{pause(theLeader, rhythm{runs: 400 * ms, paused: 450 * ms})}, termsAtMost(0),
+		edit{"processorwaits.go", "return r.processor.starved()", "return false"},
+	},
+	"a verdict needs a majority": {
+		5, repair, []change{firewall(follower1|follower2, theLeader, rafttest.Rejects)}, termsAtMost(0),
+		edit{"prevote.go", "n >= quorum", "n >= quorum-1"},
+	},
+	"a leader must serve a majority": {
+		5, crash(follower4), []change{servesTwo}, replacedWithin(2500 * ms),
+		edit{"probe.go", "served < quorum", "served < quorum-1"},
+	},
+	"a candidate must answer probes": {
+		5, firewall(everyone, follower1, rafttest.DropsNew), []change{crash(theLeader)}, replacedWithin(askEvery + 100*ms),
+		edit{"grant.go", "!w.passes(w.leader.voters[asker])", "false"},
+	},
+	"an abandoned leader is rejected": {
+		3, syncs(follower1, 100*ms), []change{firewall(followers, theLeader, rafttest.Drops)}, replacedWithin(2500 * ms),
+		edit{"watch.go", "!w.accepts(q)", "!w.accepts(q) && false"},
+	},
+	"a deposed leader does not win next": {
+		3, repair, []change{syncs(theLeader, forever), repair, crash(theLeader)}, ledBy(2),
+		edit{"prevote.go", "wait += suspectRanks * rankDelay", ""},
+	},
+	"a sealed node does not win": {
+		3, seal(follower1), []change{crash(theLeader)}, replacedWithin(askEvery + 100*ms),
+		edit{"prevote.go", "wait += w.timeout / 2", ""},
+	},
+	"voters wait for their candidate": {
+		5, syncs(everyone, 100*ms), []change{freeze(theLeader)}, replacedWithin(3500 * ms),
+		edit{"grant.go", "p.yieldedAt = time.Now()", ""},
+	},
+	"a candidate without a majority gives up": {
+		5, together(roundTrips(30*ms), seal(follower2)), []change{together(crash(theLeader), lose(follower1, follower3|follower4, 1))},
+		replacedWithin(2000 * ms), edit{"prevote.go", "held < w.timeout || w.majorityAgrees()", "true"},
+	},
+	"terms without a leader lengthen the timeouts": {
+		3, syncs(everyone, 200*ms), []change{crash(everyone), together(repair, syncs(everyone, 200*ms))}, servedAtLast,
+		edit{"backoff.go", "min(2*b.factor, maxBackoff)", "1"},
+	},
+	"successive slow leaders add patience": {
+		3, repair, []change{loadOnLeader(rhythm{runs: 300 * ms, paused: 300 * ms})}, termsAtMost(3),
+		edit{"backoff.go", "min(2*s.patience, maxPatience)", "1"},
+	},
+	"a patient leader extends its lease": {
+		3, repair, []change{pause(followers, rhythm{runs: 40 * ms, paused: 1440 * ms})}, termsAtMost(4),
+		edit{"lease.go", "!t.isExcused(id)", "true"},
+	},
+}
+
+func replacedWithin(limit time.Duration) func(*phase) error {
+	return func(p *phase) error {
+		if p.newTerms() != 1 || p.longestWait() > limit {
+			return fmt.Errorf("%d new terms and a wait of %v, instead of one and at most %v", p.newTerms(), p.longestWait(), limit)
+		}
+		return nil
+	}
+}
+
+func termsAtMost(limit uint64) func(*phase) error {
+	return func(p *phase) error {
+		if p.newTerms() > limit {
+			return fmt.Errorf("%d new terms, instead of at most %d", p.newTerms(), limit)
+		}
+		return nil
+	}
+}
+
+func ledBy(member int) func(*phase) error {
+	return func(p *phase) error {
+		if leader := p.lastSample().leader; leader != member {
+			return fmt.Errorf("n%d leads, instead of n%d", leader, member)
+		}
+		return nil
+	}
+}
+
+func servedAtLast(p *phase) error {
+	if p.lastSample().leader < 0 {
+		return errors.New("no leader")
+	}
+	return nil
+}
+
+func TestElectionScripts(t *testing.T) {
+	t.Parallel()
+	for name, s := range scripts {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s.without.source(t)
+			h := history{size: s.size, steps: []step{{s.before, calmLength}}, want: s.want}
+			for _, fault := range s.faults {
+				h.steps = append(h.steps, step{fault, 3 * time.Second})
+			}
+			h.steps[len(s.faults)].length = faultLength
+			play(t, h)
+		})
+	}
+}
+
+func (e edit) source(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile(e.file)
+	require.NoError(t, err)
+	require.Equal(t, 1, strings.Count(string(text), e.from), "%q in %s", e.from, e.file)
+	return strings.Replace(string(text), e.from, e.to, 1)
+}
