@@ -37,6 +37,7 @@ var releases = []release{
 	{"2d4149089f3d23be603b0a9edb2348e309322984", 4, "194"},
 	{"9b7ab5f54d799660966e1cce5a6ad76f7bf8961f", 5, "195"},
 	{"7522602779675fa61cab9948a35ed82748521b15", 6, "196"},
+	{"9ee6356034038794bce9f02a5993548ea654364a", 7, "197"},
 }
 
 func (r release) name() string { return r.commit[:7] }
@@ -46,6 +47,8 @@ func (r release) file(name string) string { return filepath.Join("testdata", r.n
 func (r release) hasSigner() bool { return r.level >= 3 }
 
 func (r release) hasPools() bool { return r.level >= 5 }
+
+func (r release) carriesBlocks() bool { return r.level >= 7 }
 
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Helper()
@@ -68,6 +71,8 @@ const (
 const (
 	members  = 3
 	patience = 2 * time.Minute // enough for a busy machine
+	// searchTime limits the search for deposits, which derives thousands of keys for each restore in a cluster's past.
+	searchTime = 10 * time.Minute
 )
 
 // cluster is a cluster of real processes, whose data another version may have written.
@@ -169,10 +174,10 @@ func (c *cluster) await(what string, done func() bool) {
 // confirmRestore confirms a restore once the chain was searched.
 func (c *cluster) confirmRestore() {
 	c.t.Helper()
-	c.await("the restore can be confirmed", func() bool {
+	require.Eventually(c.t, func() bool {
 		restore, err := c.client.Restore(c.t.Context())
 		return err == nil && restore.Open && len(restore.Missing) == 0
-	})
+	}, searchTime, 250*time.Millisecond, "the restore cannot be confirmed")
 	c.must("restore", "confirm", "--validators-stopped")
 }
 

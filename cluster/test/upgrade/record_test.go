@@ -37,12 +37,14 @@ func TestRecord(t *testing.T) {
 	r := &recording{cluster: openCluster(t, from, dir, program), program: program}
 	r.startChain()
 	r.start()
+	r.awaitLevel()
 	r.createTokens()
 	r.sign(signedSlot - 100)
 	r.exportAndTopUp()
 	r.createPools()
 	r.createPauses()
 	r.createSafeguards()
+	r.restoreOverBlocks()
 	r.createPoolTokens("-suspended")
 	r.createKeys()
 	r.createClouds()
@@ -183,8 +185,7 @@ func (r *recording) createKeys() {
 
 	secrets := make([]*validator.SecretKey, 3)
 	for i := range secrets {
-		secrets[i], err = validator.SecretKeyFromBytes(append(make([]byte, 31), byte(i+1)))
-		require.NoError(t, err)
+		secrets[i] = numberedSecret(t, byte(i+1))
 	}
 	_, err = r.client.ImportKeys(t.Context(), secrets, nil)
 	require.NoError(t, err)
@@ -197,13 +198,17 @@ func (r *recording) createKeys() {
 	require.NoError(t, err)
 }
 
-// sign gives a key with the remote signer a signing history.
-func (r *recording) sign(slot int64) {
+func (r *recording) awaitLevel() {
 	r.t.Helper()
 	r.await("the feature level", func() bool {
 		c, err := r.client.Cluster(r.t.Context())
 		return err == nil && c.FeatureLevel == r.from.level
 	})
+}
+
+// sign gives a key with the remote signer a signing history.
+func (r *recording) sign(slot int64) {
+	r.t.Helper()
 	key, signer := allocateRemote(r.t, r.nodes, r.client, "remote")
 	for _, message := range [][]byte{r.nodes.Beacon().Attestation(slot, 0), r.nodes.Beacon().Block(slot, 0)} {
 		_, err := signer.Sign(r.t.Context(), key, message)
@@ -227,7 +232,12 @@ func (r *recording) exportAndTopUp() {
 	a := r.allocate("exported", 1)
 	r.must("deposits", "top-up", a.Keys[0], "--amount-eth", "1.5", "--yes", "--wait")
 	r.release(a, true)
-	r.must("keys", "export", a.Keys[0], "--out", filepath.Join(r.t.TempDir(), "exported"), "--layout", "teku", "--yes")
+	r.export(a.Keys[0])
+}
+
+func (r *recording) export(pubkey string) {
+	r.t.Helper()
+	r.must("keys", "export", pubkey, "--out", filepath.Join(r.t.TempDir(), "exported"), "--layout", "teku", "--yes")
 }
 
 func (r *recording) createTokens() {

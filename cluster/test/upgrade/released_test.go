@@ -51,6 +51,9 @@ func TestReleasedFoldersOpen(t *testing.T) {
 		if from.hasPools() {
 			c.requirePauses()
 		}
+		if from.carriesBlocks() {
+			c.requireCarriedBlocks()
+		}
 		c.requireSecrets()
 		if from.hasSigner() {
 			c.requireSigningHistory()
@@ -96,6 +99,9 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	c.requireSameAnswers(c.nodes.APIs()[0], restoredFile, runtimeValues, waitReason, displayText, others)
 	require.Equal(t, history(t, readAnswers(t, from.file(restoredFile))), history(t, readAll(t, c.nodes.APIs()[0], c.nodes.AdminToken())))
 	c.must("audit", "verify")
+	if from.carriesBlocks() {
+		c.requireCarriedBlocks()
+	}
 	c.requireSecrets()
 }
 
@@ -127,14 +133,14 @@ func readAnswers(t *testing.T, file string) (a answers) {
 	return a
 }
 
-// history returns the audit records before the end of the restore.
-func history(t *testing.T, a answers) (records []any) {
+// history returns the audit records before the end of the last restore.
+func history(t *testing.T, a answers) []any {
 	t.Helper()
-	for _, r := range a["/v1/audit"].(map[string]any)["records"].([]any) { //nolint:forcetypeassert // a panic fails the test
+	records := a["/v1/audit"].(map[string]any)["records"].([]any) //nolint:forcetypeassert // a panic fails the test
+	for i, r := range slices.Backward(records) {
 		if r.(map[string]any)["action"] == "restore.finish" { //nolint:forcetypeassert // as above
-			return records
+			return records[:i]
 		}
-		records = append(records, r)
 	}
 	t.Fatal("there was no restore")
 	return nil
@@ -212,7 +218,9 @@ func (c *cluster) resumeAll() {
 	pauses, err := c.client.Pauses(c.t.Context())
 	require.NoError(c.t, err)
 	for _, p := range pauses.Pauses {
-		target := map[string][]string{"all": {"--all"}, "pool": {"--pool", p.Name}, "pod": {"--pod", p.Name}, "key": {p.Name}}
+		target := map[string][]string{
+			"all": {"--all"}, "pool": {"--pool", p.Name}, "pod": {"--pod", p.Name}, "key": {p.Name, "--confirm-stopped"},
+		}
 		c.must("resume", target[p.Scope]...)
 	}
 }
