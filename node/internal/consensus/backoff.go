@@ -145,12 +145,12 @@ func (r *Raft) setRaftTimeouts() {
 	if r.shouldNotLead.Load() {
 		next.ElectionTimeout += (UnfitTimeoutFactor - 1) * r.cfg.ElectionTimeout
 	}
-	if r.State() == raft.Leader {
-		// A leader derives the interval of its heartbeats from the first timeout. The second limits a leadership transfer, for which
-		// the successor stores a term and a vote, probably on a disk like this one.
+	// First the candidate and then its voters make two writes, probably on disks like this one. That also delays a leadership
+	// transfer, which the same timeout limits.
+	storing := (4 * stableSyncs * r.SyncTime()).Round(r.cfg.HeartbeatTimeout)
+	next.ElectionTimeout += min(storing, 3*r.cfg.HeartbeatTimeout)
+	if r.State() == raft.Leader { // A leader derives the interval of its heartbeats from this timeout.
 		next.HeartbeatTimeout = r.cfg.HeartbeatTimeout
-		storing := (2 * stableSyncs * r.SyncTime()).Round(r.cfg.HeartbeatTimeout)
-		next.ElectionTimeout += min(storing, 2*r.cfg.HeartbeatTimeout)
 	}
 	if next == old {
 		return

@@ -145,8 +145,8 @@ func (w *diskWaits) typical() time.Duration {
 	for i, o := range w.writes {
 		times[i] = o.took()
 	}
-	slices.Sort(times[:])
-	return times[keptWrites/2]
+	slices.Sort(times[:len(w.writes)])
+	return times[(len(w.writes)-1)/2]
 }
 
 // SyncTime returns how long a sync of this node's disk takes: the median of the last five writes.

@@ -75,7 +75,8 @@ func (w *watch) allowsElectionBy(asker raft.ServerID) bool {
 	cannotVote := w.raft.waits.delay().pending >= w.timeout
 	hasChosen := w.yields() && w.leader.yieldedTo != asker
 	noBetter := w.hasAbandoned() && asker == w.leader.server.ID
-	return !cannotVote && !hasChosen && !w.isStanding() && !noBetter
+	electing := w.isStanding() || w.raft.stable.writing.Load()
+	return !cannotVote && !hasChosen && !electing && !noBetter
 }
 
 func (p *preVote) yieldTo(voter raft.ServerID) {

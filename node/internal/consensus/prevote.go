@@ -127,10 +127,9 @@ func (w *watch) hasTurn(mayStand bool) bool {
 	if w.wasJustRefused() {
 		heldSince = l.refusedSince
 	}
-	held := time.Since(heldSince)
 	// A node that reaches no majority must not keep the pre-votes that another one needs.
-	canWin := held < w.timeout || w.majorityAgrees()
-	return w.holdsLog() && held >= wait && canWin && !w.yields()
+	canWin := time.Since(l.downSince) < w.timeout/2 || w.majorityAgrees()
+	return w.holdsLog() && time.Since(heldSince) >= wait && canWin && !w.yields()
 }
 
 func (w *watch) ask(ctx context.Context, voter raft.Server, q *raft.RequestPreVoteRequest) ballot {

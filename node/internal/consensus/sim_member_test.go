@@ -58,6 +58,7 @@ func (m *simMember) MayStand() bool { return !m.machine().sealed }
 func (m *simMember) IsUnsealed(s raft.Server) bool {
 	return m.sim.byAddress[string(s.Address)].MayStand()
 }
+func (m *simMember) ReplacesLateLeader()              { m.sim.phase.Load().candidates.Add(1) }
 func (m *simMember) WaitedForProcessor(time.Duration) { m.awaitRunning() }
 
 // await blocks until left returns no time, or the member has crashed. It asks again whenever the conditions change.

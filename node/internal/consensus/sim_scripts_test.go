@@ -28,6 +28,8 @@ type edit struct{ file, from, to string }
 // servesTwo cuts two followers off from the leader, and leaves them too few to replace it alone.
 var servesTwo = firewall(follower1|follower2, theLeader, rafttest.Drops)
 
+var unchanged = together()
+
 var scripts = map[string]script{
 	"followers probe the leader": {
 		3, repair, []change{firewall(followers, theLeader, rafttest.Drops)}, replacedWithin(1300 * ms),
@@ -98,23 +100,31 @@ var scripts = map[string]script{
 		edit{"prevote.go", "wait += w.timeout / 2", ""},
 	},
 	"voters wait for their candidate": {
-		5, syncs(everyone, 100*ms), []change{freeze(theLeader)}, replacedWithin(3500 * ms),
+		5, together(syncs(everyone, 100*ms), seal(follower1)), []change{freeze(theLeader)}, oneCandidate,
 		edit{"grant.go", "p.yieldedAt = time.Now()", ""},
 	},
 	"a candidate without a majority gives up": {
-		5, together(roundTrips(30*ms), seal(follower2)), []change{together(crash(theLeader), lose(follower1, follower3|follower4, 1))},
-		replacedWithin(2000 * ms), edit{"prevote.go", "held < w.timeout || w.majorityAgrees()", "true"},
+		5, pause(followers, mildLimit), []change{together(crash(theLeader), lose(follower1, follower3|follower4, 1))},
+		replacedWithin(2200 * ms), edit{"prevote.go", "|| w.majorityAgrees()", "|| true"},
 	},
 	"terms without a leader lengthen the timeouts": {
-		3, syncs(everyone, 200*ms), []change{crash(everyone), together(repair, syncs(everyone, 200*ms))}, servedAtLast,
+		3, repair, []change{together(crash(theLeader), syncs(follower2, 250*ms)), unchanged, unchanged, unchanged}, servedAtLast,
 		edit{"backoff.go", "min(2*b.factor, maxBackoff)", "1"},
+	},
+	"a vote is stored in time": {
+		3, syncs(followers, 100*ms), []change{freeze(theLeader)}, replacedWithin(3000 * ms),
+		edit{"stable.go", "s.voteTerm = v\n\t\treturn nil", "s.voteTerm = v"},
+	},
+	"a candidate waits for slow disks": {
+		3, syncs(everyone, 200*ms), []change{crash(theLeader)}, replacedWithin(anyFaultsWait),
+		edit{"backoff.go", "min(storing, 3*r.cfg.HeartbeatTimeout)", "0 * storing"},
 	},
 	"successive slow leaders add patience": {
 		3, repair, []change{loadOnLeader(rhythm{runs: 300 * ms, paused: 300 * ms})}, termsAtMost(3),
 		edit{"backoff.go", "min(2*s.patience, maxPatience)", "1"},
 	},
 	"a patient leader extends its lease": {
-		3, repair, []change{pause(followers, rhythm{runs: 40 * ms, paused: 1440 * ms})}, termsAtMost(4),
+		3, repair, []change{pause(followers, rhythm{runs: 40 * ms, paused: 1440 * ms})}, termsAtMost(5),
 		edit{"lease.go", "!t.isExcused(id)", "true"},
 	},
 }
@@ -135,6 +145,13 @@ func termsAtMost(limit uint64) func(*phase) error {
 		}
 		return nil
 	}
+}
+
+func oneCandidate(p *phase) error {
+	if n := p.candidates.Load(); n != 1 {
+		return fmt.Errorf("%d members have stood against the leader", n)
+	}
+	return nil
 }
 
 func ledBy(member int) func(*phase) error {

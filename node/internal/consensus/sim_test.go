@@ -62,6 +62,8 @@ type phase struct {
 	over         chan struct{}
 	// samples has the state of the cluster at the start, and then every askEvery.
 	samples []sample
+	// candidates counts the members that have stood against a silent or slow leader.
+	candidates atomic.Int32
 
 	mu sync.Mutex
 	// decisions has the times at which each member got a decision in time.

@@ -30,6 +30,8 @@ type stableStore struct {
 	waits *diskWaits
 	// newTerm is the last term that Raft has begun to store.
 	newTerm atomic.Uint64
+	// writing is true during a write, so while this node takes part in an election.
+	writing atomic.Bool
 	// voteTerm waits for its candidate. Raft sets the two in a row, and counts or grants the vote only after both.
 	voteTerm uint64
 }
@@ -66,6 +68,8 @@ func (s *stableStore) SetUint64(name []byte, v uint64) error {
 
 // write ends the calling goroutine if the write fails.
 func (s *stableStore) write(operation func() error) {
+	s.writing.Store(true)
+	defer s.writing.Store(false)
 	if s.log.awaitAll() != nil || s.waits.timed(stableSyncs, operation) != nil {
 		runtime.Goexit() // The failed store has already reported the error.
 	}

@@ -1,0 +1,95 @@
+package consensus
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/rafttest"
+)
+
+func TestWhomAVoterPrefers(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c, _ := stableLeader(t)
+		w := c.members[1].watch
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		own := w.lastEntry()
+		newer := position{own.term, own.index + 1}
+		require.False(t, w.prefers("n3", own), "its log can still grow")
+		w.leader.abandonedAt = time.Now()
+		require.True(t, w.prefers("n3", own))
+		require.False(t, w.prefers("n3", position{own.term, own.index - 1}))
+		require.False(t, w.allowsElectionBy("n1"), "the abandoned leader")
+
+		w.leader.competedAt = time.Now()
+		require.False(t, w.prefers("n3", own), "this node competes too, and ranks first")
+		require.True(t, w.prefers("n0", own))
+		require.True(t, w.prefers("n3", newer))
+
+		w.leader.yieldTo("n3")
+		require.False(t, w.prefers("n0", newer), "a second asker")
+		require.False(t, w.allowsElectionBy("n0"))
+		w.received = newer
+		require.False(t, w.prefers("n3", own), "an entry is still being written")
+		w.leader.stoodAt = time.Now()
+		require.False(t, w.prefers("n3", newer), "it stands itself")
+	})
+}
+
+func TestLibraryGrantsNoPreVoteDuringAnElectionOrWithoutADisk(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c, _ := stableLeader(t)
+		m := c.members[1]
+		allows := func() bool {
+			m.watch.mu.Lock()
+			defer m.watch.mu.Unlock()
+			return m.watch.allowsElectionBy("n3")
+		}
+		require.True(t, allows())
+		m.stable.write(func() error {
+			require.False(t, allows())
+			return nil
+		})
+		require.NoError(t, m.waits.timed(1, func() error {
+			require.True(t, allows())
+			<-time.After(m.cfg.HeartbeatTimeout)
+			require.False(t, allows())
+			return nil
+		}))
+	})
+}
+
+func TestVoteIsNotDeniedForLeaderThatIsOverdue(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c, _ := stableLeader(t)
+		m := c.members[1]
+		passesAsTransfer := func() bool {
+			q := &raft.RequestVoteRequest{RPCHeader: stranger(), Term: 3}
+			return !m.watch.intercept(raft.RPC{Command: q}) && q.LeadershipTransfer
+		}
+		require.False(t, passesAsTransfer())
+		c.isolate(m, true)
+		<-time.After(m.cfg.HeartbeatTimeout / 2)
+		require.True(t, passesAsTransfer())
+	})
+}
+
+func TestOwnPauseDoesNotCountAgainstTheLeader(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		var w processorWaits
+		w.tick(50*ms, 0)
+		for _, counted := range []time.Duration{50 * ms, 50 * ms, 250 * ms} { // The third is that of a starved process.
+			before := w.now()
+			<-time.After(time.Minute)
+			require.Equal(t, counted, w.now()-before)
+			w.tick(50*ms, time.Minute)
+		}
+	})
+}
