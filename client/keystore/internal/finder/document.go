@@ -1,8 +1,10 @@
 package finder
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -86,7 +88,22 @@ func (d *document) visit(value, password any) {
 		v = strings.TrimSpace(strings.TrimPrefix(v, textfile.Mark))
 		if strings.HasPrefix(v, "{") {
 			d.visitEmbedded([]byte(v), password)
+		} else {
+			d.visitText([]byte(v))
 		}
+	}
+}
+
+// visitText refuses a string value that may hide keys. Keystores that it can identify are left to [finder.refuseUnread].
+func (d *document) visitText(text []byte) {
+	var found traces
+	found.scan(text)
+	d.expect(d.file.Name, found.messages)
+	switch {
+	case found.opaque != "":
+		d.addOther(d.entry(), Unavailable, found.opaque)
+	case found.marked && len(found.messages) == 0 && keyFragments.Match(foldASCII(text)):
+		d.addOther(d.entry(), Damaged, reasonUnread)
 	}
 }
 
@@ -141,6 +158,8 @@ func (d *document) recognize(o object, password any) bool {
 		d.encrypted(o, password)
 	case o.object("metadata").has("interchange_format_version"):
 		d.Histories = append(d.Histories, d.source(o))
+	case o.object("sops").has("mac"), strings.HasSuffix(o.text("kind"), "Secret") && o.has("spec"):
+		d.addOther(d.entry(), Unavailable, reasonEncrypted)
 	case o.text("kind") == "Secret" && o.has("data", "stringData"):
 		d.secret(o)
 	default:
@@ -153,16 +172,42 @@ func (d *document) recognize(o object, password any) bool {
 func (d *document) secret(o object) {
 	a := &archive{finder: d.finder, name: d.entry(), nesting: d.file.nesting + 1}
 	a.unpack(func() error {
-		for name, value := range o.object("data") {
-			if err := a.add(name, base64.NewDecoder(base64.StdEncoding, strings.NewReader(textOf(value)))); err != nil {
-				return err
-			}
-		}
-		for name, value := range o.object("stringData") {
-			if err := a.add(name, strings.NewReader(textOf(value))); err != nil {
-				return err
-			}
-		}
-		return nil
+		return errors.Join(a.addSecretField(o, "data"), a.addSecretField(o, "stringData"))
 	})
+}
+
+// addSecretField adds the entries of a Secret's field, and refuses those that it cannot read.
+func (a *archive) addSecretField(secret object, field string) error {
+	entries := secret.object(field)
+	if entries == nil && secret.has(field) {
+		a.addOther(a.name, Damaged, "invalid Secret: "+field+" must have entries of the form NAME: VALUE")
+	}
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		content, err := secretValue(entries[name], field)
+		if err != nil {
+			a.addOther(a.path(name), Damaged, err.Error())
+			continue
+		}
+		err = a.add(name, bytes.NewReader(content))
+		clear(content)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func secretValue(value any, field string) ([]byte, error) {
+	switch value.(type) {
+	case map[string]any, []any:
+		return nil, errors.New("invalid Secret: the value is not a string: quote it, or render the template first")
+	}
+	if field == "stringData" {
+		return []byte(textOf(value)), nil
+	}
+	content, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(textOf(value)), ""))
+	if err != nil {
+		return nil, errors.New("invalid Secret: the value is not base64: copy it again, or render the template first")
+	}
+	return content, nil
 }

@@ -21,6 +21,7 @@ func isEncrypted(o object) bool {
 func ciphertext(o object) string { return o.object("crypto").object("cipher").text("message") }
 
 func (d *document) encrypted(o object, password any) {
+	d.noteRead(o)
 	if reason := otherSecret(o, strings.ToLower(filepath.Base(d.file.Name))); reason != "" {
 		d.addOther(d.entry(), Harmless, reason)
 		return

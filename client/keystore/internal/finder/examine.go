@@ -7,19 +7,18 @@ import (
 	"io/fs"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
-
-	"github.com/keysteward/keysteward/node/textfile"
 )
 
 const (
-	// headSize is the number of bytes that are read from every file. Files are not read in full, because data folders contain
-	// large databases and logs.
+	// headSize is the number of bytes that are read from every file. Binary files and logs are not read further, because
+	// data folders contain large ones.
 	headSize = 64 << 10
 
 	reasonNoKey = "not a keystore"
 	appleDouble = "\x00\x05\x16\x07"
+	// zeroPadding occurs in databases, but in no encoding of text.
+	zeroPadding = "\x00\x00\x00\x00\x00\x00\x00\x00"
 )
 
 var (
@@ -40,6 +39,10 @@ var (
 		`"interchange_format_version\\?"\s*:|` +
 		`(?s:checksum.*aes-128-ctr|aes-128-ctr.*checksum)|(?m:^[\s-]*(voting_public_key|voting_keystore_path|keystorefile|` +
 		`privatekey):|^\s*type:\W*file-)`)
+	// secretManifest matches the manifest of a Secret, or of an object that stands for one, even if it cannot be parsed.
+	secretManifest = regexp.MustCompile(`(?m)(^[\s-]*|[{,]\s*)["']?kind["']?\s*:[\s"']*\w*secret`)
+	// longValue matches a word that is long enough to be a secret key.
+	longValue = regexp.MustCompile(`[a-z0-9+/]{43}`)
 )
 
 // markers are substrings that show that a file is worth parsing for keys or their configuration. The list must cover every
@@ -64,13 +67,15 @@ func foldASCII(raw []byte) []byte {
 	return bytes.TrimSpace(text)
 }
 
+// isBinary recognizes a binary file by its many 0x01 bytes.
+func isBinary(folded []byte) bool { return bytes.Count(folded, []byte{1}) > 16 }
+
 func hasMarker(folded []byte) bool {
-	if bytes.Count(folded, []byte{1}) > 16 {
-		// Many 0x01 bytes indicate a binary file. Look only for one long marker, because binary data contains short ones by
-		// chance.
-		return bytes.Contains(folded, []byte("aes-128-ctr"))
+	if isBinary(folded) {
+		// Look only for one long marker, because binary data contains short ones by chance.
+		return containsAny(folded, "aes-128-ctr")
 	}
-	return slices.ContainsFunc(markers, func(m string) bool { return bytes.Contains(folded, []byte(m)) })
+	return containsAny(folded, markers...)
 }
 
 // isHistory reports whether a text is slashing protection. It needs only the start of the file, because a complete history
@@ -137,37 +142,39 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 	folded := foldASCII(head)
 	base := filepath.Base(one.Name)
 	defer clear(folded)
+	var found traces
+	found.scan(head)
+	defer func() { f.expect(one.Name, found.messages) }()
 	if isHistory(folded) {
 		f.Histories = append(f.Histories, one.Source)
 		return
 	}
-	// A large JSON file without markers, such as deposit data, is not parsed, to save memory.
-	largeJSON := len(head) == headSize && startsLikeJSON(folded)
-	smallJSON := jsonName.MatchString(base) && !largeJSON
-	named := keystoreName.MatchString(base) || base == definitionsFile || base == customPasswordsFile || smallJSON
-	if named || hasMarker(folded) || (largeJSON && hasLaterMarker(rest)) {
-		f.examineDocument(one, named, folded)
-		return
-	}
-	f.addOther(one.Name, Harmless, reasonNoKey)
-}
-
-func hasLaterMarker(rest io.Reader) bool {
-	const overlap = 128
-	window := make([]byte, overlap+headSize)
-	for range textfile.MaxDocument / headSize {
-		n, err := io.ReadFull(rest, window[overlap:])
-		if found := hasMarker(foldASCII(window[:overlap+n])); found || err != nil {
-			return found
+	large := len(head) == headSize
+	isText := !isBinary(folded) && !containsAny(head, zeroPadding)
+	if large && isText && !runtimeName.MatchString(base) {
+		if err := found.scanRest(head, rest, f.limits.unpacked); err != nil {
+			f.addOther(one.Name, unreadable(one.Name), "cannot read the file: "+cause(err))
+			return
 		}
-		copy(window, window[headSize:])
 	}
-	return false
+	// A large JSON file without markers, such as deposit data, is not parsed, to save memory.
+	largeJSON := large && startsLikeJSON(folded)
+	smallJSON := jsonName.MatchString(base) && !largeJSON
+	yamlFitsKey := yamlName.MatchString(base) && (large || longValue.Match(folded))
+	named := keystoreName.MatchString(base) || base == definitionsFile || base == customPasswordsFile || smallJSON || yamlFitsKey
+	worthParsing := named || found.marked
+	switch {
+	case worthParsing && f.examineDocument(one, named, folded):
+	case found.opaque != "":
+		f.addOther(one.Name, Unavailable, found.opaque)
+	default:
+		f.addOther(one.Name, Harmless, reasonNoKey)
+	}
 }
 
-// examineDocument parses a file as JSON or YAML, and adds its entries to the result. The parameter "named" is true if the
-// file's name implies one of these formats, so that a parse error must be reported.
-func (f *finder) examineDocument(one file, named bool, folded []byte) {
+// examineDocument parses a file as JSON or YAML, and reports whether it has added the file or its entries to the result. The
+// parameter "named" is true if the file's name implies one of these formats, so that a parse error must be reported.
+func (f *finder) examineDocument(one file, named bool, folded []byte) (added bool) {
 	base := filepath.Base(one.Name)
 	text, err := one.Text()
 	defer clear(text)
@@ -176,14 +183,15 @@ func (f *finder) examineDocument(one file, named bool, folded []byte) {
 		err = d.read(text)
 	}
 	switch {
-	case err != nil && (named || d.entries > 0 || keyFragments.Match(folded)):
+	case err != nil && (named || d.entries > 0 || keyFragments.Match(folded) || secretManifest.Match(folded)):
 		f.invalid(one, folded, err)
 	case d.entries > 0:
 	case keystoreName.MatchString(base) || keyFragments.Match(folded):
 		f.addOther(one.Name, Damaged, "looks like a key, but is incomplete or in an unknown format")
 	default:
-		f.addOther(one.Name, Harmless, reasonNoKey)
+		return false
 	}
+	return true
 }
 
 func (f *finder) invalid(one file, folded []byte, err error) {

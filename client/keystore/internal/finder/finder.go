@@ -21,7 +21,7 @@ type limits struct {
 	files int
 	// depth bounds the nesting of folders.
 	depth int
-	// unpacked bounds the total unpacked size of all archives in bytes.
+	// unpacked bounds the total unpacked size of all archives in bytes, and the size of each text file.
 	unpacked int64
 }
 
@@ -102,6 +102,10 @@ type finder struct {
 	hasLinks bool
 	unpacked unpacked
 
+	// expected maps a file to the keystores that it has traces of, and readMessages has those that were read. See traces.go.
+	expected     map[string][]string
+	readMessages map[string]bool
+
 	references []reference
 	passwords  map[validator.PublicKey][]Source
 	shares     map[validator.PublicKey]bool
@@ -113,7 +117,8 @@ type finder struct {
 func newFinder(l limits) *finder {
 	return &finder{
 		limits: l, visited: map[string]bool{}, disabled: map[string]bool{}, indexes: map[string]*passwordIndex{},
-		unpacked:  unpacked{files: map[string]Source{}, folders: map[string][]string{}},
+		unpacked: unpacked{files: map[string]Source{}, folders: map[string][]string{}},
+		expected: map[string][]string{}, readMessages: map[string]bool{},
 		passwords: map[validator.PublicKey][]Source{}, shares: map[validator.PublicKey]bool{},
 	}
 }
@@ -138,6 +143,7 @@ func (f *finder) find(ctx context.Context, path string, progress func(done, tota
 	f.readNeighbors()
 	f.followReferences()
 	f.completeKeys()
+	f.refuseUnread()
 	slices.SortStableFunc(f.Keys, func(a, b *Key) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortStableFunc(f.Others, func(a, b Other) int { return strings.Compare(a.Name, b.Name) })
 	return f.Result, nil
