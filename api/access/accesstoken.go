@@ -40,5 +40,7 @@ func (t accessToken) hasExpired(now time.Time) bool {
 	return !t.expires.IsZero() && !now.Before(t.expires)
 }
 
+func (t accessToken) isValid(now time.Time) bool { return !t.suspended && !t.hasExpired(now) }
+
 // String names the token in errors.
 func (t accessToken) String() string { return "token " + t.caller.Name + t.caller.OfPod() }

@@ -25,7 +25,7 @@ func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, 
 		return g.authenticateToken(r.Context(), token, remote, rule)
 	}
 	if s, valid := g.sessionOf(r); valid && !rule.signing {
-		caller, _, err := g.callerOfSession(s, remote, rule)
+		caller, _, err := g.callerOfSession(r.Context(), s, remote, rule)
 		return caller, err
 	}
 	certificate := certificateOf(r)
@@ -54,12 +54,17 @@ func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string,
 // limit applies, so that callers with wrong tokens cannot lock out callers with valid tokens. That lookup is cheap, unlike a
 // token review by Kubernetes.
 func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
-	t, known := g.findToken(sha256.Sum256([]byte(token)))
-	switch {
-	case known:
+	hash := sha256.Sum256([]byte(token))
+	isPodToken := g.cfg.PodTokens != nil && podtoken.IsJWT(token) && !g.hasToken(hash)
+	if !isPodToken {
+		t, known, err := g.findToken(ctx, hash, remote, rule)
+		switch {
+		case err != nil:
+			return Caller{}, err
+		case !known:
+			return Caller{}, g.wrongToken(remote, unknownToken, "unknown token")
+		}
 		return t.caller, g.checkToken(t, remote, rule)
-	case g.cfg.PodTokens == nil || !podtoken.IsJWT(token):
-		return Caller{}, g.wrongToken(remote, unknownToken, "unknown token")
 	}
 	if err := g.cfg.PodTokens.CheckClaims(token); err != nil {
 		return Caller{}, g.wrongToken(remote, "pod-token", err.Error())
@@ -74,7 +79,7 @@ func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 	g.uses.noteToken(t, rule, now)
 	switch {
 	case t.suspended:
-		return g.Deny(remote, "suspended-token", challenge(`, error="invalid_token"`, fmt.Sprintf(
+		return g.Deny(remote, suspendedToken, challenge(`, error="invalid_token"`, fmt.Sprintf(
 			"%s is suspended after a restore: an admin can reactivate it with keysteward tokens confirm %s, or create another",
 			t, t.caller.Credential)))
 	case t.hasExpired(now):
@@ -86,18 +91,6 @@ func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 			fmt.Sprintf("%s expired at %s: %s", t, t.expires.UTC().Format(time.RFC3339), advice)))
 	}
 	return nil
-}
-
-// findToken looks an access token up in the token file, then in the state of this node. It compares hashes, so its timing
-// reveals nothing about tokens.
-func (g *Gate) findToken(hash tokenHash) (_ accessToken, known bool) {
-	if t, inFile := g.cfg.Tokens.all()[hash]; inFile {
-		return t, true
-	}
-	if t := g.state().TokenBySHA256(hash); t != nil {
-		return storedToken(t), true
-	}
-	return accessToken{}, false
 }
 
 // wrongToken rejects a token that this node found invalid without asking Kubernetes. If too many invalid tokens have

@@ -117,7 +117,7 @@ func (g *Gate) authenticateDelegated(ctx context.Context, d *delegation, remote 
 	case d.PodToken != "":
 		return g.authenticateToken(ctx, d.PodToken, remote, rule)
 	case d.isSession(), d.Kind == kindBearer, d.Kind == kindCertificate:
-		caller, _, err := g.callerOfSession(d.Session, remote, rule)
+		caller, _, err := g.callerOfSession(ctx, d.Session, remote, rule)
 		return caller, err
 	}
 	return Caller{}, g.noCredentials(remote)

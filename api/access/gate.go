@@ -62,6 +62,8 @@ type Config struct {
 	SessionDuration time.Duration
 	// Users maps users of the OIDC provider to callers. It is nil if there is no provider.
 	Users *UserRoles
+	// Freshness says whether the state is current. It is nil only if the state is not replicated.
+	Freshness Freshness
 }
 
 func (c Config) check() error {
@@ -106,6 +108,9 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 		denied: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_refused_callers_total", Help: "Requests denied because of their caller or rate, by reason.",
 		}, []string{"reason"}),
+	}
+	if cfg.Freshness == nil {
+		g.cfg.Freshness = unreplicated{g}
 	}
 	g.limits = newLimits(cfg.LeaseDuration)
 	if n := cfg.RateLimit; n > 0 {
@@ -199,6 +204,14 @@ const expiredToken = "expired-token"
 
 // ErrExpiredToken matches the error for an access token that has expired.
 var ErrExpiredToken = errors.New("expired token")
+
+const suspendedToken = "suspended-token"
+
+// DependsOnState reports whether a newer state could lift a denial, because the token was just created, extended or confirmed.
+func DependsOnState(err error) bool {
+	denied, is := errors.AsType[*deniedRequest](err)
+	return is && slices.Contains([]string{unknownToken, expiredToken, suspendedToken}, denied.reason)
+}
 
 // Is implements the interface of errors.Is.
 func (r *deniedRequest) Is(target error) bool {

@@ -57,6 +57,12 @@ func (f failures) count(remote string) (wait time.Duration) {
 	return max(f.addresses.Take(network(remote), now), f.all.Take("", now))
 }
 
+// wait returns how long the caller must wait before another failure is tolerated. It records nothing.
+func (f failures) wait(remote string) time.Duration {
+	now := time.Now()
+	return max(f.addresses.Empty(network(remote), now), f.all.Empty("", now))
+}
+
 func newLogins() *logins {
 	return &logins{wrong: newFailures(), reviews: newFailures(), seed: maphash.MakeSeed(), verified: make(map[uint64]time.Time)}
 }

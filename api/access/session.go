@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"net/http"
 	"strings"
@@ -64,7 +65,7 @@ func sessionFor(r *http.Request, token string) (s session, given bool) {
 }
 
 func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, error) {
-	caller, expires, err := g.callerOfSession(s, remoteOf(r), Readers)
+	caller, expires, err := g.callerOfSession(r.Context(), s, remoteOf(r), Readers)
 	if err == nil {
 		caller.Remote = remoteOf(r)
 		err = g.checkRole(caller, Readers)
@@ -124,7 +125,7 @@ func (g *Gate) SessionEnd(r *http.Request) time.Time {
 
 // callerOfSession returns the caller for the credential that a session was started with. It also returns when the credential
 // expires, or the zero time if it never does.
-func (g *Gate) callerOfSession(s session, remote string, rule Rule) (caller Caller, expires time.Time, err error) {
+func (g *Gate) callerOfSession(ctx context.Context, s session, remote string, rule Rule) (caller Caller, expires time.Time, err error) {
 	switch {
 	case s.Certificate != nil:
 		caller, err = g.callerOfCertificate(s.Certificate.certificate(), remote, rule)
@@ -137,7 +138,10 @@ func (g *Gate) callerOfSession(s session, remote string, rule Rule) (caller Call
 	}
 	var hash tokenHash
 	copy(hash[:], s.TokenHash)
-	t, known := g.findToken(hash)
+	t, known, err := g.findToken(ctx, hash, remote, rule)
+	if err != nil {
+		return caller, expires, err
+	}
 	if !known {
 		return caller, expires, g.wrongToken(remote, "unknown-token", "unknown or revoked token")
 	}

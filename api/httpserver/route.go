@@ -132,6 +132,7 @@ func (c *Call) answer() error {
 // serve runs the checks and then the handler. Every request to a route goes through it.
 func (c *Call) serve() error {
 	r := c.route
+	admittedAsLeader := c.Node().Leads()
 	caller, err := c.admit(r)
 	if err != nil {
 		return err
@@ -158,7 +159,14 @@ func (c *Call) serve() error {
 		}
 		return err
 	}
-	if err := c.permit(r.access); err != nil {
+	// A node that was elected while the request waited has applied more of the log, which may have revoked the token.
+	electedSince := !admittedAsLeader && c.Node().Leads()
+	if electedSince && caller.Method != "" {
+		err = c.AdmitAgain()
+	} else {
+		err = c.permit(r.access)
+	}
+	if err != nil {
 		return err
 	}
 	a, err := r.handle(c)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -158,6 +159,29 @@ func TestNodeThatWasCutOffAsksTheLeaderFirst(t *testing.T) {
 	h.signer.err = nil
 	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
 	require.Nil(t, h.signer.pod)
+}
+
+// lagging is the freshness of a node that hears from its leader, but is behind.
+type lagging struct{ access.Freshness }
+
+func (lagging) Current() bool { return false }
+
+func (lagging) WasCurrent() bool { return true }
+
+func TestNodeThatIsBehindSignsNothingForRevokedToken(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	token := h.token(&fsmpb.Token{Role: "operator"})
+	h.signer.update = func() {
+		id := h.state.View().TokenBySHA256(sha256.Sum256([]byte(token))).GetId()
+		h.state.Must(&fsmpb.Command{Body: &fsmpb.Command_RevokeToken{RevokeToken: &fsmpb.RevokeToken{Id: id}}})
+	}
+	require.Equal(t, http.StatusOK, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code, "a current node does not wait")
+	gate, err := access.NewGate(access.Config{Freshness: lagging{}}, h.state.View, prometheus.NewRegistry())
+	require.NoError(t, err)
+	h.server.cfg.Holders = gate.Holders()
+	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
+	require.Equal(t, http.StatusServiceUnavailable, h.do(http.MethodGet, "/healthcheck", "").Code)
 }
 
 func TestIdleConnectionsDoNotLockValidatorsOut(t *testing.T) {

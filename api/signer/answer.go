@@ -2,6 +2,7 @@ package signer
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -66,7 +67,11 @@ func (s *Server) healthcheck(w http.ResponseWriter, _ *http.Request) {
 	status := http.StatusOK
 	outcome := "UP"
 	detail := ""
-	if err := s.cfg.Signer.Healthy(); err != nil {
+	err := s.cfg.Signer.Healthy()
+	if err == nil && s.cfg.Holders.StateFellBehind() {
+		err = fmt.Errorf("%w: this node's state lags behind the leader's", signer.ErrUnavailable)
+	}
+	if err != nil {
 		status = http.StatusServiceUnavailable
 		outcome = "DOWN"
 		detail = err.Error()

@@ -43,23 +43,30 @@ func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.H
 }
 
 func (s *Server) authenticate(r *http.Request) (access.Holder, error) {
-	holder, err := s.cfg.Holders.Authenticate(r)
-	// Catch up with the leader and authenticate again if the result may be outdated. A success on stale state may overlook
-	// that the token was revoked or that the keys have moved. An unknown token may just not have been replicated to this node
-	// yet.
-	acceptedByStaleState := err == nil && s.cfg.Signer.Stale()
-	if acceptedByStaleState || errors.Is(err, access.ErrUnknownToken) {
-		err = s.cfg.Signer.Update(r.Context())
-		if err == nil {
-			holder, err = s.cfg.Holders.Authenticate(r)
-		}
-	}
+	holder, err := s.authenticateByCurrentState(r)
 	if err != nil && hasCredentials(r) && !errors.Is(err, access.ErrUnknownToken) {
 		// If this node's clock is wrong, report that instead, because a valid credential can then seem expired. The resulting
 		// server error makes signer-proxy try another node.
 		err = cmp.Or(s.cfg.Signer.CheckClock(), err)
 	}
 	return holder, err
+}
+
+// authenticateByCurrentState catches up with the leader unless the state is known to be current: the token may have been revoked,
+// or the keys may have moved. Even a current state can lack the last moment's change, so it also catches up before it rejects a
+// token.
+func (s *Server) authenticateByCurrentState(r *http.Request) (access.Holder, error) {
+	current := s.cfg.Holders.StateIsCurrent() && !s.cfg.Signer.Stale()
+	if current || !hasCredentials(r) {
+		holder, err := s.cfg.Holders.Authenticate(r)
+		if !access.DependsOnState(err) {
+			return holder, err
+		}
+	}
+	if err := s.cfg.Signer.Update(r.Context()); err != nil {
+		return access.Holder{}, err
+	}
+	return s.cfg.Holders.Authenticate(r)
 }
 
 func hasCredentials(r *http.Request) bool {
