@@ -104,6 +104,9 @@ func (s *snapshot) unreachableItem(m wire.MemberFigures) item {
 	return it
 }
 
+// AuthoritiesCheck names the check in a member's report that fails if its certificate authorities are unsafe or unusable.
+const AuthoritiesCheck = "authorities"
+
 func checkItem(m wire.MemberFigures, name, detail string) item {
 	switch name {
 	case unsealedCheck:
@@ -111,6 +114,12 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 			code: "member-sealed", object: m.ID, title: m.Name + " is sealed", grace: electionGrace,
 			text:   withReason("It cannot lead or sign", detail),
 			action: "Make one of its key-encryption keys available.", command: "keysteward seal verify",
+		}
+	case AuthoritiesCheck:
+		return item{
+			code: "certificate-authority", object: m.ID, title: m.Name + " has an unsuitable certificate authority",
+			text:   withReason("A new cluster would refuse its TLS files", detail),
+			action: "Replace the files as docs/runbook.md#a-certificate-authority-is-unsuitable describes. The node reloads them.",
 		}
 	case processorCheck:
 		return item{

@@ -31,6 +31,9 @@ func nextStep(cmd *cobra.Command, err error) string {
 		return "add an address of the leader to --server, or correct its --advertise-api; " +
 			"followers forward requests only if they are unsealed and all nodes are upgraded"
 	}
+	if cmd.Flags().Lookup("raft-tls-ca") != nil {
+		return serverStep(value, err) // A server lacks the flags that the advice about credentials and certificates names.
+	}
 	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))
 }
 

@@ -72,6 +72,8 @@ func (s *discovery) bootstrap(ctx context.Context) (waiting string, err error) {
 		return f.withState[0].Name + " already has data: " + reason, err
 	case f.waiting != "":
 		return notBootstrapped + f.waiting, nil
+	case v.objection() != "":
+		return notBootstrapped + v.objection(), s.stopIfObjecting(ctx)
 	case first != s.node.Name():
 		return notBootstrapped + "waiting for " + first + " to bootstrap it", nil
 	}

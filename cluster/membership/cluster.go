@@ -34,6 +34,9 @@ type Config struct {
 	Scale Scale
 	// Report receives the result of the readiness check. It may be nil.
 	Report *Report
+	// Objection returns why no new cluster may be bootstrapped with this node's settings, or nil. It does not keep the node from
+	// joining a cluster that exists. The field may be nil.
+	Objection func() error
 	// Handlers serve additional requests from other members. The keys are URL paths.
 	Handlers map[string]http.Handler
 	Logger   *slog.Logger

@@ -47,7 +47,8 @@ type testNode struct {
 	report  *Report
 	journal *logtest.Log
 	// security is nil without TLS.
-	security *link.Security
+	security  *link.Security
+	objection error
 
 	node    *node.Node
 	cluster *Cluster
@@ -116,7 +117,8 @@ func (p *testNode) config() Config {
 	require.NoError(p.t, err)
 	return Config{
 		Node: p.node, Link: p.link, API: p.api, Terms: p.terms, Founders: founders, Scale: p.scale, Report: p.report,
-		Logger: slog.New(slog.NewTextHandler(p.journal, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Objection: func() error { return p.objection },
+		Logger:    slog.New(slog.NewTextHandler(p.journal, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 }
 

@@ -50,6 +50,8 @@ type Identity struct {
 	Raft string `json:"raft,omitempty"`
 	// Founders is the node's --peers list. The nodes in that list compare their lists before they bootstrap a cluster.
 	Founders string `json:"founders"`
+	// Objection says why a node without state refuses to bootstrap a cluster. Older versions omit it.
+	Objection string `json:"objection,omitempty"`
 }
 
 const (
@@ -71,11 +73,12 @@ type peers struct {
 	// maxLevel is 0 if the feature level has no limit.
 	maxLevel uint32
 	// scale is nil if the number of replicas is not managed.
-	scale    Scale
-	report   *Report
-	handlers map[string]http.Handler
-	http     *http.Client
-	log      *slog.Logger
+	scale     Scale
+	report    *Report
+	objection func() error
+	handlers  map[string]http.Handler
+	http      *http.Client
+	log       *slog.Logger
 
 	// claimed maps a member's ID to the new address that the member gave in a join request.
 	claimed sync.Map
@@ -96,6 +99,7 @@ func newPeers(cfg Config) *peers {
 		node: cfg.Node, address: cfg.Link.Advertised(), founders: cfg.Founders, pattern: PatternOf(cfg.Founders), maxLevel: cfg.MaxFeatureLevel,
 		scale: cfg.Scale, report: cfg.Report, handlers: cfg.Handlers, log: cfg.Logger, verdicts: make(map[string]string),
 	}
+	p.objection = cfg.Objection
 	if p.report == nil {
 		p.report = new(Report)
 	}
@@ -156,7 +160,7 @@ func (p *peers) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 		HasState: p.node.HasState(), Joining: p.node.Joining(), Applied: status.AppliedIndex, Sealed: status.Sealed, LowDisk: status.LowDisk,
 		DiskHangs: status.DiskHangs, SlowDisk: !p.node.DiskSpeedCheck().OK, Unfit: status.Unfit,
 		FeatureLevel: fsm.FeatureLevel, Mark: lastMark(p.node), Restore: p.node.LastRestore(),
-		Raft: p.address, Founders: describe(p.founders),
+		Raft: p.address, Founders: describe(p.founders), Objection: p.ownObjection(),
 	})
 }
 

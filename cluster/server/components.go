@@ -60,10 +60,11 @@ type components struct {
 	// requestLevel is the level at which requests are logged.
 	requestLevel slog.Level
 
-	link     *link.Link
-	node     *node.Node
-	sealer   *seal.Sealer
-	deposits *deposits.Controller
+	link      *link.Link
+	node      *node.Node
+	freshness *node.Freshness
+	sealer    *seal.Sealer
+	deposits  *deposits.Controller
 	// beacon is nil without --beacon-api.
 	beacon *beacon.Controller
 	// watcher is nil without --beacon-api, or if the genesis time of the chain is unknown.
@@ -215,7 +216,11 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 	if err := o.addWatcher(c, chain); err != nil {
 		return cli.UsageError(err)
 	}
+	c.freshness = node.NewFreshness(c.node)
 	c.cluster = membership.New(c.membership(o.node.maxFeatureLevel))
+	if err := c.admitAuthorities(ctx); err != nil {
+		return err
+	}
 	return o.addAPI(c, seeds, chain, callers, depositEvents(depositConfig, c.deposits.Index()))
 }
 
@@ -223,6 +228,7 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 func (o *options) addAPI(
 	c *components, seeds *keys.Store, chain *validators.Chain, callers access.Config, depositEvents func() wire.DepositEvents,
 ) (err error) {
+	callers.Freshness = c.freshness
 	callers.PodRefused = c.podRefused
 	callers.SessionKey = func() ([]byte, error) { return c.sealer.SessionKey(c.node.View()) }
 	cfg := o.apiConfig(c, callers)
@@ -285,6 +291,7 @@ func (c *components) membership(maxFeatureLevel uint32) membership.Config {
 	cfg := membership.Config{
 		Node: c.node, Link: c.link, API: c.apiURL, Terms: c.depositSettings, Keys: c.sealer.Announced,
 		Founders: c.founders, Report: &c.report, Handlers: c.memberHandlers(), MaxFeatureLevel: maxFeatureLevel, Logger: c.log,
+		Objection: c.certificates.checkAuthorities,
 	}
 	if c.replicas != nil {
 		cfg.Scale = c.replicas
@@ -301,6 +308,7 @@ func (c *components) checks() []node.Check {
 func (c *components) notes() []node.Check {
 	list := append([]node.Check{c.sealer.Check(c.node.View())}, memoryNotes()...)
 	list = append(list, c.hangNotes()...)
+	list = append(list, c.certificates.authorityNotes()...)
 	if check := c.node.ProcessorCheck(); !check.OK {
 		list = append(list, check)
 	}

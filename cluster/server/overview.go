@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 )
 
@@ -36,6 +37,7 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 func (c *components) memberHandlers() map[string]http.Handler {
 	handlers := map[string]http.Handler{
 		overview.ReportPath: c.overview.Reports,
+		node.FreshnessPath:  c.freshness,
 		httpserver.ForwardPath: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			// c.api does not exist yet when this handler is created, so it is read at each request.
 			c.api.ServeForwarded(w, r)

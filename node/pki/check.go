@@ -2,7 +2,9 @@ package pki
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -29,34 +31,36 @@ func (m *Material) check(cfg Config, now time.Time) error {
 	if m.Authorities == nil {
 		return fmt.Errorf("%w: missing certificate authority file", ErrFiles)
 	}
-	if err := m.verifyChain(now); err != nil {
+	err := m.verifyChain(now, x509.ExtKeyUsageAny)
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		err = fmt.Errorf("%w: if an intermediate has issued it, append the intermediate's certificate to %s", err, cfg.Cert)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %s (issued by %s) is not from a certificate authority in %s: %w", ErrFiles, cfg.Cert, leaf.Issuer, cfg.CA, err)
 	}
 	return nil
 }
 
-// checkUsage checks that the certificate allows all the given extended key usages. A certificate without extended key usages
-// allows every use.
+var useNames = map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "server", x509.ExtKeyUsageClientAuth: "client"}
+
+// checkUsage checks that the certificate allows all the given extended key usages.
 func checkUsage(leaf *x509.Certificate, uses []x509.ExtKeyUsage, path string) error {
-	names := map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "server", x509.ExtKeyUsageClientAuth: "client"}
-	if len(leaf.ExtKeyUsage) == 0 && len(leaf.UnknownExtKeyUsage) == 0 {
-		return nil
-	}
 	for _, use := range uses {
-		found := false
-		for _, have := range leaf.ExtKeyUsage {
-			found = found || have == use || have == x509.ExtKeyUsageAny
-		}
-		if !found {
-			return fmt.Errorf("%w: %s is not a %s certificate (extended key usage)", ErrFiles, path, names[use])
+		if !allows(leaf, use) {
+			return fmt.Errorf("%w: %s is not a %s certificate (extended key usage)", ErrFiles, path, useNames[use])
 		}
 	}
 	return nil
 }
 
+func allows(c *x509.Certificate, use x509.ExtKeyUsage) bool {
+	unrestricted := len(c.ExtKeyUsage) == 0 && len(c.UnknownExtKeyUsage) == 0
+	return unrestricted || slices.Contains(c.ExtKeyUsage, use) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
+}
+
 // verifyChain verifies the certificate against the node's own certificate authorities. If that fails for the current time,
 // it verifies again as of the time when the certificate became valid, so that expiry alone is not an error.
-func (m *Material) verifyChain(now time.Time) error {
+func (m *Material) verifyChain(now time.Time, use x509.ExtKeyUsage) error {
 	intermediates := x509.NewCertPool()
 	for _, c := range m.chain[1:] {
 		intermediates.AddCert(c)
@@ -64,7 +68,7 @@ func (m *Material) verifyChain(now time.Time) error {
 	var err error
 	for _, at := range []time.Time{now, m.chain[0].NotBefore.Add(time.Second)} {
 		_, err = m.chain[0].Verify(x509.VerifyOptions{
-			Roots: m.Authorities, Intermediates: intermediates, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+			Roots: m.Authorities, Intermediates: intermediates, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{use},
 		})
 		if err == nil {
 			return nil

@@ -44,6 +44,8 @@ type Material struct {
 	// chain is the parsed chain of Certificate, with the leaf first.
 	chain       []*x509.Certificate
 	authorities []*x509.Certificate
+	// unsuitable is the result of [Source.Unsuitable].
+	unsuitable error
 }
 
 // read reads the files and checks that the certificate matches the private key.

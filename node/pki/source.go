@@ -72,16 +72,26 @@ func Open(cfg Config) (*Source, error) {
 	}
 	s := &Source{cfg: cfg, seen: cfg.observe(), lastCheck: cfg.Now()}
 	s.checker = reload.Checker{What: "certificates of port " + cfg.Port, Log: cfg.Logger, Due: s.due, Check: s.reload}
-	m, err := cfg.read()
+	m, err := cfg.load(cfg.Now())
 	if err != nil {
-		return nil, err
-	}
-	if err := m.check(cfg, cfg.Now()); err != nil {
 		return nil, err
 	}
 	s.current.Store(m)
 	s.logState()
 	return s, nil
+}
+
+// load reads and checks the files.
+func (cfg Config) load(now time.Time) (*Material, error) {
+	m, err := cfg.read()
+	if err != nil {
+		return nil, err
+	}
+	if err := m.check(cfg, now); err != nil {
+		return nil, err
+	}
+	m.unsuitable = m.checkChainUsage(cfg, now)
+	return m, nil
 }
 
 // Current returns the certificates for a new connection.
@@ -141,9 +151,9 @@ func (s *Source) reload() {
 // replace reads the files and starts using them, or records why they are unusable.
 func (s *Source) replace(now time.Time) {
 	s.seen = s.cfg.observe()
-	m, err := s.cfg.read()
-	if err == nil {
-		err = m.check(s.cfg, now)
+	m, err := s.cfg.load(now)
+	if err == nil && s.Unsuitable() == nil {
+		err = m.unsuitable // Unsuitable files may only be renewed; they never replace suitable ones.
 	}
 	if err == nil {
 		err = s.checkValidity(m, now)

@@ -25,6 +25,8 @@ import (
 type Authority struct {
 	Certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
+	// chain has this authority and its issuers in PEM, without the root.
+	chain []byte
 }
 
 // Change modifies a certificate.
@@ -64,6 +66,20 @@ func NewAuthority(t testing.TB, name string, changes ...Change) *Authority {
 	return &Authority{Certificate: sign(t, template, template, key, key), key: key}
 }
 
+// Intermediate creates a certificate authority below this one. Its certificates come with their chain.
+func (a *Authority) Intermediate(t testing.TB, name string, changes ...Change) *Authority {
+	t.Helper()
+	return a.CrossSign(t, NewAuthority(t, name, changes...))
+}
+
+// CrossSign returns the other certificate authority with a second certificate, which this one has issued.
+func (a *Authority) CrossSign(t testing.TB, other *Authority) *Authority {
+	t.Helper()
+	signed := &Authority{Certificate: sign(t, other.Certificate, a.Certificate, other.key, a.key), key: other.key}
+	signed.chain = append(signed.PEM(), a.chain...)
+	return signed
+}
+
 // PEM returns the authority's certificate.
 func (a *Authority) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Certificate.Raw})
@@ -98,7 +114,7 @@ func (a *Authority) Issue(t testing.TB, hosts []string, changes ...Change) (cert
 	c := sign(t, template, a.Certificate, secret, a.key)
 	der, err := x509.MarshalPKCS8PrivateKey(secret)
 	require.NoError(t, err)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}),
+	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}), a.chain...),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }
 
