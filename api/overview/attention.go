@@ -31,6 +31,7 @@ var kinds = map[string]kind{
 	"no-leader":               {critical, wire.AreaCluster},
 	"state-rolled-back":       {critical, wire.AreaCluster},
 	"restore-unconfirmed":     {critical, wire.AreaCluster},
+	"certificate-authority":   {critical, wire.AreaCluster},
 	"member-unreachable":      {warning, wire.AreaCluster},
 	"member-starved":          {warning, wire.AreaCluster},
 	"member-lagging":          {warning, wire.AreaCluster},
