@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -20,10 +21,11 @@ func TestMembersJudgeTokensByCurrentState(t *testing.T) {
 	requireVerdict := func(s *testServer, want int) {
 		for _, url := range []string{s.api + "/v1/session", s.signer + "/api/v1/eth2/publicKeys"} {
 			var status int
-			require.Eventually(t, func() bool {
-				status, _ = s.call(token, http.MethodGet, "http://"+url, "")
-				return status > 0 && status < http.StatusInternalServerError
-			}, time.Minute, time.Millisecond)
+			require.EventuallyWithT(t, func(c *assert.CollectT) {
+				var text string
+				status, text = s.call(token, http.MethodGet, "http://"+url, "")
+				assert.True(c, status > 0 && status < http.StatusInternalServerError, "%s: %d %s", url, status, text)
+			}, time.Minute, 10*time.Millisecond)
 			require.Equal(t, want, status, url)
 		}
 	}
