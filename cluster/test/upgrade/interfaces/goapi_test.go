@@ -21,33 +21,48 @@ import (
 
 const module = "github.com/keysteward/keysteward/"
 
+// The test covers the Go client, and every package of the program that another module can import.
 func TestReleasedGoAPIStays(t *testing.T) {
 	t.Parallel()
-	list := exec.CommandContext(t.Context(),
-		"go", "list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}\t{{.DepOnly}}", "./client/...", "./api/wire")
-	list.Dir = filepath.Join("..", "..", "..", "..")
-	list.Stderr = os.Stderr
-	out, err := list.Output()
-	require.NoError(t, err)
 	compiled := map[string]string{}
-	ours := []string(nil)
-	for line := range strings.Lines(string(out)) {
-		f := strings.Split(strings.TrimSpace(line), "\t")
-		compiled[f[0]] = f[1]
-		if f[2] == "false" && !strings.Contains(f[0], "/internal/") {
-			ours = append(ours, f[0])
-		}
+	for _, line := range goList(t, "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}", ".", "./client/...") {
+		path, file, _ := strings.Cut(line, "\t")
+		compiled[path] = file
 	}
+	shipped := slices.Concat(goList(t, "-deps", "."), goList(t, "./client/..."))
+	slices.Sort(shipped)
 	packages := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
 	var lines []string
 	var renames []rename
-	for _, path := range ours {
+	for _, path := range slices.Compact(shipped) {
+		if !strings.HasPrefix(path, module) || isInternal(path) {
+			continue
+		}
 		p, err := packages.Import(path)
 		require.NoError(t, err)
 		lines = append(lines, exported(p)...)
 		renames = append(renames, renamesIn(p)...)
 	}
 	interfaces.Check(t, "go.txt", append(lines, underFormerNames(t, lines, renames)...))
+}
+
+// goList returns the lines that go list prints in the root of the module.
+func goList(t *testing.T, args ...string) []string {
+	t.Helper()
+	list := exec.CommandContext(t.Context(), "go", append([]string{"list"}, args...)...)
+	list.Dir = filepath.Join("..", "..", "..", "..")
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	require.NoError(t, err)
+	return strings.Split(strings.TrimSpace(string(out)), "\n")
+}
+
+func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
+
+// keepsValues reports whether the values of a package's constants are promised. A client's constants go over the wire. Those of
+// the server, such as its feature level and its limits, change with a release.
+func keepsValues(p *types.Package) bool {
+	return p.Path() == module+"api/wire" || strings.HasPrefix(p.Path()+"/", module+"client/")
 }
 
 // rename is a type that keeps its former name as an alias.
@@ -123,7 +138,11 @@ func exported(p *types.Package) (lines []string) {
 		}
 		switch o := object.(type) {
 		case *types.Const:
-			say("const %s %s = %s", name, types.TypeString(o.Type(), qualify), o.Val())
+			value := ""
+			if keepsValues(p) {
+				value = " = " + o.Val().String()
+			}
+			say("const %s %s%s", name, types.TypeString(o.Type(), qualify), value)
 		case *types.Var:
 			say("var %s %s", name, types.TypeString(o.Type(), qualify))
 		case *types.Func:
@@ -157,7 +176,8 @@ func describe(o *types.TypeName, qualify types.Qualifier, say func(string, ...an
 			say("type %s[%s %s]", name, p, types.TypeString(p.Constraint(), qualify))
 		}
 	}
-	if o.IsAlias() {
+	// An internal type has no lines of its own, so it is described under the name of its alias.
+	if o.IsAlias() && !isInternalType(o.Type()) {
 		say("type %s = %s", name, types.TypeString(types.Unalias(o.Type()), qualify))
 		return
 	}
@@ -181,4 +201,9 @@ func describe(o *types.TypeName, qualify types.Qualifier, say func(string, ...an
 			say("method %s.%s%s", name, f.Name(), signature(f, qualify))
 		}
 	}
+}
+
+func isInternalType(t types.Type) bool {
+	named, isNamed := types.Unalias(t).(*types.Named)
+	return isNamed && named.Obj().Pkg() != nil && isInternal(named.Obj().Pkg().Path())
 }

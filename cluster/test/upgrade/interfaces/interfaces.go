@@ -1,5 +1,5 @@
 // Package interfaces protects released interfaces: commands and flags, environment variables, metrics,
-// alert names, the values of both charts, the HTTP API, and the exported Go API of client and api/wire. Each has a
+// alert names, the values of both charts, the HTTP API, and the exported Go API of all shipped packages. Each has a
 // file here that lists it. Tests fail if the present code lacks a line.
 //
 // `make freeze` adds the lines of a commit that is being released; until then an interface may change. No line is ever removed.
@@ -41,8 +41,9 @@ func Check(t testing.TB, file string, now []string) {
 
 // Removed returns the lines of before that are not in now.
 func Removed(before, now []string) (gone []string) {
+	sorted := slices.Sorted(slices.Values(now))
 	for _, line := range before {
-		if !slices.Contains(now, line) {
+		if _, found := slices.BinarySearch(sorted, line); !found {
 			gone = append(gone, line)
 		}
 	}

@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Keysteward
-  version: "1"
+  version: 0.5.0
 security:
   - bearer: []
   - certificate: []
@@ -1013,6 +1013,9 @@ paths:
         - name: forceOlder
           in: query
           schema: {type: boolean}
+        - name: dryRun
+          in: query
+          schema: {type: boolean}
       requestBody:
         required: true
         content:
@@ -1058,6 +1061,9 @@ paths:
           in: query
           schema: {type: string}
         - name: forceOlder
+          in: query
+          schema: {type: boolean}
+        - name: dryRun
           in: query
           schema: {type: boolean}
       responses:
@@ -2949,8 +2955,10 @@ components:
         reimportable: {type: boolean}
         restsUntil: {type: string}
         activeEpoch: {type: integer, format: int64}
+        uses: {$ref: "#/components/schemas/KeyUses"}
         pause: {$ref: "#/components/schemas/Pause"}
         duties: {$ref: "#/components/schemas/KeyDuties"}
+        depositQueue: {$ref: "#/components/schemas/QueuePlace"}
         holder: {$ref: "#/components/schemas/Pod"}
         pods:
           type: array
@@ -3042,6 +3050,35 @@ components:
         suspendedTokens: {type: integer}
         restingKeys: {type: integer}
         adoptedKeys: {type: integer}
+        confirmedAdoptedKeys: {type: integer}
+        unplacedKeys: {type: integer}
+        unconfirmedImports: {type: integer}
+        listedPods: {type: integer}
+        depositsStopped: {type: boolean}
+        waitEndsAt: {type: string, format: date-time}
+        pausedKeys:
+          type: array
+          items: {$ref: "#/components/schemas/Pause"}
+        discardedImports:
+          type: array
+          items: {type: string}
+    KeyUses:
+      type: object
+      additionalProperties: false
+      required: [signer, keystore, export]
+      properties:
+        signer: {$ref: "#/components/schemas/KeyUse"}
+        keystore: {$ref: "#/components/schemas/KeyUse"}
+        export: {$ref: "#/components/schemas/KeyUse"}
+        waitEndsAt: {type: string, format: date-time}
+    KeyUse:
+      type: object
+      additionalProperties: false
+      required: [allowed]
+      properties:
+        allowed: {type: boolean}
+        code: {type: string}
+        detail: {type: string}
     RestoreMissing:
       type: object
       additionalProperties: false
@@ -3561,6 +3598,7 @@ components:
         next: {type: string, format: date-time}
         last: {$ref: "#/components/schemas/ScheduledBackup"}
         failures: {type: integer, format: int64}
+        ahead: {type: string}
         reason: {$ref: "#/components/schemas/Reason"}
         files:
           type: array
@@ -3577,6 +3615,7 @@ components:
         keys: {type: array, items: {type: string}}
         bytes: {type: integer, format: int64}
         clusterId: {type: string}
+        index: {type: integer, format: int64}
         validatorKeys: {type: integer, format: int64}
         clouds: {type: integer, format: int64}
         error: {type: string}
@@ -3591,6 +3630,11 @@ components:
         madeAt: {type: string, format: date-time}
         replacedCluster: {type: string}
         replacedIndex: {type: integer, format: int64}
+        discardedImports:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          items: {type: string}
+        discardedSeed: {type: string}
     ScheduledBackup:
       type: object
       additionalProperties: false
@@ -4238,6 +4282,7 @@ components:
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}
         duties: {$ref: "#/components/schemas/Duties"}
+        chain: {$ref: "#/components/schemas/ChainFigures"}
         chainDuties: {$ref: "#/components/schemas/ChainDuties"}
         confirmations: {type: array, items: {$ref: "#/components/schemas/Confirmation"}}
         signingRefusals: {type: array, items: {$ref: "#/components/schemas/SigningRefusals"}}
@@ -4251,6 +4296,7 @@ components:
         pools: {type: array, items: {$ref: "#/components/schemas/Pool"}}
         counts: {type: object, additionalProperties: {type: integer, format: int64}}
         pods: {type: integer}
+        brokenPods: {type: integer}
         waitingPods: {type: integer}
         namespaces: {type: array, items: {$ref: "#/components/schemas/NamespaceFigures"}}
     NamespaceFigures:
@@ -4269,6 +4315,40 @@ components:
         counts: {type: object, additionalProperties: {type: integer, format: int64}}
         pending: {type: integer, format: int64}
         waiting: {$ref: "#/components/schemas/Reason"}
+        queue: {$ref: "#/components/schemas/QueueFigures"}
+    QueueFigures:
+      type: object
+      additionalProperties: false
+      required: [keys, length]
+      properties:
+        keys: {type: integer}
+        length: {type: integer}
+        lastExpected: {type: string, format: date-time}
+    QueuePlace:
+      type: object
+      additionalProperties: false
+      required: [place, length]
+      properties:
+        place: {type: integer}
+        length: {type: integer}
+        expected: {type: string, format: date-time}
+    ChainFigures:
+      type: object
+      additionalProperties: false
+      properties:
+        fork: {$ref: "#/components/schemas/Fork"}
+        scheduledForks: {type: array, items: {$ref: "#/components/schemas/Fork"}}
+        finalizedEpoch: {type: integer, format: int64}
+        notFinalizing: {type: boolean}
+    Fork:
+      type: object
+      additionalProperties: false
+      required: [name, epoch, at, known]
+      properties:
+        name: {type: string}
+        epoch: {type: integer, format: int64}
+        at: {type: string, format: date-time}
+        known: {type: boolean}
     Money:
       type: object
       additionalProperties: false
@@ -4291,6 +4371,7 @@ components:
       properties:
         signed: {type: integer, format: int64}
         missed: {type: integer, format: int64}
+        since: {type: string, format: date-time}
         silentKeys: {type: integer}
         hours: {type: array, items: {$ref: "#/components/schemas/DutyHour"}}
     SigningRefusals:
@@ -4315,13 +4396,14 @@ components:
         missedAttestations: {type: integer, format: int64}
         proposed: {type: integer, format: int64}
         missedProposals: {type: integer, format: int64}
+        lostPayloads: {type: integer, format: int64}
         syncMessages: {type: integer, format: int64}
         missedSyncMessages: {type: integer, format: int64}
         paidElsewhere: {type: integer, format: int64}
         paymentUnknown: {type: integer, format: int64}
     MissReason:
       type: string
-      enum: [unassigned, paused, not-asked, refused, not-signed, late, outage, restore]
+      enum: [unassigned, paused, not-asked, refused, not-signed, late, outage, restore, starting, chain, builder, unknown]
     ChainDuties:
       type: object
       additionalProperties: false
@@ -4338,6 +4420,7 @@ components:
         poolDays: {type: array, items: {$ref: "#/components/schemas/PoolDay"}}
         upcoming: {type: array, items: {$ref: "#/components/schemas/Proposal"}}
         missedProposals: {type: array, items: {$ref: "#/components/schemas/Proposal"}}
+        lostPayloads: {type: array, items: {$ref: "#/components/schemas/Proposal"}}
         paidElsewhere: {type: array, items: {$ref: "#/components/schemas/Proposal"}}
     PoolDay:
       type: object
@@ -4397,6 +4480,8 @@ components:
         pool: {type: string}
         namespace: {type: string}
         pod: {type: string}
+        why: {$ref: "#/components/schemas/MissReason"}
+        refusal: {type: string}
         paidTo: {type: string}
         owedTo: {type: string}
     KeyDuties:
