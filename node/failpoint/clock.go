@@ -23,16 +23,19 @@ func (f Folder) SetClock(node string, offset time.Duration) error {
 	return nil
 }
 
-func (f Folder) offset(node string) time.Duration {
-	text, err := os.ReadFile(f.clock(node))
+func (f Folder) offset(node string) time.Duration { return readDuration(f.clock(node)) }
+
+// readDuration returns the duration in a file, or 0 if there is none.
+func readDuration(path string) time.Duration {
+	text, err := os.ReadFile(path)
 	if err != nil {
 		return 0
 	}
-	offset, err := time.ParseDuration(string(text))
+	duration, err := time.ParseDuration(string(text))
 	if err != nil {
 		return 0
 	}
-	return offset
+	return duration
 }
 
 func (f Folder) pace(node string) string { return filepath.Join(string(f), node+".pace") }

@@ -62,6 +62,13 @@ func (f Folder) HealLog(node string) error {
 	return nil
 }
 
+func (f Folder) syncs(node string) string { return filepath.Join(string(f), node+".syncs") }
+
+// SlowSyncs delays each sync of the node's log, term and vote. A delay of 0 ends that.
+func (f Folder) SlowSyncs(node string, by time.Duration) error {
+	return f.writeFile(f.syncs(node), by.String())
+}
+
 // writeFile writes a file atomically.
 func (f Folder) writeFile(path, text string) error {
 	part := path + ".new"

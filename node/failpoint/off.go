@@ -16,6 +16,9 @@ func Armed(Name) bool { return false }
 // Write calls do: this program was built without failpoints.
 func Write(do func() error) error { return do() }
 
+// Synced does nothing: this program was built without failpoints.
+func Synced(int) {}
+
 // BeforeRaft does nothing: this program was built without failpoints.
 func BeforeRaft() {}
 

@@ -35,9 +35,19 @@ func Write(do func() error) error {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()
 	if folder != "" && node != nil {
+		defer Synced(1)
 		return Folder(folder).write(*node, do)
 	}
 	return do()
+}
+
+// Synced is called after a write that needed this many syncs. It waits for the delay from [Folder.SlowSyncs].
+func Synced(count int) {
+	folder := os.Getenv(Variable)
+	node := thisNode.Load()
+	if folder != "" && node != nil {
+		time.Sleep(time.Duration(count) * readDuration(Folder(folder).syncs(*node)))
+	}
 }
 
 // BeforeRaft is called before a request is passed to Raft. It blocks while [Folder.HoldRequests] is in effect.

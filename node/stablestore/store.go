@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
@@ -89,6 +90,7 @@ func (s *Store) setRecord(name, value []byte) error {
 		s.broken = err
 		s.fail(err)
 	}
+	failpoint.Synced(2) // Bolt syncs its pages, and then its meta page.
 	return s.broken
 }
 
