@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -26,52 +25,78 @@ const (
 	compareTime = time.Minute
 	// judgeTime limits Porcupine.
 	judgeTime = 2 * time.Minute
-	// verifyTime limits each verify command, which waits for a leader.
-	verifyTime = time.Minute
 )
 
-var errUnsettled = errors.New("nodes and chain do not become consistent")
+var errUnsettled = overdue("nodes and chain do not become consistent")
 
 // audit returns all violations after the clients have stopped. Patience limits the wait for pending
 // deposits.
 func (p program) audit(ctx context.Context, out io.Writer, s *testCluster, w *workload, patience time.Duration) ([]string, error) {
-	worked, err := s.appliedByAll(ctx)
-	if err != nil {
-		return append([]string{err.Error()}, s.loggedErrors()...), nil
-	}
-	found, said := s.awaitConsistent(ctx, patience, w.owners.misjudged)
+	ofNodes, err := s.auditNodes(ctx, out, w, patience)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	found = slices.Concat(found, w.depositors.violations(said), w.stakers.violations(said))
+	found := slices.Concat(w.auditClients(), ofNodes, s.loggedErrors())
+	if len(found) > 0 || s.referee.hasDoubts() {
+		err = errors.Join(err, dump(w, s.dir))
+	}
+	return found, err
+}
+
+// auditClients checks what the clients have observed. It needs no running node.
+func (w *workload) auditClients() []string {
+	ops := w.rec.Ops()
+	illegal, decided := history.Linearizable(ops, judgeTime, filepath.Join(w.cluster.dir, "history.html"))
+	if !decided {
+		w.cluster.referee.doubt(fmt.Sprintf("no result within %v for the linearizability of %d operations", judgeTime, len(ops)))
+	}
+	found := slices.Concat(w.signing.Found(), w.validators.violations(w.signing, w.rec.Now()), history.CheckReads(ops), illegal)
+	if n := w.seen.internal.Load(); n > 0 {
+		found = append(found, fmt.Sprintf("%d responses had status 500", n))
+	}
+	return found
+}
+
+// auditNodes compares the nodes with the chain and with Kubernetes. Then it stops them, and checks their logs.
+func (s *testCluster) auditNodes(ctx context.Context, out io.Writer, w *workload, patience time.Duration) ([]string, error) {
+	worked, err := s.appliedByAll(ctx)
+	if err != nil {
+		return append(w.poolViolations(ctx), s.referee.blame(err)...), nil
+	}
+	unsettled, said := s.awaitConsistent(ctx, patience, w.owners.misjudged)
+	// A state that still changes proves nothing by differing from what is read later.
+	settled := len(unsettled) == 0
+	found := s.referee.blameDelay(unsettled...)
 	found = append(w.poolViolations(ctx), found...)
+	if settled {
+		found = slices.Concat(found, w.depositors.violations(said), w.stakers.violations(said), s.verify(ctx))
+	}
 	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(said), w.sharers.figures())
 	if w.clouds != nil {
-		found = append(found, w.clouds.violations(ctx)...)
+		found = append(found, w.clouds.violations(ctx, &s.referee)...)
 		w.clouds.close()
 	}
-	found = append(found, s.verify(ctx)...)
 	worked-- // the last entry can be a checkpoint, which only confirms those before it
 	s.awaitComparison(ctx, worked, min(patience, compareTime))
 	applied, err := s.appliedByAll(ctx)
 	if err != nil {
-		found = append(found, err.Error())
+		return append(found, s.referee.blame(err)...), nil
 	}
 	if err := s.stop(); err != nil {
-		return nil, err
+		return found, err
 	}
-	entries, late := s.auditLogs(worked, applied, said)
-	found = append(found, append(entries, s.loggedErrors()...)...)
-	fmt.Fprintf(out, "chaos: %d log entries applied again; %d commands arrived in a later leadership session\n", applied, late)
-	ops := w.rec.Ops()
-	more := slices.Concat(w.signing.Found(), w.validators.violations(w.signing, w.rec.Now()), history.CheckReads(ops),
-		history.Linearizable(ops, judgeTime, filepath.Join(s.dir, "history.html")))
-	if n := w.seen.internal.Load(); n > 0 {
-		more = append(more, fmt.Sprintf("%d responses had status 500", n))
+	replayed, wrong := s.replayLogs(applied)
+	found = append(found, wrong...)
+	if replayed == nil {
+		return found, nil
 	}
-	found = append(more, found...) // observations of clients first
-	if len(found) > 0 {
-		found = append(found, dump(w, s.dir)...)
+	fmt.Fprintf(out, "chaos: %d log entries applied again; %d commands arrived in a later leadership session\n", applied, replayed.late)
+	if replayed.confirmed < worked {
+		late := fmt.Sprintf("the members were last compared at entry %d instead of %d or later", replayed.confirmed, worked)
+		found = append(found, s.referee.blameDelay(late)...)
+	}
+	if settled {
+		found = append(found, disagrees(replayed.machine.View(), said)...)
 	}
 	return found, nil
 }
@@ -91,16 +116,13 @@ func (s *testCluster) awaitComparison(ctx context.Context, index uint64, limit t
 	})
 }
 
-func dump(w *workload, dir string) []string {
+func dump(w *workload, dir string) error {
 	file, err := os.Create(filepath.Join(dir, "history.jsonl"))
 	if err != nil {
-		return []string{err.Error()}
+		return err
 	}
 	defer file.Close()
-	if err := w.rec.Write(file); err != nil {
-		return []string{err.Error()}
-	}
-	return nil
+	return w.rec.Write(file)
 }
 
 // awaitConsistent waits until all nodes have the same state and the chain agrees. It returns the
@@ -191,22 +213,4 @@ func holdings(said nodeState) (found []string) {
 		}
 	}
 	return found
-}
-
-// verify runs keysteward deposits verify and keysteward audit verify.
-func (s *testCluster) verify(ctx context.Context) []string {
-	chain := ledger.ChainOf(s.Nodes)
-	found := s.runCheck(ctx, "deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract,
-		"--fork-version", chain.ForkVersion, "--settle", "0s")
-	return append(found, s.runCheck(ctx, "audit", "verify")...)
-}
-
-// runCheck returns the output of a command as a violation if it fails.
-func (s *testCluster) runCheck(ctx context.Context, group string, args ...string) []string {
-	ctx, cancel := context.WithTimeout(ctx, verifyTime)
-	defer cancel()
-	if out, err := s.Nodes.Keysteward(ctx, group, args...); err != nil {
-		return []string{fmt.Sprintf("%s %s: %v: %s", group, args[0], err, strings.TrimSpace(out))}
-	}
-	return nil
 }

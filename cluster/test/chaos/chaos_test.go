@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,6 +21,9 @@ import (
 
 // budget is the duration of the fault injection. With start and audit, the test takes two minutes.
 const budget = 75 * time.Second
+
+// attempts limits the runs of a phase. Only a run that found no violation and had too little evidence is repeated.
+const attempts = 3
 
 // notableLine matches a crash with the top of its stack, or a line about an error or an election.
 var notableLine = regexp.MustCompile(`(?m)^(panic|fatal error):.*(\n.*){0,40}|^.*(level=ERROR|election|leadership).*$`)
@@ -61,6 +65,12 @@ func runPhase(t *testing.T, phase string) {
 	}
 	var out bytes.Buffer
 	err = p.run(t.Context(), &out)
+	for attempt := 1; attempt < attempts && errors.Is(err, errDoubts); attempt++ {
+		t.Logf("attempt %d of %d could not judge: %v", attempt, attempts, err)
+		require.NoError(t, os.RemoveAll(p.keep))
+		out.Reset()
+		err = p.run(t.Context(), &out)
+	}
 	if err == nil {
 		t.Log(out.String()[max(0, strings.LastIndex(out.String(), "all faults healed")):])
 		return
@@ -71,5 +81,6 @@ func runPhase(t *testing.T, phase string) {
 		t.Logf("last errors and elections of n%d:\n%s", i+1, strings.Join(lines[max(0, len(lines)-40):], "\n"))
 	}
 	t.Log(out.String())
-	require.NoError(t, err)
+	require.NotErrorIs(t, err, errViolations)
+	t.Fatalf("the run found no violation, but could not judge: %v", err)
 }

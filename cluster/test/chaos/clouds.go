@@ -10,14 +10,13 @@ import (
 	"sync"
 	"time"
 
-	authentication "k8s.io/api/authentication/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/await"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -143,18 +142,22 @@ var errAnonymous = errors.New("authentication failed")
 
 // whoami returns the user name of a kubeconfig, empty if Kubernetes is unreachable.
 func whoami(ctx context.Context, kubeconfig []byte) (string, error) {
-	k, err := clientOf(kubeconfig)
+	config, err := configOf(kubeconfig)
 	if err != nil {
 		return "", err
 	}
-	review, err := k.AuthenticationV1().SelfSubjectReviews().Create(ctx, &authentication.SelfSubjectReview{}, meta.CreateOptions{})
+	reviews, err := kubeclient.NewReviews(config)
+	if err != nil {
+		return "", err
+	}
+	user, err := reviews.Self(ctx)
 	switch {
 	case apierrors.IsUnauthorized(err):
 		return "", errAnonymous
 	case err != nil: // unreachable
 		return "", nil //nolint:nilerr // does not concern the kubeconfig
 	}
-	return review.Status.UserInfo.Username, nil
+	return user.Username, nil
 }
 
 // note compares a kubeconfig with all earlier ones.
@@ -197,7 +200,7 @@ func (c *clouds) note(name string, status wire.LogicalCloudStatus, kubeconfig []
 }
 
 // violations returns wrong kubeconfigs, and users with permissions whose cloud no longer exists.
-func (c *clouds) violations(ctx context.Context) []string {
+func (c *clouds) violations(ctx context.Context, r *referee) []string {
 	var left []string
 	err := await.For(ctx, settleTime, errUnsettled, func() bool {
 		left = c.leftOver(ctx)
@@ -207,7 +210,7 @@ func (c *clouds) violations(ctx context.Context) []string {
 	defer c.mu.Unlock()
 	found := slices.Clone(c.found)
 	if err != nil {
-		found = append(found, left...)
+		found = append(found, r.blameDelay(left...)...)
 	}
 	return found
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/big"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/ethereum/go-ethereum/common/hexutil"
@@ -51,7 +52,7 @@ func (p program) crashAll(ctx context.Context, out io.Writer, s *testCluster) (f
 			return nil, context.Cause(ctx)
 		}
 		fmt.Fprintf(out, "  %2d/%d  %-76s %5.1f s  %d violations\n", i+1, len(cases), c, time.Since(began).Seconds(), len(found))
-		if len(found) > 0 {
+		if len(found) > 0 || s.referee.hasDoubts() {
 			return found, nil
 		}
 	}
@@ -63,17 +64,25 @@ func (s *testCluster) crash(ctx context.Context, c crash, d *depositors) (found 
 	limited, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	if err := s.interruptDeposit(ctx, limited, c, d); err != nil {
-		found = append(found, fmt.Sprintf("%s: %v", c, err))
+		found = s.referee.blame(fmt.Errorf("%s: %w", c, err))
 	}
 	d.asking.Wait()
 	if err := s.Nodes.AwaitReady(ctx); err != nil {
-		return append(found, fmt.Sprintf("not all nodes are ready again: %v", err))
+		return append(found, s.referee.blameDelay(fmt.Sprintf("not all nodes are ready again: %v", err))...)
 	}
 	if ended := s.Nodes.Losses(); ended != s.kills {
 		return append(found, fmt.Sprintf("%d nodes were killed, but %d stopped", s.kills, ended))
 	}
 	more, said := s.awaitConsistent(ctx, restoreTime)
-	return append(append(found, more...), d.auditAll(said)...)
+	if len(more) == 0 {
+		return append(found, d.auditAll(said)...)
+	}
+	found = slices.Concat(found, d.signing.Found(), s.referee.blameDelay(more...))
+	chain, err := s.ledger.Read(ctx)
+	if err != nil {
+		return append(found, s.referee.blame(err)...)
+	}
+	return append(found, chain.RepeatedDeposits()...)
 }
 
 // interruptDeposit holds the leader between two steps of a deposit, injects the fault, and heals it. It

@@ -39,6 +39,8 @@ func TestDepositsSurviveTheirLeaders(t *testing.T) {
 		},
 	} {
 		require.Empty(t, s.crash(t.Context(), c, d), "%s", c)
+		require.NoError(t, s.referee.unjudged(nil))
 	}
 	require.Empty(t, s.verify(t.Context()))
+	require.NoError(t, s.referee.unjudged(nil))
 }

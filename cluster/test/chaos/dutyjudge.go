@@ -64,6 +64,7 @@ type impairment struct {
 	span
 	name    string
 	members []int // none if the fault is outside the cluster
+	kind    kind
 }
 
 // slowSpell is a time in which all nodes were slow.
@@ -77,13 +78,17 @@ type slowSpell struct {
 // dutyRecord has the evidence for the rule: while a majority of the nodes is healthy, every duty of a working pod is signed
 // within dutyWindow.
 type dutyRecord struct {
-	nodes int
+	nodes   int
+	machine *machine
 
 	mu          sync.Mutex
 	duties      []askedDuty
 	impairments []impairment
-	stalls      []span // of the machine, measured where the test injects no fault
 	spells      []slowSpell
+	// tolerable has the times in which a fault of all members is mild enough that they must sign.
+	tolerable      []span
+	alarms         []alarm
+	attentionLists int // that were read
 }
 
 func (r *dutyRecord) add(d askedDuty) {
@@ -98,10 +103,10 @@ func (r *dutyRecord) addImpairment(i impairment) {
 	r.impairments = append(r.impairments, i)
 }
 
-func (r *dutyRecord) addStall(s span) {
+func (r *dutyRecord) addTolerable(s span) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.stalls = append(r.stalls, s)
+	r.tolerable = append(r.tolerable, s)
 }
 
 func (r *dutyRecord) addSpell(s slowSpell) {
@@ -120,26 +125,28 @@ type dutyVerdict struct {
 	slowest    askedDuty // of the judged duties that were signed
 	spells     int       // that were judged
 	violations []string
+	// doubts say why the run proves too little.
+	doubts []string
 }
 
 // judge must be called after all clients and faults have ended.
 func (r *dutyRecord) judge() dutyVerdict {
-	v := dutyVerdict{asked: len(r.duties)}
+	v := dutyVerdict{asked: len(r.duties), violations: r.falseAlarms()}
 	slices.SortFunc(r.duties, func(a, b askedDuty) int { return a.began.Compare(b.began) })
 	for _, d := range r.duties {
 		r.judgeDuty(d, &v)
 	}
 	if v.judged == 0 || v.judged*leastJudged < v.asked {
-		v.violations = append(v.violations, fmt.Sprintf("only %d of %d duties could be judged: run for longer, or on a quieter machine",
+		v.doubts = append(v.doubts, fmt.Sprintf("only %d of %d duties could be judged: run for longer, or on a quieter machine",
 			v.judged, v.asked))
 	}
 	if len(v.excused)*mostExcused > v.asked {
-		v.violations = append(v.violations, fmt.Sprintf("%d of %d duties were missed while the machine stalled: run on a quieter machine",
+		v.doubts = append(v.doubts, fmt.Sprintf("%d of %d duties were missed while the machine stalled: run on a quieter machine",
 			len(v.excused), v.asked))
 	}
 	for _, s := range r.spells {
 		// The spell itself is one of the active faults.
-		if active, _ := r.activeIn(s.span); len(active) > 1 || r.stalledIn(s.span) >= stallLimit {
+		if active, _ := r.activeIn(s.span); len(active) > 1 || r.machine.stalledIn(s.span) >= stallLimit {
 			continue
 		}
 		v.spells++
@@ -158,12 +165,13 @@ func (r *dutyRecord) judge() dutyVerdict {
 func (r *dutyRecord) judgeDuty(d askedDuty, v *dutyVerdict) {
 	window := span{d.began, d.began.Add(dutyWindow)}
 	active, unhealthy := r.activeIn(window)
-	if unhealthy > minority(r.nodes) {
+	tolerable := len(active) == 1 && slices.ContainsFunc(r.tolerable, func(s span) bool { return s.overlap(window) == dutyWindow })
+	if unhealthy > minority(r.nodes) && !tolerable {
 		v.noMajority++
 		return
 	}
 	if d.err != nil || d.took > dutyWindow {
-		stalled := r.stalledIn(span{d.began.Add(-stallEcho), window.until})
+		stalled := r.machine.stalledIn(span{d.began.Add(-stallEcho), window.until})
 		if stalled >= stallLimit && !d.refused() {
 			v.excused = append(v.excused, d.describe(active, stalled))
 			return
@@ -195,13 +203,6 @@ func (r *dutyRecord) activeIn(s span) (active []string, unhealthy int) {
 		}
 	}
 	return active, len(members)
-}
-
-func (r *dutyRecord) stalledIn(s span) (sum time.Duration) {
-	for _, stall := range r.stalls {
-		sum += max(0, stall.overlap(s))
-	}
-	return sum
 }
 
 func (d askedDuty) describe(active []string, stalled time.Duration) string {

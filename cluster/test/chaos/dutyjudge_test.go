@@ -20,12 +20,12 @@ func second(n float64) time.Time {
 }
 
 func during(since, until float64, members ...int) impairment {
-	return impairment{span{second(since), second(until)}, "#1 a fault", members}
+	return impairment{span: span{second(since), second(until)}, name: "#1 a fault", members: members}
 }
 
 // quietRecord has nine signed duties, long before all faults.
 func quietRecord(nodes int) *dutyRecord {
-	return &dutyRecord{nodes: nodes, duties: slices.Repeat([]askedDuty{{began: second(0), took: time.Millisecond}}, 9)}
+	return &dutyRecord{nodes: nodes, machine: &machine{}, duties: slices.Repeat([]askedDuty{{began: second(0), took: time.Millisecond}}, 9)}
 }
 
 func TestWhichMissedDutiesAreViolations(t *testing.T) {
@@ -53,7 +53,7 @@ func TestWhichMissedDutiesAreViolations(t *testing.T) {
 			t.Parallel()
 			r := quietRecord(c.nodes)
 			r.impairments = c.faults
-			r.stalls = c.stalls
+			r.machine.stalls = c.stalls
 			r.add(askedDuty{began: second(10), took: dutyWindow, err: errNoSigner})
 			v := r.judge()
 			require.Len(t, v.violations, c.violations)
@@ -85,30 +85,31 @@ func TestLateSignatureIsViolation(t *testing.T) {
 	require.Contains(t, v.figures(), "11 of 11 duties judged, 0 of them during faults; the slowest signature took 2.501s, at 12:00:20.000")
 }
 
-func TestRunThatJudgesTooFewDutiesFails(t *testing.T) {
+func TestRunThatJudgesTooFewDutiesHasNoVerdict(t *testing.T) {
 	t.Parallel()
-	require.Len(t, (&dutyRecord{nodes: 3}).judge().violations, 1)
+	require.Len(t, (&dutyRecord{nodes: 3}).judge().doubts, 1)
 	r := quietRecord(3)
 	r.addImpairment(during(5, 20, 0, 1))
 	for range 9 * (leastJudged - 1) {
 		r.add(askedDuty{began: second(10)})
 	}
-	require.Empty(t, r.judge().violations)
+	require.Empty(t, r.judge().doubts)
 	r.add(askedDuty{began: second(10)})
-	require.Len(t, r.judge().violations, 1)
-	require.Contains(t, r.judge().violations[0], "only 9 of 37 duties")
+	require.Len(t, r.judge().doubts, 1)
+	require.Contains(t, r.judge().doubts[0], "only 9 of 37 duties")
+	require.Empty(t, r.judge().violations)
 }
 
 func TestStallsExcuseNoRefusalAndNoLongOutage(t *testing.T) {
 	t.Parallel()
 	r := quietRecord(3)
-	r.addStall(span{second(5), second(20)})
+	r.machine.addStall(span{second(5), second(20)})
 	r.add(askedDuty{began: second(10), err: &duties.Refused{Status: http.StatusInternalServerError}})
 	require.Empty(t, r.judge().violations)
 	r.add(askedDuty{began: second(11), err: &duties.Refused{Status: http.StatusPreconditionFailed}})
 	require.Len(t, r.judge().violations, 1)
 	r.add(askedDuty{began: second(12), err: errNoSigner})
-	require.Contains(t, r.judge().violations, "2 of 12 duties were missed while the machine stalled: run on a quieter machine")
+	require.Contains(t, r.judge().doubts, "2 of 12 duties were missed while the machine stalled: run on a quieter machine")
 }
 
 func TestLeadershipMustNotGoRoundWhileAllNodesAreSlow(t *testing.T) {
@@ -122,5 +123,19 @@ func TestLeadershipMustNotGoRoundWhileAllNodesAreSlow(t *testing.T) {
 	r.spells[0].leaderless = 8 * time.Second
 	require.Len(t, r.judge().violations, 2)
 	r.addImpairment(during(5, 11, 0))
+	require.Empty(t, r.judge().violations, "another fault can explain it")
+}
+
+func TestDutiesAreJudgedWhileAFaultOfAllNodesIsTolerable(t *testing.T) {
+	t.Parallel()
+	r := quietRecord(3)
+	r.addImpairment(during(5, 25, 0, 1, 2))
+	r.addTolerable(span{second(10), second(20)})
+	r.add(askedDuty{began: second(9.9), err: errNoSigner})
+	r.add(askedDuty{began: second(17.6), err: errNoSigner})
+	require.Empty(t, r.judge().violations)
+	r.add(askedDuty{began: second(10), err: errNoSigner})
+	require.Len(t, r.judge().violations, 1)
+	r.addImpairment(during(3, 11, 1))
 	require.Empty(t, r.judge().violations, "another fault can explain it")
 }

@@ -52,6 +52,31 @@ func (s *testCluster) slowAllDisks(_ int, r *rand.Rand) faults.Fault {
 	return s.slowAll("logs of all nodes stall by "+by.String(), each)
 }
 
+// slowElectionTime is the limit until nodes whose syncs take 100 ms sign again after they have lost their leader.
+const slowElectionTime = 5 * time.Second
+
+// slowElection makes the syncs of all nodes as slow as the manual allows, and kills or freezes the leader.
+func (s *testCluster) slowElection(leader int, r *rand.Rand) faults.Fault {
+	by := milliseconds(r, 85, 100)
+	loss := []faults.Fault{s.Kill(leader), s.Pause(leader)}[r.IntN(2)]
+	var each []faults.Fault
+	for i := range s.count {
+		each = append(each, s.SlowSyncs(i, by))
+	}
+	name := fmt.Sprintf("%s while all syncs take %s", loss.Name(), by)
+	return faults.New(name, func(ctx context.Context) (func(context.Context) error, error) {
+		healAll, err := injectAll(ctx, append(each, loss))
+		if err != nil {
+			return nil, err
+		}
+		due := time.Now().Add(slowElectionTime)
+		return func(ctx context.Context) error {
+			s.duties.addTolerable(span{due, time.Now()})
+			return healAll(ctx)
+		}, nil
+	})
+}
+
 // starveAll stops each member at its own rhythm, so that they rarely run at the same time.
 func (s *testCluster) starveAll(_ int, r *rand.Rand) faults.Fault {
 	each := make([]faults.Fault, s.count)
@@ -63,22 +88,31 @@ func (s *testCluster) starveAll(_ int, r *rand.Rand) faults.Fault {
 	return s.slowAll(fmt.Sprintf("starve all nodes, with stops of %v", stops), each)
 }
 
+// injectAll injects faults in order. If one fails, it heals the earlier ones.
+func injectAll(ctx context.Context, each []faults.Fault) (healAll func(context.Context) error, err error) {
+	var heals []func(context.Context) error
+	healAll = func(ctx context.Context) (err error) {
+		for _, heal := range heals {
+			err = errors.Join(err, heal(ctx))
+		}
+		return err
+	}
+	for _, fault := range each {
+		heal, err := fault.Inject(ctx)
+		if err != nil {
+			return nil, errors.Join(err, healAll(ctx))
+		}
+		heals = append(heals, heal)
+	}
+	return healAll, nil
+}
+
 // slowAll injects a fault for each member, and records who leads meanwhile.
 func (s *testCluster) slowAll(name string, each []faults.Fault) faults.Fault {
 	return faults.New(name, func(ctx context.Context) (func(context.Context) error, error) {
-		var heals []func(context.Context) error
-		healAll := func(ctx context.Context) (err error) {
-			for _, heal := range heals {
-				err = errors.Join(err, heal(ctx))
-			}
-			return err
-		}
-		for _, fault := range each {
-			heal, err := fault.Inject(ctx)
-			if err != nil {
-				return nil, errors.Join(err, healAll(ctx))
-			}
-			heals = append(heals, heal)
+		healAll, err := injectAll(ctx, each)
+		if err != nil {
+			return nil, err
 		}
 		watching, stop := context.WithCancel(context.WithoutCancel(ctx))
 		spell := make(chan slowSpell)

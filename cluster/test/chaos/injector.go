@@ -102,7 +102,7 @@ func (t *injector) inject(ctx context.Context, s plannedFault) {
 	if record := t.cluster.duties; record != nil {
 		members := s.kind.members(member, t.cluster.count)
 		t.awaitRecovery(ctx, s, members)
-		record.addImpairment(impairment{span{began, time.Now()}, fmt.Sprintf("#%d %s", s.number, fault.Name()), members})
+		record.addImpairment(impairment{span{began, time.Now()}, fmt.Sprintf("#%d %s", s.number, fault.Name()), members, s.kind})
 	}
 }
 
@@ -112,7 +112,7 @@ func (t *injector) awaitRecovery(ctx context.Context, s plannedFault, members []
 	for _, member := range members {
 		err := await.For(ctx, healthTime, errUnhealthy, func() bool { return t.cluster.ready(ctx, member) })
 		if errors.Is(err, errUnhealthy) {
-			t.fail("#%d %s is not ready %s after the fault", s.number, faults.NodeName(member), healthTime)
+			t.fail(s, overdue(fmt.Sprintf("%s is not ready %s after the fault", faults.NodeName(member), healthTime)))
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (t *injector) injectAndHeal(ctx context.Context, s plannedFault, member int
 	heal, err := fault.Inject(injecting)
 	cancel()
 	if err != nil {
-		t.fail("#%d %v", s.number, err)
+		t.fail(s, err)
 		return
 	}
 	_ = sleep.For(ctx, s.duration)
@@ -149,7 +149,7 @@ func (t *injector) injectAndHeal(ctx context.Context, s plannedFault, member int
 	healing, cancel := context.WithTimeout(whole, limit)
 	defer cancel()
 	if err := heal(healing); err != nil {
-		t.fail("#%d %v", s.number, err)
+		t.fail(s, err)
 		return
 	}
 	healed = true
@@ -157,20 +157,16 @@ func (t *injector) injectAndHeal(ctx context.Context, s plannedFault, member int
 }
 
 // fail reports a fault that could not be injected or healed, since the test then proves nothing.
-func (t *injector) fail(format string, args ...any) {
-	t.log("FAILED "+format, args...)
+func (t *injector) fail(s plannedFault, err error) {
+	t.log("FAILED #%d %v", s.number, err)
+	found := t.cluster.referee.blame(fmt.Errorf("a fault could not be injected or healed: #%d %w", s.number, err))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.failed = append(t.failed, fmt.Sprintf(format, args...))
+	t.failed = append(t.failed, found...)
 }
 
 // violations must be called after all faults have ended.
-func (t *injector) violations() (found []string) {
-	for _, failure := range t.failed {
-		found = append(found, "a fault could not be injected or healed: "+failure)
-	}
-	return found
-}
+func (t *injector) violations() []string { return t.failed }
 
 // claim selects the member for a fault. It returns false if none is available.
 func (t *injector) claim(s plannedFault) (member int, ok bool) {
@@ -235,4 +231,4 @@ func (t *injector) hasFault(member int) bool {
 	return t.busy[member]
 }
 
-var errNotBack = errors.New("the node does not become a voter again")
+var errNotBack = overdue("the node does not become a voter again")

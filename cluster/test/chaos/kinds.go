@@ -114,6 +114,7 @@ func dutyKinds() []kind {
 		{name: "frozen-process", weight: 6, scope: process, make: fixed(faults.Cluster.Pause)},
 		{name: "starve", weight: 6, scope: process, lingers: 2 * sec, make: (*testCluster).starve},
 		{name: "lose-packets", weight: 6, scope: links, make: random(faults.Cluster.LosePackets)},
+		{name: "firewall", weight: 8, scope: links, make: fixed(faults.Cluster.Firewall)},
 		{name: "clock-jump", weight: 6, scope: process, make: (*testCluster).jumpClock},
 	}
 	for i := range list {
@@ -122,6 +123,10 @@ func dutyKinds() []kind {
 		list[i].leaders = 7
 	}
 	list = append(list,
+		kind{
+			name: "slow-election", weight: 4, scope: everyone, shortest: 10 * sec, longest: 12 * sec, leaders: 10,
+			make: (*testCluster).slowElection,
+		},
 		kind{name: "all-disks-slow", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, make: (*testCluster).slowAllDisks},
 		kind{
 			name: "starve-all", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, lingers: 2 * sec,

@@ -9,24 +9,21 @@ import (
 
 	rbac "k8s.io/api/rbac/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-func clientOf(kubeconfig []byte) (kubernetes.Interface, error) {
+func configOf(kubeconfig []byte) (*rest.Config, error) {
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
 	config.QPS = -1
 	config.Timeout = callTime
-	client, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		return nil, fmt.Errorf("client of Kubernetes: %w", err)
-	}
-	return client, nil
+	return config, nil
 }
 
 // pauseAPIServer pauses the API server: its port accepts connections but does not answer.
@@ -39,11 +36,19 @@ func (s *testCluster) pauseAPIServer(_ int, _ *rand.Rand) faults.Fault {
 
 // usersOf returns the users in role bindings, without system users.
 func usersOf(ctx context.Context, kubeconfig []byte) ([]string, error) {
-	k, err := clientOf(kubeconfig)
+	config, err := configOf(kubeconfig)
 	if err != nil {
 		return nil, err
 	}
-	bindings, err := k.RbacV1().RoleBindings("").List(ctx, meta.ListOptions{})
+	connection, err := rest.HTTPClientFor(config)
+	if err != nil {
+		return nil, fmt.Errorf("client of Kubernetes: %w", err)
+	}
+	k, err := kubeclient.NewRBAC(config, connection)
+	if err != nil {
+		return nil, err
+	}
+	bindings, err := k.RoleBindings("").List(ctx, meta.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("role bindings: %w", err)
 	}

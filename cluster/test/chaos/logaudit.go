@@ -53,19 +53,6 @@ func closeLogs(logs []*diskLog) {
 	}
 }
 
-// auditLogs checks that the logs give the nodes' state, and that the members compared their running
-// hashes at the entry worked or later.
-func (s *testCluster) auditLogs(worked, applied uint64, said nodeState) (found []string, late int) {
-	r, found := s.replayLogs(applied)
-	if r == nil {
-		return found, 0
-	}
-	if r.confirmed < worked {
-		found = append(found, fmt.Sprintf("the members were last compared at entry %d instead of %d or later", r.confirmed, worked))
-	}
-	return append(found, disagrees(r.machine.View(), said)...), r.late
-}
-
 // replayLogs compares the applied entries in the logs of all nodes, and applies one log to a new state
 // machine. The replay is nil if that fails.
 func (s *testCluster) replayLogs(applied uint64) (r *replay, found []string) {

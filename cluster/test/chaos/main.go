@@ -16,11 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-var (
-	errUsage = errors.New("wrong usage")
-	// errViolations needs no message: the violations were printed.
-	errViolations = errors.New("violations found")
-)
+var errUsage = errors.New("wrong usage")
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -30,14 +26,12 @@ func main() {
 	}
 	stop()
 	switch {
-	case err == nil:
-		return
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(os.Stderr, "chaos: interrupted")
-	case !errors.Is(err, errViolations):
+	case errors.Is(err, errUsage):
 		fmt.Fprintln(os.Stderr, "chaos:", err)
 	}
-	os.Exit(1)
+	os.Exit(exitCode(err))
 }
 
 // Values of --phase.

@@ -148,10 +148,17 @@ func (o *owners) pay(ctx context.Context, r *rand.Rand) {
 			if failed || time.Now().Before(p.due) || p.restores > o.restores.Load() {
 				return false
 			}
-			failed = ledger.Pay(ctx, o.cluster.chain, p.data) != nil
+			failed = ctx.Err() != nil || o.send(ctx, p) != nil
 			return !failed
 		})
 	}
+}
+
+// send completes the request even if the context ends. Otherwise the payment could arrive during the audit.
+func (o *owners) send(ctx context.Context, p payment) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), workTime)
+	defer cancel()
+	return ledger.Pay(ctx, o.cluster.chain, p.data)
 }
 
 func (o *owners) plan(file wire.DepositData, fate int, r *rand.Rand) []payment {

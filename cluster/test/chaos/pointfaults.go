@@ -24,7 +24,7 @@ const (
 	transferTime  = 5 * time.Second
 )
 
-var errNotTransferred = errors.New("leadership was not transferred")
+var errNotTransferred = overdue("leadership was not transferred")
 
 // nothingDone heals a fault that was not injected.
 func nothingDone(context.Context) error { return nil }
@@ -56,7 +56,7 @@ func (s *testCluster) awaitHeld(ctx context.Context, point failpoint.Name, limit
 	return member, true, err
 }
 
-var errPointNotReached = errors.New("no process reached the failpoint")
+var errPointNotReached = overdue("no process reached the failpoint")
 
 // find returns the first matching member, or -1.
 func (s *testCluster) find(is func(member int) bool) int {

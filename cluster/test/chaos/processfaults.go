@@ -109,7 +109,7 @@ func (s *testCluster) terminate(ctx context.Context, member int) error {
 	return errors.Join(errHangs, s.Nodes.Signal(member, syscall.SIGQUIT), s.Nodes.AwaitEnd(ctx, member))
 }
 
-var errHangs = fmt.Errorf("shutdown took more than %v: see the stacks in the log", stopTime)
+var errHangs = overdue(fmt.Sprintf("shutdown took more than %v: see the stacks in the log", stopTime))
 
 // replaceDisk restarts a member with an empty disk and a new ID.
 func (s *testCluster) replaceDisk(member int, _ *rand.Rand) faults.Fault {

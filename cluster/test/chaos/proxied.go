@@ -27,8 +27,8 @@ const (
 )
 
 var (
-	errNoProxy     = errors.New("a signer proxy does not start")
-	errNotWorking  = errors.New("a pod with a signer proxy gets no keys or no first signatures")
+	errNoProxy     = overdue("a signer proxy does not start")
+	errNotWorking  = overdue("a pod with a signer proxy gets no keys or no first signatures")
 	proxyListening = regexp.MustCompile(`listen=(\S+)`)
 )
 

@@ -29,8 +29,8 @@ const (
 )
 
 var (
-	errNotResumed = errors.New("validators that kept their keys get no new signatures")
-	errNoOffers   = errors.New("the cluster offers no keys")
+	errNotResumed = overdue("validators that kept their keys get no new signatures")
+	errNoOffers   = overdue("the cluster offers no keys")
 )
 
 // incident is a way to get a restored cluster.
@@ -78,17 +78,14 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 	x.custody = &custody{operator: x.operator, repeat: x.repeat}
 	x.injector = newInjector(s, x.clients.seen, out)
 	x.watch = &supervisor{cluster: s, injector: x.injector}
-	err = x.run(ctx)
+	failed := s.referee.blame(x.run(ctx))
 	x.clients.stop()
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	received := x.clients.validators.received
 	found = slices.Concat(summary(received.Slashable()), summary(received.Invalid()), x.injector.violations(), x.watch.violations())
-	if err != nil {
-		found = append(found, err.Error())
-	}
-	found = append(found, x.auditPools(ctx, out)...)
+	found = slices.Concat(found, failed, x.auditPools(ctx, out))
 	more, err := s.auditRestored(ctx)
 	fmt.Fprintf(out, "chaos: restores with %d faults, %d depositors with keys; %s\n",
 		x.injector.injected, x.clients.depositors.served(), x.clients.validators.figures(x.clients.rec, nil))
@@ -172,7 +169,7 @@ func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []s
 		return len(found) == 0
 	})
 	fmt.Fprintf(out, "chaos: %s; %s\n", poolFigures(said), x.clients.sharers.figures())
-	return append(found, x.clients.poolViolations(ctx)...)
+	return append(x.cluster.referee.blameDelay(found...), x.clients.poolViolations(ctx)...)
 }
 
 // loseDisks leaves a new cluster, which does not know what was signed after the backup, or one that was recovered from the
@@ -285,7 +282,7 @@ func (x *restoreRound) upload(ctx context.Context) error {
 	return err
 }
 
-var errOperator = errors.New("a command keeps failing")
+var errOperator = overdue("a command keeps failing")
 
 // repeat repeats an operator's command until it succeeds.
 func (x *restoreRound) repeat(ctx context.Context, name string, command func() error) error {
@@ -297,7 +294,7 @@ func (x *restoreRound) repeat(ctx context.Context, name string, command func() e
 		}
 		return last == nil
 	}); err != nil {
-		return fmt.Errorf("%w: %s: %w", err, name, last)
+		return fmt.Errorf("%w: %s: %s", err, name, last.Error())
 	}
 	x.injector.log("%s done", name)
 	return nil
@@ -310,18 +307,18 @@ func (s *testCluster) auditRestored(ctx context.Context) (found []string, err er
 	if err != nil {
 		return nil, err
 	}
-	found = append(chain.RepeatedDeposits(), s.runCheck(ctx, "audit", "verify")...)
+	found = append(chain.RepeatedDeposits(), s.verifyAudit(ctx)...)
 	var forgotten []string
 	if err := await.For(ctx, workTime, errUnsettled, func() bool { // the node may lag
 		said, err := s.state(ctx, s.Nodes.APIs()[0])
 		forgotten = summary(chain.Forgotten(said.Keys))
 		return err == nil && len(forgotten) == 0
 	}); err != nil {
-		found = append(append(found, err.Error()), forgotten...)
+		found = append(found, s.referee.blameDelay(append(forgotten, err.Error())...)...)
 	}
 	applied, err := s.appliedByAll(ctx)
 	if err != nil {
-		return append(found, err.Error()), nil
+		return append(found, s.referee.blame(err)...), nil
 	}
 	if err := s.stop(); err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,17 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-var (
-	errNoWork       = errors.New("the cluster does not accept changes after all faults were healed")
-	errNoSignatures = errors.New("the cluster signs nothing new after all faults were healed")
-)
+var errNoWork = overdue("the cluster does not accept changes")
 
 const (
 	// afterTime is how long clients continue after all faults were healed.
@@ -34,15 +29,15 @@ const (
 	dutyThinkFactor = 10
 )
 
-// run leaves no process behind. It keeps the folder with data, logs and results if there are
-// violations, and prints its path.
+// run leaves no process behind. It keeps the folder with data, logs and results unless the run
+// passes, and prints its path.
 func (p program) run(ctx context.Context, out io.Writer) (err error) {
 	fmt.Fprintf(out, "chaos: SEED=%d NODES=%d DURATION=%s\n", p.seed, p.nodes, p.duration)
 	dir := p.keep
 	if dir == "" {
 		dir, err = os.MkdirTemp("", "keysteward-chaos-")
 		if err != nil {
-			return fmt.Errorf("temporary folder: %w", err)
+			return p.conclude(out, nil, fmt.Errorf("temporary folder: %w", err))
 		}
 	}
 	defer func() {
@@ -55,11 +50,11 @@ func (p program) run(ctx context.Context, out io.Writer) (err error) {
 		}
 	}()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("folder: %w", err)
+		return p.conclude(out, nil, fmt.Errorf("folder: %w", err))
 	}
 	log, err := os.Create(filepath.Join(dir, "faults.log"))
 	if err != nil {
-		return fmt.Errorf("log of faults: %w", err)
+		return p.conclude(out, nil, fmt.Errorf("log of faults: %w", err))
 	}
 	defer log.Close()
 	return p.inFolder(ctx, io.MultiWriter(out, log), dir)
@@ -77,18 +72,13 @@ func (p program) inFolder(ctx context.Context, out io.Writer, dir string) (err e
 	default:
 		found, err = p.allPhases(ctx, out, dir)
 	}
-	if len(found) > 0 {
-		fmt.Fprintf(out, "chaos: SEED=%d: %d VIOLATIONS\n    %s\n", p.seed, len(found), strings.Join(found, "\n    "))
-		return cmp.Or(err, errViolations)
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(out, "chaos: SEED=%d: no violation\n", p.seed)
-	return nil
+	return p.conclude(out, found, err)
 }
 
-// allPhases ends after the first phase with violations. It skips faults or duties if --only names no fault of that phase.
+// allPhases ends after the first phase that does not pass. It skips faults or duties if --only names no fault of that phase.
 func (p program) allPhases(ctx context.Context, out io.Writer, dir string) ([]string, error) {
 	phases := slices.DeleteFunc([]string{phaseFaults, phaseDuties}, func(phase string) bool {
 		return len(program{phase: phase, only: p.only}.kinds()) == 0
@@ -120,9 +110,9 @@ func (p program) withCluster(
 ) (found []string, err error) {
 	s, err := startCluster(ctx, p, dir)
 	if err != nil {
-		return nil, err
+		return nil, s.referee.unjudged(err)
 	}
-	defer func() { err = errors.Join(err, s.close(ctx)) }()
+	defer func() { err = errors.Join(s.referee.unjudged(err), s.close(ctx)) }()
 	return test(ctx, out, s)
 }
 
@@ -147,7 +137,7 @@ func (p program) restoreRounds(ctx context.Context, out io.Writer, dir string, d
 func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testCluster) ([]string, error) {
 	w, err := startWorkload(ctx, s, p)
 	if err != nil {
-		return nil, err
+		return s.loggedErrors(), fmt.Errorf("before the first fault: %w", err)
 	}
 	defer w.stop()
 	t := newInjector(s, w.seen, out)
@@ -158,6 +148,7 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 		return nil, context.Cause(ctx)
 	}
 	took := time.Since(began)
+	fmt.Fprintf(out, "chaos: the machine stalled for %d%% of the time\n", s.referee.machine.stalledPercent(took))
 	w.stop()
 	early, needless := s.earlyElections()
 	fmt.Fprintf(out, "chaos: %d elections began without a timeout\n", early)
@@ -173,9 +164,11 @@ func (p program) injectRandomFaults(ctx context.Context, out io.Writer, s *testC
 	if s.duties != nil {
 		verdict := s.duties.judge()
 		fmt.Fprintf(out, "chaos: %s\n", verdict.figures())
+		fmt.Fprintf(out, "chaos: %d alarms about members judged, in %d attention lists\n", len(s.duties.alarms), s.duties.attentionLists)
 		found = append(found, verdict.violations...)
+		s.referee.doubt(verdict.doubts...)
 	}
-	return found, errors.Join(err, w.unmeasured)
+	return found, err
 }
 
 // chaos executes the plan and returns what did not recover afterwards.
@@ -199,22 +192,28 @@ func (p program) chaos(ctx context.Context, w *workload, t *injector, k *supervi
 	if k.detectedBug() {
 		return nil // reported by supervisor.violations
 	}
-	if err := t.cluster.awaitHealth(ctx); err != nil {
-		return []string{err.Error()}
+	if err := w.awaitRecovery(ctx, t); err != nil {
+		return t.cluster.referee.blame(fmt.Errorf("after all faults were healed: %w", err))
+	}
+	return nil
+}
+
+// awaitRecovery waits until the cluster is healthy, and serves every kind of client.
+func (w *workload) awaitRecovery(ctx context.Context, t *injector) error {
+	if err := w.cluster.awaitHealth(ctx); err != nil {
+		return err
 	}
 	t.log("the cluster is healthy")
 	before := w.seen.changes.Load()
-	signed := w.validators.signed.Load()
 	if err := await.For(ctx, workTime, errNoWork, func() bool { return w.seen.changes.Load() > before+pods }); err != nil {
-		return []string{err.Error()}
+		return err
 	}
-	if err := await.For(ctx, workTime, errNoSignatures, func() bool { return w.validators.signed.Load() > signed+signerPods }); err != nil {
-		return []string{err.Error()}
+	if err := w.validators.awaitSigning(ctx); err != nil {
+		return err
 	}
 	rest := time.Now().Add(afterTime)
 	if err := w.sharers.awaitCopies(ctx); err != nil {
-		return []string{err.Error()}
+		return err
 	}
-	_ = sleep.For(ctx, time.Until(rest))
-	return nil
+	return sleep.For(ctx, time.Until(rest))
 }

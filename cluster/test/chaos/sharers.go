@@ -27,7 +27,7 @@ const (
 	moodTime = 4 * time.Second
 )
 
-var errCopies = errors.New("keys of shared pools lack copies, or do not sign, after all faults were healed")
+var errCopies = overdue("keys of shared pools lack copies, or do not sign")
 
 // sharers are the pods of shared pools: proxy and validator client in one.
 type sharers struct {

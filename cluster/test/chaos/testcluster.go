@@ -38,10 +38,12 @@ type testCluster struct {
 	faults.Cluster
 	apiClient
 
-	keysteward string // path of the program
-	count      int
-	down       bool // nodes are stopped
-	dir        string
+	keysteward    string // path of the program
+	count         int
+	down          bool // nodes are stopped
+	dir           string
+	referee       referee
+	stopMeasuring func() error
 	// disks contains the unmount functions.
 	disks []func() error
 	// loopDisks and duties are nil outside the phase duties.
@@ -76,6 +78,11 @@ func startCluster(ctx context.Context, p program, dir string) (s *testCluster, e
 	if err != nil {
 		return s, err
 	}
+	syncedFile := ""
+	if !p.hasOwnDisks() {
+		syncedFile = filepath.Join(dir, "synced")
+	}
+	s.stopMeasuring = s.referee.machine.measure(ctx, syncedFile)
 	if err := s.authenticate(); err != nil {
 		return s, err
 	}
@@ -137,11 +144,18 @@ func (s *testCluster) newClient(first int, retryFor time.Duration) (*client.Clie
 // mayMount reports whether this process can mount disks in memory.
 func mayMount() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }
 
+// hasOwnDisks reports whether the nodes get disks in memory, so that the speed of the machine's disk does not matter.
+func (p program) hasOwnDisks() bool {
+	lacksLoops := p.phase == phaseDuties && p.noLoops != nil
+	return p.disks && !p.crash && !lacksLoops
+}
+
 // setUp prepares clocks and disks. In half of the runs, nodes create snapshots every few seconds, but keep the whole log for
 // the audit. The clock of one member is slow, except in the phase duties, which needs the default Raft timeouts.
 func (s *testCluster) setUp(ctx context.Context, p program) (err error) {
 	if p.phase == phaseDuties {
-		s.duties = &dutyRecord{nodes: s.count}
+		s.duties = &dutyRecord{nodes: s.count, machine: &s.referee.machine}
+		err = s.RelaySigners(ctx)
 	} else {
 		err = s.Points.SlowClock(faults.NodeName(s.slow), slowTimes)
 	}
@@ -187,6 +201,9 @@ func (s *testCluster) close(ctx context.Context) error {
 		s.chain.Close()
 	}
 	var errs []error
+	if s.stopMeasuring != nil {
+		errs = append(errs, s.stopMeasuring())
+	}
 	if !s.down {
 		errs = append(errs, s.Close())
 	}

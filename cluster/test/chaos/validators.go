@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
 	"github.com/keysteward/keysteward/cluster/test/chaos/slashing"
@@ -39,6 +40,11 @@ const (
 	maxRequests = 12
 	// maxVersions is the number of conflicting messages for one duty.
 	maxVersions = 3
+)
+
+var (
+	errNoKeys       = overdue("the validators get no keys, so they request no signatures")
+	errNoSignatures = overdue("the cluster signs nothing new")
 )
 
 func signerName(i int) string { return fmt.Sprintf("signer-%d", i) }
@@ -84,6 +90,20 @@ func (v *validators) run(ctx context.Context, p *pod) {
 		}
 		uid = next
 	}
+}
+
+// awaitSigning waits for some new signatures. Their time limit begins only when they have been requested, because a validator
+// first needs keys, and those may need deposits.
+func (v *validators) awaitSigning(ctx context.Context) error {
+	asked := v.asked.Load()
+	signed := v.signed.Load()
+	if err := await.For(ctx, healthTime, errNoKeys, func() bool { return v.asked.Load() > asked+signerPods }); err != nil {
+		return err
+	}
+	if err := await.For(ctx, workTime, errNoSignatures, func() bool { return v.signed.Load() > signed+signerPods }); err != nil {
+		return fmt.Errorf("%w: %d of %d requests got a new signature", err, v.signed.Load()-signed, v.asked.Load()-asked)
+	}
+	return nil
 }
 
 // replace ends a pod's holding. Its keys move to the next pod with the name, or to any.

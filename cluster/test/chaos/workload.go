@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"math/rand/v2"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -33,8 +32,6 @@ type workload struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	callers int
-	// unmeasured is the error that ended the measurement of the disk. Read it after stop.
-	unmeasured error
 }
 
 func newWorkload(ctx context.Context, s *testCluster, p program) (_ *workload, err error) {
@@ -48,6 +45,7 @@ func newWorkload(ctx context.Context, s *testCluster, p program) (_ *workload, e
 	return w, err
 }
 
+// startWorkload returns when validators sign.
 func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, error) {
 	w, err := newWorkload(ctx, s, p)
 	if err != nil {
@@ -55,17 +53,22 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 	}
 	ctx, w.cancel = context.WithCancel(ctx)
 	if s.duties != nil {
-		w.measureMachine(ctx)
+		w.running.Go(func() { s.watchAlarms(ctx) })
 		if err := w.startProxiedPods(ctx); err != nil {
 			w.stop()
 			return nil, err
 		}
 	}
+	// On a slow machine, the other clients and the faults could delay the first deposits until the run ends without a signature.
+	w.startValidatorsAndDepositors(ctx)
+	if err := w.validators.awaitSigning(ctx); err != nil {
+		w.stop()
+		return nil, err
+	}
 	for i := range pods {
 		one := w.newPod(podName(i), uint64(100+i))
 		w.running.Go(func() { one.run(ctx) })
 	}
-	w.startValidatorsAndDepositors(ctx)
 	w.running.Go(func() { w.stakers.run(ctx, w.depositors, w.random(500)) })
 	for i := range readers {
 		one := &reader{caller: w.newCaller(), r: w.random(uint64(200 + i)), think: p.think}
@@ -82,15 +85,6 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 		}
 	}
 	return w, nil
-}
-
-// measureMachine records when the machine itself stalls. Its disk matters only if the nodes use it.
-func (w *workload) measureMachine(ctx context.Context) {
-	s := w.cluster
-	w.running.Go(func() { s.duties.measureScheduling(ctx) })
-	if len(s.disks) == 0 {
-		w.running.Go(func() { w.unmeasured = s.duties.measureSyncs(ctx, filepath.Join(s.dir, "synced")) })
-	}
 }
 
 func (w *workload) startValidatorsAndDepositors(ctx context.Context) {
@@ -112,7 +106,7 @@ func (w *workload) startValidatorsAndDepositors(ctx context.Context) {
 func (w *workload) poolViolations(ctx context.Context) []string {
 	chain, err := w.cluster.ledger.Read(ctx)
 	if err != nil {
-		return []string{err.Error()}
+		return w.cluster.referee.blame(err)
 	}
 	return append(w.owners.overpaid(chain), w.sharers.violations(chain)...)
 }

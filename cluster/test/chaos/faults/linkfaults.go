@@ -37,6 +37,18 @@ func (s Cluster) BlockOutgoing(i int) Fault {
 	return linkFault("block traffic from "+NodeName(i), func() []func() { return s.Links.from(i, s.Links.Block) })
 }
 
+// Firewall blocks the connections that others open to a member, while those that it opens keep working. After
+// [Cluster.RelaySigners], pods do not reach it either.
+func (s Cluster) Firewall(i int) Fault {
+	return linkFault(NodeName(i)+" accepts no connections", func() []func() {
+		undo := s.Links.to(i, s.Links.BlockCalls)
+		if s.PodLinks != nil {
+			undo = append(undo, s.PodLinks.BlockCalls(Pods, i))
+		}
+		return undo
+	})
+}
+
 // Disconnect disconnects a member from a random other one.
 func (s Cluster) Disconnect(i int, r *rand.Rand) Fault {
 	count := len(s.Links.addresses)

@@ -30,6 +30,8 @@ type Links struct {
 
 	mu      sync.Mutex
 	blocked map[direction]int
+	// blockedCalls applies only to the connections that the first member opens, but to both of their directions.
+	blockedCalls map[direction]int
 	// refusing counts the faults that make a member's proxy refuse a caller. refused has the times of all refusals, right or wrong.
 	refusing map[direction]int
 	refused  map[direction][]time.Time
@@ -55,7 +57,7 @@ func NewLinks(ctx context.Context, addresses []string) (*Links, error) {
 
 func newLinks(ctx context.Context, addresses []string, forPods bool) (*Links, error) {
 	l := &Links{
-		forPods: forPods,
+		forPods: forPods, blockedCalls: map[direction]int{},
 		blocked: map[direction]int{}, late: map[direction]time.Duration{}, scatter: map[direction]time.Duration{},
 		refusing: map[direction]int{}, refused: map[direction][]time.Time{}, conns: map[net.Conn]direction{}, changed: make(chan struct{}),
 		loss: map[direction]int{}, lateRequests: map[direction]time.Duration{},
@@ -91,6 +93,13 @@ func (l *Links) Close() {
 func (l *Links) Block(from, to int) (undo func()) {
 	l.change(func() { l.blocked[direction{from, to}]++ })
 	return sync.OnceFunc(func() { l.change(func() { l.blocked[direction{from, to}]-- }) })
+}
+
+// BlockCalls blocks the present and new connections that one member opens to another, until undo is called. Those that the other
+// member opens keep working.
+func (l *Links) BlockCalls(from, to int) (undo func()) {
+	l.change(func() { l.blockedCalls[direction{from, to}]++ })
+	return sync.OnceFunc(func() { l.change(func() { l.blockedCalls[direction{from, to}]-- }) })
 }
 
 // Refuse ends the connections between two members, and resets new ones until undo is called, as if each process had ended.
@@ -191,11 +200,11 @@ func (l *Links) change(how func()) {
 	l.changed = make(chan struct{})
 }
 
-// await waits until these directions are open.
-func (l *Links) await(needed ...direction) error {
+// await waits until these directions are open for a connection that was opened in the direction call.
+func (l *Links) await(call direction, needed ...direction) error {
 	for {
 		l.mu.Lock()
-		open := true
+		open := l.blockedCalls[call] == 0
 		changed := l.changed
 		for _, d := range needed {
 			open = open && l.blocked[d] == 0
@@ -240,7 +249,8 @@ func (l *Links) accept(listener net.Listener, member int, to string) {
 			defer conn.Close()
 			defer l.closeAtEnd(conn)()
 			caller := l.callerOf(conn)
-			if (caller != Pods || l.forPods) && l.await(direction{caller, member}, direction{member, caller}) == nil {
+			call := direction{caller, member}
+			if (caller != Pods || l.forPods) && l.await(call, call, direction{member, caller}) == nil {
 				l.join(conn, caller, member, to)
 			}
 		})
@@ -281,8 +291,8 @@ func (l *Links) join(conn net.Conn, caller, member int, to string) {
 	defer l.closeAtEnd(far)()
 	var both sync.WaitGroup
 	var asked, answered error
-	both.Go(func() { asked = l.forward(far, conn, d, l.requestDelay) })
-	both.Go(func() { answered = l.forward(conn, far, direction{member, caller}, l.delay) })
+	both.Go(func() { asked = l.forward(far, conn, d, d, l.requestDelay) })
+	both.Go(func() { answered = l.forward(conn, far, d, direction{member, caller}, l.delay) })
 	both.Wait()
 	if errors.Is(asked, net.ErrClosed) && answered != nil { // not the caller has ended it
 		l.noteRefusal(d)
@@ -298,7 +308,7 @@ type packet struct {
 const maxPackets = 256
 
 // forward forwards data in order until one connection is closed, then closes both. If there was no data, it returns why reading ended.
-func (l *Links) forward(to, from net.Conn, d direction, delay func(d direction, share float64) time.Duration) (empty error) {
+func (l *Links) forward(to, from net.Conn, call, d direction, delay func(d direction, share float64) time.Duration) (empty error) {
 	packets := make(chan packet, maxPackets)
 	gone := make(chan struct{})
 	var both sync.WaitGroup
@@ -309,7 +319,7 @@ func (l *Links) forward(to, from net.Conn, d direction, delay func(d direction, 
 			_ = from.Close()
 		}()
 		for p := range packets {
-			if !l.deliver(to, p, d) {
+			if !l.deliver(to, p, call, d) {
 				return
 			}
 		}
@@ -337,7 +347,7 @@ func (l *Links) forward(to, from net.Conn, d direction, delay func(d direction, 
 }
 
 // deliver delivers a packet when it is due and the link is open.
-func (l *Links) deliver(to net.Conn, p packet, d direction) bool {
+func (l *Links) deliver(to net.Conn, p packet, call, d direction) bool {
 	if wait := time.Until(p.due); wait > 0 {
 		timer := time.NewTimer(wait)
 		defer timer.Stop()
@@ -347,7 +357,7 @@ func (l *Links) deliver(to net.Conn, p packet, d direction) bool {
 			return false
 		}
 	}
-	if l.retransmit(p, d) != nil || l.await(d) != nil {
+	if l.retransmit(p, d) != nil || l.await(call, d) != nil {
 		return false
 	}
 	_, err := to.Write(p.text)

@@ -45,6 +45,14 @@ func (s Cluster) LogStalls(i int, by time.Duration) Fault {
 	})
 }
 
+// SlowSyncs delays each sync of a node's log, term and vote.
+func (s Cluster) SlowSyncs(i int, by time.Duration) Fault {
+	return New("syncs of "+NodeName(i)+" take "+by.String(), func(context.Context) (func(context.Context) error, error) {
+		heal := func(context.Context) error { return s.Points.SlowSyncs(NodeName(i), 0) }
+		return heal, s.Points.SlowSyncs(NodeName(i), by)
+	})
+}
+
 // ClockOff shifts a node's wall clock, but not its monotonic clock.
 func (s Cluster) ClockOff(i int, by time.Duration) Fault {
 	return New("clock of "+NodeName(i)+" off by "+by.String(), func(context.Context) (func(context.Context) error, error) {

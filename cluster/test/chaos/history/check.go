@@ -12,24 +12,21 @@ import (
 // Linearizable checks with Porcupine that the operations have a sequential order, with each one between
 // its begin and end, or, if its outcome is unknown, at any time after its begin or never. It returns
 // the violations, and then also writes an HTML visualization to the file picture, unless that is empty.
-// Reaching the limit is a violation.
-func Linearizable(ops []Op, limit time.Duration, picture string) []string {
+// decided is false if it reached the limit.
+func Linearizable(ops []Op, limit time.Duration, picture string) (found []string, decided bool) {
 	all := operations(ops)
 	result, info := porcupine.CheckOperationsVerbose(model, all, limit)
-	if result == porcupine.Ok {
-		return nil
+	if result != porcupine.Illegal {
+		return nil, result == porcupine.Ok
 	}
-	found := []string{fmt.Sprintf("no result within %v for the linearizability of %d operations", limit, len(all))}
-	if result == porcupine.Illegal {
-		found = illegal(all)
-	}
+	found = illegal(all)
 	if picture == "" {
-		return found
+		return found, true
 	}
 	if err := draw(info, picture); err != nil {
-		return append(found, err.Error())
+		return append(found, err.Error()), true
 	}
-	return append(found, "see the visualization in "+picture)
+	return append(found, "see the visualization in "+picture), true
 }
 
 func draw(info porcupine.LinearizationInfo, picture string) error {

@@ -29,6 +29,13 @@ func (s *script) add(o Op) *script {
 	return s
 }
 
+func (s *script) violations(t *testing.T, picture string) []string {
+	t.Helper()
+	found, decided := Linearizable(s.ops, judgeTime, picture)
+	require.True(t, decided)
+	return found
+}
+
 func (s *script) ask(uid string, h *Holding) *script {
 	return s.add(Op{Kind: Allocate, UID: uid, Held: h})
 }
@@ -93,7 +100,7 @@ func TestHistoriesThatCanBe(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Empty(t, Linearizable(s.ops, judgeTime, ""))
+			require.Empty(t, s.violations(t, ""))
 		})
 	}
 }
@@ -132,7 +139,7 @@ func TestHistoriesThatCanNotBe(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			picture := filepath.Join(t.TempDir(), "history.html")
-			found := Linearizable(s.ops, judgeTime, picture)
+			found := s.violations(t, picture)
 			require.Len(t, found, 2, "what is wrong, and where it is drawn")
 			require.Contains(t, found[0], "the history of p is not linearizable")
 			require.FileExists(t, picture)
@@ -146,11 +153,11 @@ func TestConcurrentOperations(t *testing.T) {
 	s := new(script).ask("a", hold("a", 1, "k"))
 	s.add(Op{Kind: Release, UID: "a", Fence: 1, Begin: ms(20), End: ms(60)})
 	s.add(Op{Kind: Read, Held: hold("a", 1, "k"), Begin: ms(30), End: ms(40), Client: 2})
-	require.Empty(t, Linearizable(s.ops, judgeTime, ""), "the read was before the release")
+	require.Empty(t, s.violations(t, ""), "the read was before the release")
 	s.add(Op{Kind: Read, Held: rest("a", 2, "k"), Begin: ms(42), End: ms(44), Client: 2})
-	require.Empty(t, Linearizable(s.ops, judgeTime, ""), "and this one after it")
+	require.Empty(t, s.violations(t, ""), "and this one after it")
 	s.add(Op{Kind: Read, Held: hold("a", 1, "k"), Begin: ms(46), End: ms(48), Client: 3})
-	require.NotEmpty(t, Linearizable(s.ops, judgeTime, ""), "nobody sees it undone")
+	require.NotEmpty(t, s.violations(t, ""), "nobody sees it undone")
 }
 
 // Pods are checked separately, and stale reads by CheckReads.
@@ -161,5 +168,5 @@ func TestOthersAreNoConcern(t *testing.T) {
 	s.add(Op{Kind: Read, Outcome: Unknown})
 	s.add(Op{Kind: Read})
 	s.ops[3].Pod = "q"
-	require.Empty(t, Linearizable(s.ops, judgeTime, ""))
+	require.Empty(t, s.violations(t, ""))
 }

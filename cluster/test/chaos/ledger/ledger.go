@@ -36,6 +36,7 @@ type Ledger struct {
 	deposits   []deposited
 	othersGwei uint64
 	payerBusy  bool
+	othersKeys []string          // for which the other payer has made a deposit
 	owners     map[string]string // credentials of the first valid deposit, by public key
 }
 
@@ -117,6 +118,7 @@ func (r *Reader) Read(ctx context.Context) (*Ledger, error) {
 	copied := *l
 	copied.owners = maps.Clone(l.owners)
 	copied.payerBusy = sent > mined
+	copied.othersKeys = slices.Clone(l.othersKeys)
 	copied.payments = slices.Clone(l.payments)
 	copied.deposits = slices.Clone(l.deposits)
 	return &copied, nil
@@ -170,6 +172,7 @@ func (r *Reader) add(tx *types.Transaction, receipt *types.Receipt) error {
 		r.ledger.noteOwner(event, gwei)
 		if from == payerAddress() {
 			r.ledger.othersGwei += gwei
+			r.ledger.othersKeys = append(r.ledger.othersKeys, hexutil.Encode(event[:48]))
 			continue
 		}
 		r.ledger.deposits = append(r.ledger.deposits, deposited{

@@ -77,13 +77,22 @@ func (l *Ledger) noteOwner(event []byte, gwei uint64) {
 	}
 }
 
-// Overpaid returns the payments of the funding account for offered keys, and beyond the limit of a pool. No later block undoes them.
+// LostByOtherPayer returns the keys for which the other payer has made a deposit, and nobody a valid one.
+func (l *Ledger) LostByOtherPayer() []string {
+	return slices.DeleteFunc(slices.Clone(l.othersKeys), func(pubkey string) bool { return l.owners[pubkey] != "" })
+}
+
+// Overpaid returns the payments of the funding account for offered keys, for a second stake of a key, and beyond the limit of a
+// pool. No later block undoes them.
 func (l *Ledger) Overpaid(offered []string) (found []string) {
 	keys := map[string]map[string]bool{}
 	for _, e := range l.deposits {
 		pool := l.poolWith(e.credentials)
 		if slices.Contains(offered, e.pubkey) || pool == External {
 			found = append(found, fmt.Sprintf("the funding account paid for offered key %s in transaction %s", e.pubkey, e.tx))
+		}
+		if keys[pool][e.pubkey] && e.gwei == stakeGwei { // The test's top-ups are smaller.
+			found = append(found, fmt.Sprintf("the funding account paid a second stake for %s in transaction %s", e.pubkey, e.tx))
 		}
 		if keys[pool] == nil {
 			keys[pool] = map[string]bool{}

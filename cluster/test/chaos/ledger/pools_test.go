@@ -40,3 +40,20 @@ func TestOfferedKeyIsJudgedByItsFirstDeposit(t *testing.T) {
 		require.Len(t, l.Misjudged(nil, offered), 1, "it is forgotten")
 	}
 }
+
+func TestSecondStakeIsFoundWithoutANodesState(t *testing.T) {
+	t.Parallel()
+	stake := deposited{pubkey: pubkey(0), gwei: stakeGwei}
+	topUp := deposited{pubkey: pubkey(0), gwei: stakeGwei / 16}
+	require.Empty(t, (&Ledger{deposits: []deposited{stake, topUp}}).Overpaid(nil))
+	require.Len(t, (&Ledger{deposits: []deposited{stake, topUp, stake}}).Overpaid(nil), 1)
+}
+
+func TestOtherPayerLosesOnlyKeysWithoutAValidDeposit(t *testing.T) {
+	t.Parallel()
+	l := &Ledger{
+		othersKeys: []string{pubkey(0), pubkey(1)}, owners: map[string]string{pubkey(0): credentialsOf(External)},
+		deposits: []deposited{{pubkey: pubkey(2)}},
+	}
+	require.Equal(t, []string{pubkey(1)}, l.LostByOtherPayer())
+}

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+// alarmEcho is how long an attention item may outlast its cause.
+const alarmEcho = 30 * time.Second
+
+// alarmCauses has the attention items that name a cause, and for each the faults that make it true. A node that is only stopped or
+// restarted must raise none of them. A starved node cannot be told from one with slow links and a slow disk.
+var alarmCauses = map[string]func(kind) bool{
+	"member-undialable": func(k kind) bool {
+		return k.scope == links || slices.Contains([]string{"expired-certificate", "starve", "starve-all"}, k.name)
+	},
+	"member-slow-disk": func(k kind) bool {
+		return k.loops || slices.Contains([]string{"slow-log", "hung-log", "all-disks-slow", "slow-election", "starve", "starve-all"}, k.name)
+	},
+}
+
+// alarm is an attention item that a node has shown.
+type alarm struct {
+	wire.AttentionItem
+	at time.Time
+}
+
+// watchAlarms asks the nodes in turn for their attention items, until the context ends.
+func (s *testCluster) watchAlarms(ctx context.Context) {
+	for turn := 0; sleep.For(ctx, glanceTime) == nil; turn++ {
+		var overview wire.Overview
+		if s.ask(ctx, s.Nodes.APIs()[turn%s.count], "/v1/overview", nil, &overview) == nil {
+			s.duties.addAlarms(overview.Attention, time.Now())
+		}
+	}
+}
+
+func (r *dutyRecord) addAlarms(list wire.Attention, at time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.attentionLists++
+	for _, item := range list.Items {
+		if alarmCauses[item.Code] != nil {
+			r.alarms = append(r.alarms, alarm{item, at})
+		}
+	}
+}
+
+// falseAlarms returns those that neither a fault nor a busy machine explains.
+func (r *dutyRecord) falseAlarms() (found []string) {
+	for _, a := range r.alarms {
+		before := span{a.at.Add(-alarmEcho), a.at}
+		caused := slices.ContainsFunc(r.impairments, func(i impairment) bool { return i.overlap(before) >= 0 && alarmCauses[a.Code](i.kind) })
+		busy := r.machine.stalledIn(before) >= alarmEcho*busyPercent/100
+		if !caused && !busy {
+			found = append(found, fmt.Sprintf("false alarm %s at %s: %s", a.Code, a.at.UTC().Format(clockFormat), a.Title))
+		}
+	}
+	return summary(found)
+}
