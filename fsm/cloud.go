@@ -96,7 +96,7 @@ const perGeneration = 2
 // actOnCloud starts an operator's action on a cloud. The result is the resulting [*fsmpb.LogicalCloud].
 func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	o := w.cloud(a.GetProject(), a.GetCloud())
-	if refusal := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), checkAction(a, o)); refusal != nil {
+	if refusal := cmp.Or(w.requireLevel(fieldsLevel(w.cmd)), checkAction(a, o)); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	next, c := copyCloud(o)

@@ -27,7 +27,7 @@ const (
 // Repeating a creation with the same Idempotency-Key and content changes nothing.
 func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	asked := operatorFields(c.GetObject())
-	if refusal := cmp.Or(w.requireLevel(cloudFieldsLevel(w.cmd)), w.checkRsync(c), checkObject(asked)); refusal != nil {
+	if refusal := cmp.Or(w.requireLevel(fieldsLevel(w.cmd)), w.checkRsync(c), checkObject(asked)); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	old := first[*fsmpb.Object](w.txn, tableObjects, objectKey(asked))

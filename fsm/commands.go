@@ -79,8 +79,7 @@ var commands = commandTable(
 	row((*entryTxn).retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
 	row((*entryTxn).exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
 
-	// Pools. Some commands that predate pools have pool fields. Setting those fields also needs PoolLevel (see
-	// poolFieldsLevel).
+	// Pools
 	row((*entryTxn).putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject { return subject{"pool.put", c.GetName()} }),
 	row((*entryTxn).deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) subject { return subject{"pool.delete", c.GetName()} }),
 	row((*entryTxn).moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys]("key.move")),
@@ -118,8 +117,7 @@ var commands = commandTable(
 	row((*entryTxn).signStakeChange, ExportLevel, duringRestore, nil),
 	row((*entryTxn).finishStakeChange, ExportLevel, duringRestore, nil),
 
-	// Logical clouds. Some fields of these commands need a higher feature level than the command itself (see
-	// cloudFieldsLevel).
+	// Logical clouds
 	row(revokingFormerUsers((*entryTxn).createOrReplace), baseLevel, duringRestore, func(c *fsmpb.PutObject) subject {
 		if c.GetReplace() {
 			return objectSubject(c.GetObject(), "change")

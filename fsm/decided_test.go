@@ -92,9 +92,11 @@ func randomLogs(t *testing.T) (logs [][]taken) {
 	for seed := range *decide {
 		logs = append(logs, rapid.Custom(func(t *rapid.T) []taken { return anySequence(t).taken }).Example(seed))
 	}
+	for seed := range uint64(*decide) {
+		logs = append(logs, play(t, FeatureLevel, seed, incident(seed)).r.log)
+	}
 	for seed := range *decide / 6 {
 		logs = append(logs,
-			play(t, FeatureLevel, uint64(seed), incident(uint64(seed))).r.log,
 			rapid.Custom(anyStakeChanges).Example(seed).log,
 			rapid.Custom(anyPools).Example(seed).log,
 			rapid.Custom(anyCloudSequence).Example(seed).taken)

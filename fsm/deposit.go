@@ -58,7 +58,7 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 // planDeposit assigns a generated key to a pool and plans its deposit. The deposit will use the pool's current withdrawal
 // credentials and amount. The caller stores the key.
 func (w *entryTxn) planDeposit(k *fsmpb.Key, pool uint32) *fsmpb.Key {
-	k.Origin = pool<<termsBits | poolByID(w.txn, pool).GetTerms()
+	k.Origin = originIn(poolByID(w.txn, pool))
 	k.State = fsmpb.KeyState_KEY_STATE_DEPOSITING
 	w.addToPoolCount(pool, 1)
 	w.meta.NextDeposit++
@@ -184,7 +184,7 @@ func (w *entryTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Accoun
 	if account == nil {
 		return nil, refuseAccountUnknown(address, chainID)
 	}
-	if s := account.GetStop(); s != nil {
+	if s := stopOf(w.meta, account); s != nil {
 		return nil, refuseAccountStopped(address, chainID, s.GetReason())
 	}
 	if account.GetUnsettled() {

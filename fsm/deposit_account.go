@@ -46,13 +46,13 @@ func (w *entryTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 
 // resumeDeposits re-enables a funding account that was stopped because another party sent transactions from it. The cluster
 // may then skip the nonces of those transactions. The operator confirms them up to c.Nonce, and the command is refused if the
-// other party is known to have used more. The command is idempotent.
+// other party is known to have used more. The command also ends the hold of a restore, and is idempotent.
 func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
 		return Result{Refusal: refuseAccountUnknown(c.GetAccount(), c.GetChainId())}
 	}
-	stop := a.GetStop()
+	stop := stopOf(w.meta, a)
 	if stop == nil {
 		return Result{}
 	}
@@ -62,6 +62,9 @@ func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	a = proto.CloneOf(a)
 	if n := stop.GetNonce(); n > a.GetNextNonce() {
 		a.ResumedNonce = max(a.GetResumedNonce(), n)
+	}
+	if paymentsHeld(w.meta) {
+		w.changeRestore().HoldReasons = nil
 	}
 	a.Stop = nil
 	mustInsert(w.txn, tableAccounts, a)

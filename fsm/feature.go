@@ -10,7 +10,7 @@ import (
 // A feature level stands for a set of commands and the rules for applying them. The cluster raises its level once the
 // programs of all members support it. Until then it accepts no command of that level, so that a node of the previous version
 // can read every entry while the nodes are upgraded one by one. Each constant is named after the most prominent feature of
-// its level. commands.go has the commands of each level, and rules.go its changed decisions.
+// its level. commands.go has the commands of each level, fsm.proto its fields, and rules.go its changed decisions.
 const (
 	// baseLevel is the level of a cluster that has never raised it.
 	baseLevel = 0
@@ -31,9 +31,11 @@ const (
 	SafeguardLevel = 6
 	// GateLevel made restores carry over every block of a key or an account, and replaced their waits by one barrier.
 	GateLevel = 7
+	// HoldLevel made paying a second decision after a restore, and made restores remember the pods that had keystores.
+	HoldLevel = 8
 
 	// FeatureLevel is the highest level that this program supports.
-	FeatureLevel = GateLevel
+	FeatureLevel = HoldLevel
 )
 
 // FeatureRefused means that the cluster's feature level is too low for the command.
@@ -53,10 +55,14 @@ func (w *entryTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	if b.GetLevel() <= w.meta.GetFeatureLevel() {
 		return Result{}
 	}
+	holdsBegin := !w.follows(restoresHoldPayments) && restoresHoldPayments.holdsAt(b.GetLevel())
 	w.meta.FeatureLevel = b.GetLevel()
 	w.resetRunningHash()
 	w.supply.due = true
 	w.markPausedKeys()
 	w.record("feature-level.raise", strconv.FormatUint(uint64(b.GetLevel()), 10), "")
+	if holdsBegin && isRestoreOpen(w.meta) {
+		w.holdAfterUpgrade()
+	}
 	return Result{}
 }

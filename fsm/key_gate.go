@@ -181,7 +181,8 @@ func (g *gate) isCleared(k *fsmpb.Key) bool {
 func (g *gate) refuseCarriedBlock(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	pause := g.view.Pause(KeyTarget(k.GetPubkey()))
 	interrupted := pause.GetExportId() != "" && pause.GetExportId() == c.GetExportId()
-	if !hasBlock(pause) || isExported(k) || interrupted {
+	onlyExported := (isExported(k) || interrupted) && len(pause.GetPods()) == 0
+	if !hasBlock(pause) || onlyExported {
 		return nil
 	}
 	return refuseExportBlocked(hexName(k.GetPubkey()))

@@ -245,6 +245,7 @@ func TestPodOfTheBackupWaitsForItsKeystores(t *testing.T) {
 	r.free("p", proof(), 0)
 	r.ask("q", "q", 1)
 	require.Equal(t, "q", r.holder(key))
+	r.free("q", proof(), 100)
 	r.restoreAndBegin("r", backup)
 	r.settled(10)
 	r.confirmRestored(100)

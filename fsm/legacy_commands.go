@@ -1,11 +1,6 @@
 package fsm
 
-import (
-	"cmp"
-	"slices"
-
-	"github.com/keysteward/keysteward/fsm/fsmpb"
-)
+import "github.com/keysteward/keysteward/fsm/fsmpb"
 
 // This file keeps commands and fields out of a cluster whose feature level is too low for them.
 
@@ -16,7 +11,7 @@ func (v *View) Accepts(c *fsmpb.Command) error {
 		return nil
 	}
 	_, _, row := commandOf(c)
-	if level := max(row.level, cloudFieldsLevel(c), poolFieldsLevel(c), safeguardFieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
+	if level := max(row.level, fieldsLevel(c)); v.Meta().GetFeatureLevel() < level {
 		return refuseFeatureLevelLow(level, v.Meta().GetFeatureLevel())
 	}
 	return nil
@@ -28,12 +23,19 @@ func (v *View) Accepts(c *fsmpb.Command) error {
 // versions. So the order of the checks must not change: RestoreLevel, then SignerLevel, then the command's own, higher level.
 // ObserveCluster skips the first two checks.
 func (w *entryTxn) requireLevelOf(c *fsmpb.Command, row commandRow) *Refusal {
+	if w.meta.GetFeatureLevel() == FeatureLevel {
+		return nil
+	}
 	for _, level := range [...]uint32{RestoreLevel, SignerLevel} {
 		if level < row.level && w.meta.GetFeatureLevel() < level && c.GetObserveCluster() == nil {
 			return w.requireLevel(level)
 		}
 	}
-	return w.requireLevel(max(row.level, safeguardFieldsLevel(c)))
+	// The fields of earlier levels are left to their handlers, which ignore some of them and refuse others.
+	if level := fieldsLevel(c); level >= SafeguardLevel {
+		return w.requireLevel(max(row.level, level))
+	}
+	return w.requireLevel(row.level)
 }
 
 // requireLevel returns a refusal if the cluster is below the feature level.
@@ -44,49 +46,6 @@ func (w *entryTxn) requireLevel(level uint32) *Refusal {
 	return refuseFeatureLevelLow(level, w.meta.GetFeatureLevel())
 }
 
-// cloudFieldsLevel returns the feature level that a command needs, based on which fields for logical clouds it sets.
-func cloudFieldsLevel(cmd *fsmpb.Command) uint32 {
-	o := cmd.GetPutObject().GetObject()
-	c := o.GetCloud()
-	p := o.GetPermission()
-	if len(c.GetDefaultRequests())+len(c.GetDefaultLimits()) > 0 {
-		return PoolLevel
-	}
-	set := len(c.GetUsers()) + len(c.GetGroups()) + len(c.GetClusterRoles()) +
-		len(p.GetResourceNames()) + len(p.GetUsers()) + len(p.GetGroups()) + len(o.GetCluster().GetUserEndpoint())
-	if set > 0 || isForEMCO(cmd) || slices.ContainsFunc(cmd.GetObserveCertificates().GetObservations(),
-		func(o *fsmpb.CertificateObservation) bool {
-			return o.GetKind() == fsmpb.CertificateObservation_KIND_REJECTED || o.GetRenewWallMs() != 0 || len(o.GetRemarks()) > 0
-		}) {
-		return ExportLevel
-	}
-	return baseLevel
-}
-
-// poolFieldsLevel returns [PoolLevel] if a command that predates pools sets one of its pool fields.
-func poolFieldsLevel(c *fsmpb.Command) uint32 {
-	if cmp.Or(c.GetAllocate().GetPool(), c.GetAllocateToSigner().GetPool(), c.GetImportKeys().GetPool()) != "" ||
-		c.GetAllocateToSigner().GetShrink() || len(c.GetCreateToken().GetToken().GetPools()) > 0 {
-		return PoolLevel
-	}
-	return baseLevel
-}
-
-// safeguardFieldsLevel returns [SafeguardLevel] if the command sets a field that was added at that level. An older program
-// would ignore such a field.
-func safeguardFieldsLevel(c *fsmpb.Command) uint32 {
-	limitedToPool := func(t *fsmpb.PauseTarget) bool { return t.GetPool() != "" }
-	pool := c.GetPutPool().GetSettings()
-	pod := c.GetSetPoolPod().GetPod()
-	if pool.GetNoKeystores() || len(pool.GetGroups()) > 0 || pool.GetGraffiti() != "" ||
-		pod.GetWork() != fsmpb.PoolPod_WORK_UNSPECIFIED || pod.GetGroup() != "" || c.GetPlanStakeChange().GetMaxExitsPerDay() > 0 ||
-		slices.ContainsFunc(c.GetPauseSigning().GetTargets(), limitedToPool) ||
-		slices.ContainsFunc(c.GetResumeSigning().GetTargets(), limitedToPool) {
-		return SafeguardLevel
-	}
-	return baseLevel
-}
-
 // recordsOfExits stands in for a command that the cluster does not know before [exitsAreLimited]. It only writes audit records.
 func recordsOfExits(c *fsmpb.AllowExits) []*fsmpb.Command {
 	var commands []*fsmpb.Command
@@ -95,12 +54,4 @@ func recordsOfExits(c *fsmpb.AllowExits) []*fsmpb.Command {
 		commands = append(commands, &fsmpb.Command{Body: &fsmpb.Command_RecordAct{RecordAct: record}})
 	}
 	return commands
-}
-
-// isForEMCO reports whether a command uses a kind, field or action that exists for compatibility with EMCO.
-func isForEMCO(cmd *fsmpb.Command) bool {
-	o := cmp.Or(cmd.GetPutObject().GetObject(), cmd.GetDeleteObject().GetObject())
-	return o.GetClusterLabel() != nil || o.GetClusterKeyValues() != nil || o.GetController() != nil ||
-		o.GetProvider().GetRsync() != nil || o.GetCluster().GetMonitor() ||
-		o.GetCloud().GetAdmin() || cmd.GetActOnCloud().GetAction() == fsmpb.ActOnCloud_ACTION_STOP
 }

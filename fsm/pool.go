@@ -76,6 +76,9 @@ func poolOrdinalKey(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), uint64(
 // PoolID returns the ID of a key's pool. The ID of [DefaultPool] is 0.
 func PoolID(k *fsmpb.Key) uint32 { return k.GetOrigin() >> termsBits }
 
+// originIn returns the origin of a key that is paid for by the pool's present settings.
+func originIn(p *fsmpb.Pool) uint32 { return p.GetId()<<termsBits | p.GetTerms() }
+
 func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrigin()&maxTerms }
 
 // IsUnplaced reports whether a key is waiting for an admin to choose its pool. That happens when the cluster derives a key
@@ -177,6 +180,9 @@ func (w *entryTxn) putPool(c *fsmpb.PutPool) Result {
 		detail += " graffiti=" + s.GetGraffiti()
 	}
 	w.record("pool.put", c.GetName(), truncate(detail))
+	if paymentsHeld(w.meta) {
+		w.correctHeldDeposits(poolByName(w.txn, c.GetName()))
+	}
 	if s.GetNoKeystores() {
 		w.withdrawKeystoreRequests(poolByName(w.txn, c.GetName()).GetId())
 	}
@@ -268,9 +274,16 @@ func remainingDeposits(txn *memdb.Txn, pool uint32) int {
 	if pool == 0 {
 		return math.MaxInt
 	}
-	p := poolByID(txn, pool)
+	if firstWith[*fsmpb.Key](txn, tableKeys, indexSharedOrUnplaced, poolKey(unplaced)) != nil {
+		return -math.MaxInt
+	}
+	return allowedDeposits(poolByID(txn, pool))
+}
+
+// allowedDeposits returns how many more deposits the settings of a named pool allow.
+func allowedDeposits(p *fsmpb.Pool) int {
 	switch s := p.GetSettings(); {
-	case s.GetExternal(), firstWith[*fsmpb.Key](txn, tableKeys, indexSharedOrUnplaced, poolKey(unplaced)) != nil:
+	case s.GetExternal():
 		return -math.MaxInt
 	case s.GetMaxKeys() > 0:
 		return int(s.GetMaxKeys()) - int(p.GetCounted()) //nolint:gosec // keys are counted one by one

@@ -239,6 +239,7 @@ func TestAdoptedKeysWaitForTheirPool(t *testing.T) {
 	r := restored(t, func(r *replica) { r.putPool("a", sharedAt(2)) }, func(r *replica) { r.payPools() })
 	r.settled(7, 0, 1)
 	r.confirmRestored(0)
+	r.ok(resumeAt(7))
 	r.confirm(pubkey(0), 0)
 	r.requireKeys(NoPool, stateResting, pubkey(0), pubkey(1))
 	require.Empty(t, r.payPools())

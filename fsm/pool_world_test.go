@@ -625,6 +625,9 @@ func (o *owners) confirm() {
 	o.search()
 	o.try(&fsmpb.ConfirmRestore{Number: o.view().Meta().GetRestore().GetNumber(), Proof: proof(), WaitMs: 100}, nil)
 	require.False(o.t, o.view().RestoreOpen())
+	if o.view().PaymentsHeld() {
+		o.try(resumeAt(o.nonce), nil)
+	}
 }
 
 // requireNoStakeForgotten does what is left to do, and compares the keys with the chain.

@@ -109,6 +109,9 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r.BarrierMs = w.meta.GetClusterTimeMs() + waitMS
 	r.QuietEpoch = c.GetQuietEpoch()
 	r.ConfirmedFence = w.meta.GetFence()
+	if c.GetHoldDeposits() {
+		w.holdPayments("the confirmation asked for it")
+	}
 	w.stopForUnexplainedNonces()
 	w.resumeRemote()
 	w.endRestored(c, w.putKey)

@@ -213,6 +213,7 @@ func TestStakesOfTheLostHistory(t *testing.T) {
 	require.Empty(t, r.toSign(), "the pod waits for the adopted keys")
 	r.retire(RetiredExited, planned, replaced, lostOnce)
 	require.Len(t, r.toSign(), 1)
+	r.ok(resumeAt(10)) // The backup had unpaid orders.
 	r.pay()
 	require.Equal(t, uint64(IndexLeap+4), index(r, r.View().Allocation("ns", "b").GetKeys()[1]))
 }

@@ -45,6 +45,8 @@ import (
 //   - Signing histories do not decrease. A key or an account that either state had blocked stays blocked (restore_blocks.go).
 //   - No transaction is signed until an operator asks for the confirmation, and no key is paid for in place of one that only
 //     waits for an operator (restore_money.go).
+//   - A keystore that the discarded state knew in a pod is listed for that pod, or paused (restore_keystores.go).
+//   - An order that the restore may have brought back is not paid before an operator resumes deposits (restore_hold.go).
 //   - Unknown pods may have signed until the confirmation. That fact is stored once, in the record of the restore. The gate
 //     derives the wait for secrets from it (key_gate.go), and the signer its watermark (restore_watermark.go).
 //

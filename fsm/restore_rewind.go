@@ -59,6 +59,12 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *
 	} else {
 		w.keepSomeBlocks(old)
 	}
+	if w.follows(restoresRememberKeystores) {
+		w.carryKeystores(backup, old)
+	}
+	if w.follows(restoresHoldPayments) {
+		w.holdDoubtfulPayments(backup, old)
+	}
 	w.rewindStakeChanges(old)
 	w.rewindClouds()
 	return nil

@@ -52,7 +52,7 @@ var restoreRules = map[string]restoreRule{
 	tableSigningHistory:  {rows: merged}, // rewindHistories
 	tableSigningRefusals: {rows: fromBackup},
 	tableRemotePods:      {rows: merged}, // keepRemotePods
-	tablePauses:          {rows: merged}, // keepPauses, carryBlocks
+	tablePauses:          {rows: merged}, // keepPauses, carryBlocks, carryKeystores
 
 	tableAccounts: {merged, map[fate]string{ // keepAccounts
 		fromBackup: "chain_id genesis_hash address first_nonce next_nonce resumed_nonce given_up",

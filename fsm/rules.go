@@ -117,3 +117,11 @@ const (
 	// An imported key waits until its deposit is found, even if the cluster only reads the chain.
 	allImportsNeedADeposit rule = GateLevel
 )
+
+// These rules came with [HoldLevel].
+const (
+	// A restore holds new payments if it may have brought back an order that the operator no longer wants.
+	restoresHoldPayments rule = HoldLevel
+	// A restore pauses the keys whose keystores it would forget in a pod.
+	restoresRememberKeystores rule = HoldLevel
+)

@@ -3,8 +3,6 @@ package fsm
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -48,6 +46,7 @@ func (w *world) release() {
 func (w *world) releaseStopped(a *fsmpb.Allocation) {
 	w.stop(func(c *secretCopy) bool { return c.party == a.GetPod().GetUid() })
 	w.try(&fsmpb.Release{Namespace: "ns", Pod: a.GetPod().GetName(), Fence: a.GetFence(), Proof: proof(), WaitMs: worldWaitMS})
+	w.gonePods[a.GetPod().GetUid()] = true
 }
 
 func (w *world) releaseRunning() {
@@ -102,7 +101,9 @@ func (w *world) importNew() {
 	key := pubkey(1<<40 + w.serial)
 	w.unfunded[string(key)] = w.oneIn(8)
 	w.startOutside(key)
-	w.importKey(key)
+	if w.importKey(key) && !w.unfunded[string(key)] {
+		w.brought[string(key)] = true
+	}
 }
 
 func (w *world) bringBack() {
@@ -137,7 +138,7 @@ func (w *world) confirmStopped() {
 			w.stopOutside(key)
 		}
 		if onlyAdopted {
-			w.stop(func(c *secretCopy) bool { return c.key == string(key) && c.party != outsider })
+			w.stop(func(c *secretCopy) bool { return c.key == string(key) && c.party != outsider && !c.overlooked })
 		}
 		w.try(&fsmpb.ConfirmStopped{Pubkey: key, Fence: k.GetFence(), Proof: proof(), WaitMs: worldWaitMS, CheckChain: w.oneIn(3)})
 	}
@@ -172,6 +173,7 @@ func (w *world) resume() {
 		c := &fsmpb.ResumeSigning{Targets: targets(KeyTarget(k.GetPubkey())), WaitMs: worldWaitMS, CheckChain: w.oneIn(3)}
 		if !w.accepts(c) {
 			w.stopOutside(k.GetPubkey())
+			w.stopNamedPods(k.GetPubkey())
 			c.ConfirmStopped = true
 			w.try(c)
 		}
@@ -191,18 +193,7 @@ func (w *world) place() {
 	}
 }
 
-func (w *world) changePool(change func(*fsmpb.PoolSettings)) bool {
-	settings := proto.CloneOf(w.view().Pool(sharedPool).GetSettings())
-	if settings == nil {
-		return false
-	}
-	change(settings)
-	return w.accepts(&fsmpb.PutPool{Name: sharedPool, Settings: settings})
-}
-
-func (w *world) growPool() { w.changePool(func(s *fsmpb.PoolSettings) { s.SharedKeys++ }) }
-
-func (w *world) banKeystores() { w.banned = w.changePool(noKeystores) }
+func (w *world) banKeystores() { w.banned = w.changePool(sharedPool, noKeystores) }
 
 func (w *world) spares() { w.try(&fsmpb.SetSpareKeys{Keys: w.random.Uint32N(3)}) }
 

@@ -124,7 +124,7 @@ func (w *world) lead() {
 		w.generate()
 		w.signDeposits()
 	}
-	w.stopped = w.stopped || w.account().GetStop() != nil
+	w.stopped = w.stopped || w.view().StopOf(w.account()) != nil
 }
 
 // included returns the transaction that took the nonce of the attempts, or nil if the nonce is unused.
@@ -214,6 +214,9 @@ func (w *world) signDeposits() {
 		w.reach("deposit")
 		w.forbid(w.stopped, stopForgotten, "a deposit")
 		w.forbid(isUnpaid(before.Deposit(key)) && !w.needsKey(before, before.PoolOf(k)), needlessDeposit, "pool %s", before.PoolOf(k))
+		if isUnpaid(before.Deposit(key)) {
+			w.checkWanted(before, before.PoolOf(k), s)
+		}
 		w.paidFor[string(key)] = before.PoolOf(k)
 		w.send(s.GetAttempt(), k)
 	}
@@ -224,7 +227,9 @@ func (w *world) needsKey(v *View, pool string) bool {
 	lacking := int(v.Pool(pool).GetSettings().GetSharedKeys())
 	if pool == DefaultPool {
 		lacking = v.Spares().Wanted
-		for r := range v.Requests() {
+	}
+	for r := range v.Requests() {
+		if v.PoolName(r.GetPool()) == pool {
 			lacking += int(r.GetWant())
 		}
 	}
@@ -239,8 +244,9 @@ func (w *world) needsKey(v *View, pool string) bool {
 }
 
 func (w *world) resumeDeposits() {
+	w.review()
 	a := w.account()
-	w.try(&fsmpb.ResumeDeposits{ChainId: 1, Account: a.GetAddress(), Nonce: a.GetStop().GetNonce()})
+	w.try(&fsmpb.ResumeDeposits{ChainId: 1, Account: a.GetAddress(), Nonce: w.view().StopOf(a).GetNonce()})
 	w.try(&fsmpb.AdvanceNonce{ChainId: 1, Account: a.GetAddress(), From: a.GetNextNonce(), To: a.GetStop().GetNonce()})
 	w.stopped = false
 }

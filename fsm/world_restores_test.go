@@ -41,6 +41,10 @@ func (w *world) startTwin() {
 // cluster may use the seed indexes of a lost one again. It finds their deposits, unless those reappear after the search.
 func (w *world) loseDisks() {
 	w.memory = newMemory()
+	w.untold = true
+	for _, c := range w.copies {
+		c.overlooked = false
+	}
 	if w.view().Meta().GetRestore() != nil {
 		clear(w.generated)
 		clear(w.fences)
@@ -80,6 +84,9 @@ func (w *world) restore(b worldBackup) {
 	w.try(&fsmpb.BeginSession{NodeId: "n1"})
 	w.startTwin()
 	w.rehearsing = true
+	if slices.ContainsFunc(slices.Collect(b.view.Deposits(nil)), isUnpaid) {
+		w.untold = false
+	}
 	w.restoredNonce = w.account().GetNextNonce()
 	w.checkRestoredKeys(b, discarded)
 }
@@ -108,7 +115,8 @@ func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {
 	}
 }
 
-// confirm is "restore confirm --validators-stopped --wait".
+// confirm is "restore confirm --validators-stopped --wait". An operator adds --hold-deposits, but an old script does not. After
+// a loss of disks, the script's user has to check the state first.
 func (w *world) confirm() {
 	if !w.view().RestoreOpen() {
 		return
@@ -128,7 +136,13 @@ func (w *world) confirm() {
 		w.pass(2*testSlotsPerEpoch - w.slot%testSlotsPerEpoch + 2)
 	}
 	earlierReason := w.account().GetStop().GetReason()
-	w.r.ok(&fsmpb.ConfirmRestore{Number: number, Proof: proof(), WaitMs: worldWaitMS, QuietEpoch: quiet})
+	hold := w.oneIn(3) && w.level >= HoldLevel
+	if w.untold && !hold {
+		w.review()
+	}
+	w.untold = false
+	w.r.ok(&fsmpb.ConfirmRestore{Number: number, Proof: proof(), WaitMs: worldWaitMS, QuietEpoch: quiet, HoldDeposits: hold})
+	w.stopped = w.stopped || hold
 	reason := w.account().GetStop().GetReason()
 	w.forbid(!strings.HasPrefix(reason, earlierReason), stopForgotten, "the reason %q is gone", earlierReason)
 	for k := range w.view().QuarantinedWithoutPod() {
@@ -140,11 +154,12 @@ func (w *world) confirm() {
 	}
 }
 
-// stopUnlisted stops the pods that have keystores which the cluster does not list for them. The operator looks for validators
-// outside only if the cluster that knew of them is lost, and leaves those alone whose keys the restored one shows as blocked.
+// stopUnlisted stops the pods that have keystores which the cluster does not list for them, as far as the operator finds them.
+// The operator looks for validators outside only if the cluster that knew of them is lost, and leaves those alone whose keys the
+// restored one shows as blocked.
 func (w *world) stopUnlisted() {
 	w.stop(func(c *secretCopy) bool {
-		return c.party != outsider && w.view().Key([]byte(c.key)).GetHolder().GetUid() != c.party
+		return c.party != outsider && !c.overlooked && w.view().Key([]byte(c.key)).GetHolder().GetUid() != c.party
 	})
 	for _, key := range w.runningOutside() {
 		switch k := w.view().Key([]byte(key)); {

@@ -16,7 +16,7 @@ import (
 )
 
 // The files world_*_test.go model everything that a restore cannot take back: copies of secrets, signatures, transactions,
-// and what the operator has told the cluster. The operator follows the manual and nothing else. In particular, a confirmation
+// and what the operator wants and has told the cluster. The operator follows the manual and nothing else. So a confirmation
 // stops only the party that it is about, and a running cluster is trusted to remember what it was told.
 
 var (
@@ -64,15 +64,22 @@ func TestResumedKeyStillPreventsADeposit(t *testing.T) {
 // The entries of level 6 are decided as ever, so its restores show that the model can find each kind of harm.
 func TestModelFindsTheFaultsOfLevel6(t *testing.T) {
 	t.Parallel()
-	missing := map[harm]bool{
-		twoUsers: true, tooSoon: true, slashed: true, needlessDeposit: true, rehearsalPays: true, stopForgotten: true,
-		stakeForgotten: true, secretUnnamed: true, usedWithoutDeposit: true, cannotReturn: true, retiredByOldExport: true,
-	}
-	for seed := uint64(0); seed < 2000 && len(missing) > 0; seed++ {
+	requireHarms(t, SafeguardLevel, twoUsers, tooSoon, slashed, needlessDeposit, rehearsalPays, stopForgotten, stakeForgotten,
+		secretUnnamed, usedWithoutDeposit, cannotReturn, retiredByOldExport)
+}
+
+func TestModelFindsTheFaultsOfLevel7(t *testing.T) {
+	t.Parallel()
+	requireHarms(t, GateLevel, wrongOwner, orderRevived, paidForGonePod, paidForImport, podForgotten)
+}
+
+func requireHarms(t *testing.T, level uint32, missing ...harm) {
+	t.Helper()
+	for seed := uint64(0); seed < 4000 && len(missing) > 0; seed++ {
 		steps := incident(seed)
-		if f := play(t, SafeguardLevel, seed, steps).fault; f != nil && missing[f.harm] {
-			delete(missing, f.harm)
-			t.Log(shortest(t, SafeguardLevel, seed, steps, f.harm))
+		if f := play(t, level, seed, steps).fault; f != nil && slices.Contains(missing, f.harm) {
+			missing = slices.DeleteFunc(missing, func(h harm) bool { return h == f.harm })
+			t.Log(shortest(t, level, seed, steps, f.harm))
 		}
 	}
 	require.Empty(t, missing)
@@ -88,6 +95,11 @@ const (
 	orderForgotten     harm = "a pause or a ban on keystores is forgotten"
 	paidTwice          harm = "a key is paid twice"
 	needlessDeposit    harm = "a deposit is paid while a paid key is idle"
+	wrongOwner         harm = "a deposit goes to an address that the operator has corrected"
+	orderRevived       harm = "an order that the operator has withdrawn is paid"
+	paidForGonePod     harm = "a deposit is paid while a released pod has keys again"
+	paidForImport      harm = "a deposit is paid in place of an imported key"
+	podForgotten       harm = "a key is used while a pod that the cluster knew has its keystore"
 	rehearsalPays      harm = "a rehearsal signs a transaction"
 	stopForgotten      harm = "a stopped account pays"
 	stakeForgotten     harm = "a paid key is lost silently"
@@ -126,7 +138,10 @@ var actions = map[string]func(*world){
 	"pause": (*world).pause, "resume": (*world).resume, "move": (*world).move, "place": (*world).place,
 	"grow-pool": (*world).growPool, "ban": (*world).banKeystores, "spares": (*world).spares, "retire-paused": (*world).retirePaused,
 
-	"lead": (*world).lead, "mine": (*world).mine, "replace": (*world).replace, "top-up": (*world).topUp,
+	"cancel-order": (*world).cancelOrder, "correct-address": (*world).correctAddress, "change-payer": (*world).changePayer,
+	"ask-customer": (*world).askForCustomer,
+
+	"lead": (*world).lead, "plan": (*world).generate, "mine": (*world).mine, "replace": (*world).replace, "top-up": (*world).topUp,
 	"stranger": (*world).stranger, "hide": (*world).hide, "resume-deposits": (*world).resumeDeposits,
 
 	"backup":        (*world).backup,
@@ -150,6 +165,11 @@ var (
 		"replace mine lead", "replace mine lead release wait export", "top-up mine lead", "stranger lead", "hide", "resume-deposits",
 		"recover confirm recover confirm spares ask-b lead mine",
 	}
+	orderPhrases = []string{
+		"grow-pool", "grow-pool plan", "ask-customer plan", "cancel-order", "correct-address", "correct-address cancel-order", "change-payer",
+		"lead mine lead", "release", "release wait ask-b", "import-new lead confirm-stopped chain-check wait ask-b", "resume-deposits",
+	}
+	orders    = []string{"lead", "ask-customer lead", "ask-b lead", "ask-customer lead resume-deposits lead mine", "recover confirm lead"}
 	handovers = []string{
 		"release wait ask-a", "release wait ask-b", "release wait remote", "release wait export", "release wait export import",
 		"release wait retire", "elsewhere resume export", "import confirm-stopped", "release wait pause export",
@@ -171,7 +191,7 @@ var (
 	aftermath = []string{
 		"ask-a ask-b lead", "half-wait ask-b ask-a duties", "duties slot duties half-wait duties", "remote duties half-wait duties",
 		"place confirm-stopped lead chain-check wait ask-b", "wait remote ask-a duties", "export duties", "resume export", "spares lead mine",
-		"new-uid release ask-a duties",
+		"new-uid release ask-a duties", "resume-deposits ask-a ask-b lead",
 	}
 )
 
@@ -184,6 +204,7 @@ var themes = []theme{
 	{[]string{"remote lead mine lead", "ask-a lead mine lead ask-a", "backup remote lead mine lead"}, handovers, disasters, hurried},
 	{openings, slices.Concat(keyPhrases, moneyPhrases), disasters, aftermath},
 	{openings, moneyPhrases, disasters, aftermath},
+	{openings, orderPhrases, disasters, orders},
 	{[]string{"remote lead", "remote lead backup replace mine lead export"}, moneyPhrases, disasters, aftermath},
 	{
 		[]string{"remote lead mine lead export"},
@@ -217,7 +238,7 @@ func incident(seed uint64) (steps []step) {
 		add(1+random.IntN(3), theme.life...)
 		add(1, theme.disasters...)
 		add(random.IntN(3), repairs...)
-		add(1, "confirm")
+		add(1, "confirm", "confirm", "confirm resume-deposits")
 		add(1+random.IntN(3), theme.aftermath...)
 	}
 	add(1, "repair")
@@ -255,6 +276,7 @@ type world struct {
 	users
 	payments
 	memory
+	wishes
 
 	t       faultReporter
 	r       *replica
@@ -282,8 +304,8 @@ func (faultReporter) Errorf(format string, args ...any) {
 func play(t *testing.T, level uint32, seed uint64, steps []step) (w *world) {
 	t.Helper()
 	w = &world{
-		users: newUsers(), payments: newPayments(), memory: newMemory(), t: faultReporter{t}, level: level, slot: 40,
-		fences: map[uint64]bool{}, thorough: seed%32 == 0, reached: map[string]bool{},
+		users: newUsers(), payments: newPayments(), memory: newMemory(), wishes: newWishes(), t: faultReporter{t}, level: level,
+		slot: 40, fences: map[uint64]bool{}, thorough: seed%32 == 0, reached: map[string]bool{},
 	}
 	defer func() {
 		switch found := recover().(type) {
@@ -296,7 +318,9 @@ func play(t *testing.T, level uint32, seed uint64, steps []step) (w *world) {
 	}()
 	w.startCluster()
 	if seed%3 != 0 {
-		w.r.putPool(sharedPool, sharedAt(0))
+		w.manifests[sharedPool] = poolSettings(1, sharedAt(0))
+		w.manifests[customerPool] = poolSettings(2)
+		w.applyManifests()
 	}
 	w.backup()
 	for _, s := range steps {
@@ -325,6 +349,9 @@ func (w *world) view() *View { return w.r.View() }
 func (w *world) try(body proto.Message) Result {
 	before := w.view().Meta().GetFence()
 	result := w.r.do(body)
+	if request, asks := body.(interface{ GetPod() *fsmpb.Pod }); asks {
+		delete(w.gonePods, request.GetPod().GetUid())
+	}
 	for a := range w.view().Allocations() {
 		if fence := a.GetFence(); fence > before {
 			w.forbid(w.fences[fence], numberReused, "fence %d", fence)

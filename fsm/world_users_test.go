@@ -34,6 +34,8 @@ type secretCopy struct {
 	history   *fsmpb.SigningHistory
 	// watermarked clients have imported slashing protection, and may therefore try any source.
 	watermarked bool
+	// overlooked copies are in pods that the operator stops only if the cluster names them, as long as it has its disks.
+	overlooked bool
 }
 
 func newUsers() users {
@@ -71,7 +73,9 @@ func (w *world) start(started *secretCopy) {
 // checkUse judges a use of a key that the cluster has allowed.
 func (w *world) checkUse(key []byte, party string) {
 	for _, c := range w.copies {
-		w.forbid(c.running && c.key == string(key) && c.party != party, twoUsers, "%s gets %.4x while %s runs", party, key, c.party)
+		second := c.running && c.key == string(key) && c.party != party
+		w.forbid(second && c.overlooked, podForgotten, "%s gets %.4x while %s runs", party, key, c.party)
+		w.forbid(second, twoUsers, "%s gets %.4x while %s runs", party, key, c.party)
 	}
 	if party != outsider {
 		w.forbid(w.unfunded[string(key)], usedWithoutDeposit, "%s gets %.4x", party, key)
@@ -116,7 +120,7 @@ func (w *world) askKeystores(name string) {
 	}
 	w.reach("keystore")
 	for _, key := range got.Allocation.GetKeys() {
-		to := &secretCopy{key: string(key), party: p.GetUid(), pod: name, watermarked: protected}
+		to := &secretCopy{key: string(key), party: p.GetUid(), pod: name, watermarked: protected, overlooked: w.oneIn(2)}
 		if protected {
 			to.history = w.historyForOthers(key, "")
 		}
@@ -211,8 +215,9 @@ func (w *world) publish(key string, r *fsmpb.SigningRequest) {
 }
 
 // startOutside lets the owner run a key with a keystore of its own. The cluster cannot protect that start, so the owner knows
-// all earlier signatures.
+// all earlier signatures, and the pods that the cluster names for the key are stopped first.
 func (w *world) startOutside(key []byte) {
+	w.stopNamedPods(key)
 	var history *fsmpb.SigningHistory
 	for _, r := range w.signed[string(key)] {
 		history = mergeHistory(history, &fsmpb.SigningHistory{Block: r.GetBlock(), Attestation: r.GetAttestation()})

@@ -12,6 +12,7 @@ package fsmpb
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -800,6 +801,8 @@ const (
 	Pause_BLOCK_ADOPTED Pause_Block = 3
 	// The key was imported or ran elsewhere, and is not cleared yet.
 	Pause_BLOCK_USED_OUTSIDE Pause_Block = 4
+	// A pod had the keystore, and was not proven to have stopped.
+	Pause_BLOCK_IN_POD Pause_Block = 5
 )
 
 // Enum value maps for Pause_Block.
@@ -810,6 +813,7 @@ var (
 		2: "BLOCK_RETIRED",
 		3: "BLOCK_ADOPTED",
 		4: "BLOCK_USED_OUTSIDE",
+		5: "BLOCK_IN_POD",
 	}
 	Pause_Block_value = map[string]int32{
 		"BLOCK_UNSPECIFIED":  0,
@@ -817,6 +821,7 @@ var (
 		"BLOCK_RETIRED":      2,
 		"BLOCK_ADOPTED":      3,
 		"BLOCK_USED_OUTSIDE": 4,
+		"BLOCK_IN_POD":       5,
 	}
 )
 
@@ -3195,10 +3200,9 @@ type AllocateToSigner struct {
 	Keys  uint32                 `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	// If set, the request is refused when there are too few free keys, and no deposit is planned.
 	PoolOnly bool `protobuf:"varint,3,opt,name=pool_only,json=poolOnly,proto3" json:"pool_only,omitempty"`
-	// The pool, from PoolLevel on. An empty name means the default pool.
+	// The pool. An empty name means the default pool.
 	Pool string `protobuf:"bytes,4,opt,name=pool,proto3" json:"pool,omitempty"`
-	// If set, a pod that holds more keys than it asks for gives back the last ones. It needs
-	// PoolLevel.
+	// If set, a pod that holds more keys than it asks for gives back the last ones.
 	Shrink        bool `protobuf:"varint,5,opt,name=shrink,proto3" json:"shrink,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4545,7 +4549,7 @@ type Allocate struct {
 	// The pod imports the slashing protection of its keys (EIP-3076) before it signs. It can then
 	// take over the keys of an earlier UID of its name without the wait after the proof.
 	SlashingProtection bool `protobuf:"varint,11,opt,name=slashing_protection,json=slashingProtection,proto3" json:"slashing_protection,omitempty"`
-	// The pool, from PoolLevel on. An empty name means the default pool.
+	// The pool. An empty name means the default pool.
 	Pool          string `protobuf:"bytes,12,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5517,7 +5521,7 @@ func (x *StopAccount) GetStop() *Stop {
 }
 
 // ResumeDeposits is an operator's confirmation that deposits can continue from a stopped
-// account.
+// account. It also ends the hold of a confirmed restore, for all accounts.
 type ResumeDeposits struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	ChainId uint64                 `protobuf:"varint,1,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
@@ -5710,7 +5714,7 @@ func (x *ReplaceDeposit) GetAttempt() *Attempt {
 type ImportKeys struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Keys  []*ImportedKey         `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	// The pool, from PoolLevel on. An empty name means the default pool.
+	// The pool. An empty name means the default pool.
 	Pool string `protobuf:"bytes,2,opt,name=pool,proto3" json:"pool,omitempty"`
 	// The leader can look up deposits, even if no member pays. It counts from GateLevel on.
 	ReadsChain    bool `protobuf:"varint,3,opt,name=reads_chain,json=readsChain,proto3" json:"reads_chain,omitempty"`
@@ -5974,7 +5978,7 @@ type PauseTarget struct {
 	// Depending on the scope, the name is empty, the pool's name, "namespace/name", or the public key
 	// as 0x and lower-case hex digits.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// If set, the pause of a pod covers only its keys of this pool. It needs SafeguardLevel.
+	// If set, the pause of a pod covers only its keys of this pool.
 	Pool          string `protobuf:"bytes,3,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6046,6 +6050,8 @@ type Pause struct {
 	ExportId string `protobuf:"bytes,7,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
 	// The pause has a further reason, so it does not end when the key's row has the block again.
 	OutlastsBlock bool `protobuf:"varint,8,opt,name=outlasts_block,json=outlastsBlock,proto3" json:"outlasts_block,omitempty"`
+	// The pods that had the keystore in a discarded state. They are set from HoldLevel on.
+	Pods          []*Pod `protobuf:"bytes,9,rep,name=pods,proto3" json:"pods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6134,6 +6140,13 @@ func (x *Pause) GetOutlastsBlock() bool {
 		return x.OutlastsBlock
 	}
 	return false
+}
+
+func (x *Pause) GetPods() []*Pod {
+	if x != nil {
+		return x.Pods
+	}
+	return nil
 }
 
 type PauseSigning struct {
@@ -7020,7 +7033,9 @@ type ConfirmRestore struct {
 	// needed.
 	NoDeposits bool `protobuf:"varint,4,opt,name=no_deposits,json=noDeposits,proto3" json:"no_deposits,omitempty"`
 	// The chain showed no restored key signing for a whole epoch. It counts from GateLevel on.
-	QuietEpoch    bool `protobuf:"varint,5,opt,name=quiet_epoch,json=quietEpoch,proto3" json:"quiet_epoch,omitempty"`
+	QuietEpoch bool `protobuf:"varint,5,opt,name=quiet_epoch,json=quietEpoch,proto3" json:"quiet_epoch,omitempty"`
+	// New payments wait for a ResumeDeposits.
+	HoldDeposits  bool `protobuf:"varint,6,opt,name=hold_deposits,json=holdDeposits,proto3" json:"hold_deposits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7086,6 +7101,13 @@ func (x *ConfirmRestore) GetNoDeposits() bool {
 func (x *ConfirmRestore) GetQuietEpoch() bool {
 	if x != nil {
 		return x.QuietEpoch
+	}
+	return false
+}
+
+func (x *ConfirmRestore) GetHoldDeposits() bool {
+	if x != nil {
+		return x.HoldDeposits
 	}
 	return false
 }
@@ -8441,11 +8463,11 @@ type PoolSettings struct {
 	// The cluster pays for keys until the count of a shared pool reaches this number.
 	SharedKeys      uint32 `protobuf:"varint,10,opt,name=shared_keys,json=sharedKeys,proto3" json:"shared_keys,omitempty"`
 	PauseOnSlashing bool   `protobuf:"varint,11,opt,name=pause_on_slashing,json=pauseOnSlashing,proto3" json:"pause_on_slashing,omitempty"`
-	// If set, no secret of the pool's keys leaves the cluster. It needs SafeguardLevel.
+	// If set, no secret of the pool's keys leaves the cluster.
 	NoKeystores bool `protobuf:"varint,12,opt,name=no_keystores,json=noKeystores,proto3" json:"no_keystores,omitempty"`
-	// The groups that the pods of a shared pool can claim. They need SafeguardLevel.
+	// The groups that the pods of a shared pool can claim.
 	Groups []string `protobuf:"bytes,13,rep,name=groups,proto3" json:"groups,omitempty"`
-	// The graffiti is empty if validator clients may choose it. It needs SafeguardLevel.
+	// The graffiti is empty if validator clients may choose it.
 	Graffiti      string `protobuf:"bytes,14,opt,name=graffiti,proto3" json:"graffiti,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8883,8 +8905,11 @@ type Restore struct {
 	ExplainedNonces uint64 `protobuf:"varint,25,opt,name=explained_nonces,json=explainedNonces,proto3" json:"explained_nonces,omitempty"`
 	// The first of the keys whose import the restore has undone.
 	FirstDiscardedImports [][]byte `protobuf:"bytes,26,rep,name=first_discarded_imports,json=firstDiscardedImports,proto3" json:"first_discarded_imports,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// Why all new payments wait for a ResumeDeposits. The list is empty if they do not, as always below
+	// HoldLevel.
+	HoldReasons   []string `protobuf:"bytes,27,rep,name=hold_reasons,json=holdReasons,proto3" json:"hold_reasons,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Restore) Reset() {
@@ -9095,6 +9120,13 @@ func (x *Restore) GetExplainedNonces() uint64 {
 func (x *Restore) GetFirstDiscardedImports() [][]byte {
 	if x != nil {
 		return x.FirstDiscardedImports
+	}
+	return nil
+}
+
+func (x *Restore) GetHoldReasons() []string {
+	if x != nil {
+		return x.HoldReasons
 	}
 	return nil
 }
@@ -9952,7 +9984,7 @@ type Token struct {
 	// max_keys keys.
 	Pod     string `protobuf:"bytes,12,opt,name=pod,proto3" json:"pod,omitempty"`
 	MaxKeys uint32 `protobuf:"varint,13,opt,name=max_keys,json=maxKeys,proto3" json:"max_keys,omitempty"`
-	// The pools to whose keys the token is limited, from PoolLevel on.
+	// The pools to whose keys the token is limited.
 	Pools []string `protobuf:"bytes,14,rep,name=pools,proto3" json:"pools,omitempty"`
 	// When the token was last extended, or 0 if it never was.
 	ExtendedWallMs int64 `protobuf:"varint,15,opt,name=extended_wall_ms,json=extendedWallMs,proto3" json:"extended_wall_ms,omitempty"`
@@ -15816,11 +15848,48 @@ func (x *ObserveActivity_Finding) GetBlockSlot() uint64 {
 	return 0
 }
 
+var file_fsm_fsmpb_fsm_proto_extTypes = []protoimpl.ExtensionInfo{
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*uint32)(nil),
+		Field:         50000,
+		Name:          "keysteward.fsm.v1.level",
+		Tag:           "varint,50000,opt,name=level",
+		Filename:      "fsm/fsmpb/fsm.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.EnumValueOptions)(nil),
+		ExtensionType: (*uint32)(nil),
+		Field:         50000,
+		Name:          "keysteward.fsm.v1.value_level",
+		Tag:           "varint,50000,opt,name=value_level",
+		Filename:      "fsm/fsmpb/fsm.proto",
+	},
+}
+
+// Extension fields to descriptorpb.FieldOptions.
+var (
+	// The feature level below which no command may set this field. Every new field that a command can
+	// contain must declare it. A released field without it is as old as its command, or its handler
+	// checks a rule of fsm/rules.go.
+	//
+	// optional uint32 level = 50000;
+	E_Level = &file_fsm_fsmpb_fsm_proto_extTypes[0]
+)
+
+// Extension fields to descriptorpb.EnumValueOptions.
+var (
+	// The same as level, for a value of an enum.
+	//
+	// optional uint32 value_level = 50000;
+	E_ValueLevel = &file_fsm_fsmpb_fsm_proto_extTypes[1]
+)
+
 var File_fsm_fsmpb_fsm_proto protoreflect.FileDescriptor
 
 const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
-	"\x13fsm/fsmpb/fsm.proto\x12\x11keysteward.fsm.v1\"?\n" +
+	"\x13fsm/fsmpb/fsm.proto\x12\x11keysteward.fsm.v1\x1a google/protobuf/descriptor.proto\"?\n" +
 	"\x05Batch\x126\n" +
 	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\xf9*\n" +
 	"\aCommand\x12\x18\n" +
@@ -15963,13 +16032,13 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"SetPoolPod\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12,\n" +
-	"\x03pod\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.PoolPodR\x03pod\"\x99\x01\n" +
+	"\x03pod\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.PoolPodR\x03pod\"\xa5\x01\n" +
 	"\x10AllocateToSigner\x12(\n" +
 	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\rR\x04keys\x12\x1b\n" +
-	"\tpool_only\x18\x03 \x01(\bR\bpoolOnly\x12\x12\n" +
-	"\x04pool\x18\x04 \x01(\tR\x04pool\x12\x16\n" +
-	"\x06shrink\x18\x05 \x01(\bR\x06shrink\"\xb5\x01\n" +
+	"\tpool_only\x18\x03 \x01(\bR\bpoolOnly\x12\x18\n" +
+	"\x04pool\x18\x04 \x01(\tB\x04\x80\xb5\x18\x05R\x04pool\x12\x1c\n" +
+	"\x06shrink\x18\x05 \x01(\bB\x04\x80\xb5\x18\x05R\x06shrink\"\xb5\x01\n" +
 	"\x10DecideSignatures\x12=\n" +
 	"\brequests\x18\x01 \x03(\v2!.keysteward.fsm.v1.SigningRequestR\brequests\x12!\n" +
 	"\fpresent_slot\x18\x02 \x01(\x04R\vpresentSlot\x12&\n" +
@@ -16058,15 +16127,15 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bprovider\x18\f \x01(\tR\bprovider\"G\n" +
 	"\vInstallSeed\x12\x16\n" +
 	"\x06sealed\x18\x01 \x01(\fR\x06sealed\x12 \n" +
-	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\"\xc6\x01\n" +
+	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\"\xcc\x01\n" +
 	"\bAllocate\x12(\n" +
 	"\x03pod\x18\x01 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\rR\x04keys\x12\x1a\n" +
 	"\bdisclose\x18\x03 \x01(\bR\bdisclose\x12\x1b\n" +
 	"\tpool_only\x18\n" +
 	" \x01(\bR\bpoolOnly\x12/\n" +
-	"\x13slashing_protection\x18\v \x01(\bR\x12slashingProtection\x12\x12\n" +
-	"\x04pool\x18\f \x01(\tR\x04pool\"\xdd\x01\n" +
+	"\x13slashing_protection\x18\v \x01(\bR\x12slashingProtection\x12\x18\n" +
+	"\x04pool\x18\f \x01(\tB\x04\x80\xb5\x18\x05R\x04pool\"\xdd\x01\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x14\n" +
@@ -16161,11 +16230,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x02to\x18\x04 \x01(\x04R\x02to\"^\n" +
 	"\x0eReplaceDeposit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x124\n" +
-	"\aattempt\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.AttemptR\aattempt\"u\n" +
+	"\aattempt\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.AttemptR\aattempt\"{\n" +
 	"\n" +
 	"ImportKeys\x122\n" +
-	"\x04keys\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.ImportedKeyR\x04keys\x12\x12\n" +
-	"\x04pool\x18\x02 \x01(\tR\x04pool\x12\x1f\n" +
+	"\x04keys\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.ImportedKeyR\x04keys\x12\x18\n" +
+	"\x04pool\x18\x02 \x01(\tB\x04\x80\xb5\x18\x05R\x04pool\x12\x1f\n" +
 	"\vreads_chain\x18\x03 \x01(\bR\n" +
 	"readsChain\"=\n" +
 	"\vImportedKey\x12\x16\n" +
@@ -16186,18 +16255,18 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12$\n" +
 	"\x0eproven_wall_ms\x18\x02 \x01(\x03R\fprovenWallMs\x12\x1d\n" +
 	"\n" +
-	"block_slot\x18\x03 \x01(\x04R\tblockSlot\"\xce\x01\n" +
+	"block_slot\x18\x03 \x01(\x04R\tblockSlot\"\xd4\x01\n" +
 	"\vPauseTarget\x12:\n" +
 	"\x05scope\x18\x01 \x01(\x0e2$.keysteward.fsm.v1.PauseTarget.ScopeR\x05scope\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
-	"\x04pool\x18\x03 \x01(\tR\x04pool\"[\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\x04pool\x18\x03 \x01(\tB\x04\x80\xb5\x18\x06R\x04pool\"[\n" +
 	"\x05Scope\x12\x15\n" +
 	"\x11SCOPE_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSCOPE_ALL\x10\x01\x12\x0e\n" +
 	"\n" +
 	"SCOPE_POOL\x10\x02\x12\r\n" +
 	"\tSCOPE_POD\x10\x03\x12\r\n" +
-	"\tSCOPE_KEY\x10\x04\"\x84\x04\n" +
+	"\tSCOPE_KEY\x10\x04\"\xc3\x04\n" +
 	"\x05Pause\x126\n" +
 	"\x06target\x18\x01 \x01(\v2\x1e.keysteward.fsm.v1.PauseTargetR\x06target\x124\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.CauseR\x05cause\x12\x16\n" +
@@ -16206,18 +16275,20 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\awall_ms\x18\x05 \x01(\x03R\x06wallMs\x124\n" +
 	"\x05block\x18\x06 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.BlockR\x05block\x12\x1b\n" +
 	"\texport_id\x18\a \x01(\tR\bexportId\x12%\n" +
-	"\x0eoutlasts_block\x18\b \x01(\bR\routlastsBlock\"`\n" +
+	"\x0eoutlasts_block\x18\b \x01(\bR\routlastsBlock\x12*\n" +
+	"\x04pods\x18\t \x03(\v2\x16.keysteward.fsm.v1.PodR\x04pods\"`\n" +
 	"\x05Cause\x12\x15\n" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCAUSE_OPERATOR\x10\x01\x12\x18\n" +
 	"\x14CAUSE_RUNS_ELSEWHERE\x10\x02\x12\x12\n" +
-	"\x0eCAUSE_SLASHING\x10\x03\"p\n" +
+	"\x0eCAUSE_SLASHING\x10\x03\"\x82\x01\n" +
 	"\x05Block\x12\x15\n" +
 	"\x11BLOCK_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eBLOCK_EXPORTED\x10\x01\x12\x11\n" +
 	"\rBLOCK_RETIRED\x10\x02\x12\x11\n" +
 	"\rBLOCK_ADOPTED\x10\x03\x12\x16\n" +
-	"\x12BLOCK_USED_OUTSIDE\x10\x04\"`\n" +
+	"\x12BLOCK_USED_OUTSIDE\x10\x04\x12\x10\n" +
+	"\fBLOCK_IN_POD\x10\x05\"`\n" +
 	"\fPauseSigning\x128\n" +
 	"\atargets\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.PauseTargetR\atargets\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xac\x01\n" +
@@ -16283,7 +16354,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x05 \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05force\x18\x06 \x01(\bR\x05force\x12\x1a\n" +
-	"\breplaces\x18\a \x01(\tR\breplaces\"\xb3\x01\n" +
+	"\breplaces\x18\a \x01(\tR\breplaces\"\xde\x01\n" +
 	"\x0eConfirmRestore\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x05proof\x18\x02 \x01(\v2\x18.keysteward.fsm.v1.ProofR\x05proof\x12\x17\n" +
@@ -16291,7 +16362,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vno_deposits\x18\x04 \x01(\bR\n" +
 	"noDeposits\x12\x1f\n" +
 	"\vquiet_epoch\x18\x05 \x01(\bR\n" +
-	"quietEpoch\"\x86\x01\n" +
+	"quietEpoch\x12)\n" +
+	"\rhold_deposits\x18\x06 \x01(\bB\x04\x80\xb5\x18\bR\fholdDeposits\"\x86\x01\n" +
 	"\rSettleAccount\x12\x19\n" +
 	"\bchain_id\x18\x01 \x01(\x04R\achainId\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x1d\n" +
@@ -16407,7 +16479,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vCountedExit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x12\n" +
 	"\x04pool\x18\x02 \x01(\rR\x04pool\x12\x19\n" +
-	"\buntil_ms\x18\x03 \x01(\x04R\auntilMs\"\xd5\x03\n" +
+	"\buntil_ms\x18\x03 \x01(\x04R\auntilMs\"\xe7\x03\n" +
 	"\fPoolSettings\x12\x1e\n" +
 	"\n" +
 	"namespaces\x18\x01 \x03(\tR\n" +
@@ -16424,10 +16496,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vshared_keys\x18\n" +
 	" \x01(\rR\n" +
 	"sharedKeys\x12*\n" +
-	"\x11pause_on_slashing\x18\v \x01(\bR\x0fpauseOnSlashing\x12!\n" +
-	"\fno_keystores\x18\f \x01(\bR\vnoKeystores\x12\x16\n" +
-	"\x06groups\x18\r \x03(\tR\x06groups\x12\x1a\n" +
-	"\bgraffiti\x18\x0e \x01(\tR\bgraffiti\"}\n" +
+	"\x11pause_on_slashing\x18\v \x01(\bR\x0fpauseOnSlashing\x12'\n" +
+	"\fno_keystores\x18\f \x01(\bB\x04\x80\xb5\x18\x06R\vnoKeystores\x12\x1c\n" +
+	"\x06groups\x18\r \x03(\tB\x04\x80\xb5\x18\x06R\x06groups\x12 \n" +
+	"\bgraffiti\x18\x0e \x01(\tB\x04\x80\xb5\x18\x06R\bgraffiti\"}\n" +
 	"\fDepositTerms\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12 \n" +
 	"\vcredentials\x18\x02 \x01(\fR\vcredentials\x12\x1f\n" +
@@ -16440,16 +16512,16 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vfirst_index\x18\x03 \x01(\x04R\n" +
 	"firstIndex\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\rR\x05count\x12\x14\n" +
-	"\x05terms\x18\x05 \x01(\rR\x05terms\"\xb4\x03\n" +
+	"\x05terms\x18\x05 \x01(\rR\x05terms\"\xc0\x03\n" +
 	"\aPoolPod\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\rR\x04pool\x12(\n" +
 	"\x03pod\x18\x02 \x01(\v2\x16.keysteward.fsm.v1.PodR\x03pod\x126\n" +
 	"\x05state\x18\x03 \x01(\x0e2 .keysteward.fsm.v1.PoolPod.StateR\x05state\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x19\n" +
 	"\bmax_keys\x18\x05 \x01(\rR\amaxKeys\x12\"\n" +
-	"\rsince_wall_ms\x18\x06 \x01(\x03R\vsinceWallMs\x123\n" +
-	"\x04work\x18\a \x01(\x0e2\x1f.keysteward.fsm.v1.PoolPod.WorkR\x04work\x12\x14\n" +
-	"\x05group\x18\b \x01(\tR\x05group\"T\n" +
+	"\rsince_wall_ms\x18\x06 \x01(\x03R\vsinceWallMs\x129\n" +
+	"\x04work\x18\a \x01(\x0e2\x1f.keysteward.fsm.v1.PoolPod.WorkB\x04\x80\xb5\x18\x06R\x04work\x12\x1a\n" +
+	"\x05group\x18\b \x01(\tB\x04\x80\xb5\x18\x06R\x05group\"T\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vSTATE_READY\x10\x01\x12\x11\n" +
@@ -16458,7 +16530,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04Work\x12\x14\n" +
 	"\x10WORK_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fWORK_WORKING\x10\x01\x12\x0f\n" +
-	"\vWORK_FAILED\x10\x02\"\xa5\a\n" +
+	"\vWORK_FAILED\x10\x02\"\xc8\a\n" +
 	"\aRestore\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x0e\n" +
@@ -16491,7 +16563,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04gaps\x18\x17 \x03(\v2\x1d.keysteward.fsm.v1.IndexRangeR\x04gaps\x12%\n" +
 	"\x0eskipped_nonces\x18\x18 \x01(\x04R\rskippedNonces\x12)\n" +
 	"\x10explained_nonces\x18\x19 \x01(\x04R\x0fexplainedNonces\x126\n" +
-	"\x17first_discarded_imports\x18\x1a \x03(\fR\x15firstDiscardedImports\"0\n" +
+	"\x17first_discarded_imports\x18\x1a \x03(\fR\x15firstDiscardedImports\x12!\n" +
+	"\fhold_reasons\x18\x1b \x03(\tR\vholdReasons\"0\n" +
 	"\n" +
 	"IndexRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
@@ -16557,7 +16630,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12 \n" +
-	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xb7\x03\n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\"\xbd\x03\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -16575,8 +16648,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	" \x01(\tR\x05cloud\x12\x12\n" +
 	"\x04user\x18\v \x01(\tR\x04user\x12\x10\n" +
 	"\x03pod\x18\f \x01(\tR\x03pod\x12\x19\n" +
-	"\bmax_keys\x18\r \x01(\rR\amaxKeys\x12\x14\n" +
-	"\x05pools\x18\x0e \x03(\tR\x05pools\x12(\n" +
+	"\bmax_keys\x18\r \x01(\rR\amaxKeys\x12\x1a\n" +
+	"\x05pools\x18\x0e \x03(\tB\x04\x80\xb5\x18\x05R\x05pools\x12(\n" +
 	"\x10extended_wall_ms\x18\x0f \x01(\x03R\x0eextendedWallMs\x12\x1c\n" +
 	"\tsuspended\x18\x14 \x01(\bR\tsuspended\"I\n" +
 	"\x03Pod\x12\x1c\n" +
@@ -16826,15 +16899,15 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\vKIND_TOP_UP\x10\x01\x12\x13\n" +
 	"\x0fKIND_WITHDRAWAL\x10\x02\x12\r\n" +
 	"\tKIND_EXIT\x10\x03\x12\x16\n" +
-	"\x12KIND_CONSOLIDATION\x10\x04\"\xa5\x02\n" +
+	"\x12KIND_CONSOLIDATION\x10\x04\"\xab\x02\n" +
 	"\x0fPlanStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
 	"\toperation\x18\x02 \x01(\v2!.keysteward.fsm.v1.StakeOperationR\toperation\x12\x19\n" +
 	"\bchain_id\x18\x03 \x01(\x04R\achainId\x12\x18\n" +
 	"\aaccount\x18\x04 \x01(\fR\aaccount\x12 \n" +
 	"\vcredentials\x18\x05 \x01(\fR\vcredentials\x12?\n" +
-	"\aearlier\x18\x06 \x01(\v2%.keysteward.fsm.v1.PendingWithdrawalsR\aearlier\x12)\n" +
-	"\x11max_exits_per_day\x18\a \x01(\rR\x0emaxExitsPerDay\"W\n" +
+	"\aearlier\x18\x06 \x01(\v2%.keysteward.fsm.v1.PendingWithdrawalsR\aearlier\x12/\n" +
+	"\x11max_exits_per_day\x18\a \x01(\rB\x04\x80\xb5\x18\x06R\x0emaxExitsPerDay\"W\n" +
 	"\x0fSignStakeChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\aattempt\x18\x02 \x01(\v2\x1a.keysteward.fsm.v1.AttemptR\aattempt\"\x9d\x02\n" +
@@ -16852,7 +16925,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"user_data1\x18\x03 \x01(\tR\tuserData1\x12\x1d\n" +
 	"\n" +
-	"user_data2\x18\x04 \x01(\tR\tuserData2\"\xe9\x06\n" +
+	"user_data2\x18\x04 \x01(\tR\tuserData2\"\xfb\x06\n" +
 	"\x06Object\x126\n" +
 	"\aproject\x18\x01 \x01(\v2\x1a.keysteward.fsm.v1.ProjectH\x00R\aproject\x12@\n" +
 	"\bprovider\x18\x02 \x01(\v2\".keysteward.fsm.v1.ClusterProviderH\x00R\bprovider\x12@\n" +
@@ -16865,25 +16938,25 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05quota\x18\a \x01(\v2\x1f.keysteward.fsm.v1.ClusterQuotaH\x00R\x05quota\x12=\n" +
 	"\n" +
 	"key_values\x18\b \x01(\v2\x1c.keysteward.fsm.v1.KeyValuesH\x00R\tkeyValues\x127\n" +
-	"\buser_key\x18\t \x01(\v2\x1a.keysteward.fsm.v1.UserKeyH\x00R\auserKey\x12F\n" +
+	"\buser_key\x18\t \x01(\v2\x1a.keysteward.fsm.v1.UserKeyH\x00R\auserKey\x12L\n" +
 	"\rcluster_label\x18\n" +
-	" \x01(\v2\x1f.keysteward.fsm.v1.ClusterLabelH\x00R\fclusterLabel\x12S\n" +
-	"\x12cluster_key_values\x18\v \x01(\v2#.keysteward.fsm.v1.ClusterKeyValuesH\x00R\x10clusterKeyValues\x12?\n" +
+	" \x01(\v2\x1f.keysteward.fsm.v1.ClusterLabelB\x04\x80\xb5\x18\x04H\x00R\fclusterLabel\x12Y\n" +
+	"\x12cluster_key_values\x18\v \x01(\v2#.keysteward.fsm.v1.ClusterKeyValuesB\x04\x80\xb5\x18\x04H\x00R\x10clusterKeyValues\x12E\n" +
 	"\n" +
-	"controller\x18\f \x01(\v2\x1d.keysteward.fsm.v1.ControllerH\x00R\n" +
+	"controller\x18\f \x01(\v2\x1d.keysteward.fsm.v1.ControllerB\x04\x80\xb5\x18\x04H\x00R\n" +
 	"controller\x12!\n" +
 	"\fcreated_with\x18\x14 \x01(\tR\vcreatedWith\x12&\n" +
 	"\x0fcreated_wall_ms\x18\x15 \x01(\x03R\rcreatedWallMsB\x06\n" +
 	"\x04kind\"B\n" +
 	"\aProject\x127\n" +
-	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\"z\n" +
+	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\"\x80\x01\n" +
 	"\x0fClusterProvider\x127\n" +
-	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12.\n" +
-	"\x05rsync\x18\x02 \x01(\v2\x18.keysteward.fsm.v1.RsyncR\x05rsync\"`\n" +
+	"\bmetadata\x18\x01 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x124\n" +
+	"\x05rsync\x18\x02 \x01(\v2\x18.keysteward.fsm.v1.RsyncB\x04\x80\xb5\x18\x04R\x05rsync\"`\n" +
 	"\x05Rsync\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12%\n" +
 	"\x0eetcd_endpoints\x18\x02 \x03(\tR\retcdEndpoints\x12\x16\n" +
-	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xd9\x03\n" +
+	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xe5\x03\n" +
 	"\x11KubernetesCluster\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x127\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x16\n" +
@@ -16891,9 +16964,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\tauthority\x18\x04 \x01(\tR\tauthority\x12&\n" +
 	"\x0ftls_server_name\x18\x05 \x01(\tR\rtlsServerName\x12\x16\n" +
 	"\x06sealed\x18\x06 \x01(\fR\x06sealed\x12\x10\n" +
-	"\x03uid\x18\a \x01(\tR\x03uid\x12#\n" +
-	"\ruser_endpoint\x18\b \x01(\tR\fuserEndpoint\x12\x18\n" +
-	"\amonitor\x18\x14 \x01(\bR\amonitor\x128\n" +
+	"\x03uid\x18\a \x01(\tR\x03uid\x12)\n" +
+	"\ruser_endpoint\x18\b \x01(\tB\x04\x80\xb5\x18\x04R\fuserEndpoint\x12\x1e\n" +
+	"\amonitor\x18\x14 \x01(\bB\x04\x80\xb5\x18\x04R\amonitor\x128\n" +
 	"\x06health\x18\t \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
 	"\x0fuser_credential\x18\n" +
 	" \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\x12\"\n" +
@@ -16908,7 +16981,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x128\n" +
 	"\x06health\x18\x03 \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
-	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xbb\b\n" +
+	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xdf\b\n" +
 	"\fLogicalCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x127\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x1c\n" +
@@ -16916,14 +16989,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06labels\x18\x04 \x03(\v2+.keysteward.fsm.v1.LogicalCloud.LabelsEntryR\x06labels\x12\x12\n" +
 	"\x04user\x18\x05 \x01(\tR\x04user\x12\x1c\n" +
 	"\talgorithm\x18\x06 \x01(\tR\talgorithm\x12-\n" +
-	"\x12expiration_seconds\x18\a \x01(\rR\x11expirationSeconds\x12\x14\n" +
-	"\x05users\x18\b \x03(\tR\x05users\x12\x16\n" +
-	"\x06groups\x18\t \x03(\tR\x06groups\x12H\n" +
+	"\x12expiration_seconds\x18\a \x01(\rR\x11expirationSeconds\x12\x1a\n" +
+	"\x05users\x18\b \x03(\tB\x04\x80\xb5\x18\x04R\x05users\x12\x1c\n" +
+	"\x06groups\x18\t \x03(\tB\x04\x80\xb5\x18\x04R\x06groups\x12N\n" +
 	"\rcluster_roles\x18\n" +
-	" \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantR\fclusterRoles\x12\x14\n" +
-	"\x05admin\x18\v \x01(\bR\x05admin\x12_\n" +
-	"\x10default_requests\x18\f \x03(\v24.keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntryR\x0fdefaultRequests\x12Y\n" +
-	"\x0edefault_limits\x18\r \x03(\v22.keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntryR\rdefaultLimits\x123\n" +
+	" \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantB\x04\x80\xb5\x18\x04R\fclusterRoles\x12\x1a\n" +
+	"\x05admin\x18\v \x01(\bB\x04\x80\xb5\x18\x04R\x05admin\x12e\n" +
+	"\x10default_requests\x18\f \x03(\v24.keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntryB\x04\x80\xb5\x18\x05R\x0fdefaultRequests\x12_\n" +
+	"\x0edefault_limits\x18\r \x03(\v22.keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntryB\x04\x80\xb5\x18\x05R\rdefaultLimits\x123\n" +
 	"\x05state\x18\x14 \x01(\x0e2\x1d.keysteward.fsm.v1.CloudStateR\x05state\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x15 \x01(\x04R\n" +
@@ -17003,7 +17076,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bmetadata\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x1a\n" +
 	"\bprovider\x18\x04 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x05 \x01(\tR\acluster\x12(\n" +
-	"\x10load_balancer_ip\x18\x06 \x01(\tR\x0eloadBalancerIp\"\xbf\x02\n" +
+	"\x10load_balancer_ip\x18\x06 \x01(\tR\x0eloadBalancerIp\"\xd1\x02\n" +
 	"\x0eUserPermission\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x127\n" +
@@ -17012,11 +17085,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"api_groups\x18\x05 \x03(\tR\tapiGroups\x12\x1c\n" +
 	"\tresources\x18\x06 \x03(\tR\tresources\x12\x14\n" +
-	"\x05verbs\x18\a \x03(\tR\x05verbs\x12%\n" +
-	"\x0eresource_names\x18\b \x03(\tR\rresourceNames\x12\x14\n" +
-	"\x05users\x18\t \x03(\tR\x05users\x12\x16\n" +
+	"\x05verbs\x18\a \x03(\tR\x05verbs\x12+\n" +
+	"\x0eresource_names\x18\b \x03(\tB\x04\x80\xb5\x18\x04R\rresourceNames\x12\x1a\n" +
+	"\x05users\x18\t \x03(\tB\x04\x80\xb5\x18\x04R\x05users\x12\x1c\n" +
 	"\x06groups\x18\n" +
-	" \x03(\tR\x06groups\"\xef\x01\n" +
+	" \x03(\tB\x04\x80\xb5\x18\x04R\x06groups\"\xef\x01\n" +
 	"\fClusterQuota\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x127\n" +
@@ -17085,20 +17158,20 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\"A\n" +
 	"\fDeleteObject\x121\n" +
-	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xbc\x02\n" +
+	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xc2\x02\n" +
 	"\n" +
 	"ActOnCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12<\n" +
 	"\x06action\x18\x03 \x01(\x0e2$.keysteward.fsm.v1.ActOnCloud.ActionR\x06action\x124\n" +
-	"\x03key\x18\x04 \x01(\v2\".keysteward.fsm.v1.InstallCloudKeyR\x03key\"\x89\x01\n" +
+	"\x03key\x18\x04 \x01(\v2\".keysteward.fsm.v1.InstallCloudKeyR\x03key\"\x8f\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12ACTION_INSTANTIATE\x10\x01\x12\x11\n" +
 	"\rACTION_UPDATE\x10\x02\x12\x14\n" +
 	"\x10ACTION_TERMINATE\x10\x03\x12\x15\n" +
-	"\x11ACTION_ROTATE_KEY\x10\x04\x12\x0f\n" +
-	"\vACTION_STOP\x10\x05\"\xd3\x01\n" +
+	"\x11ACTION_ROTATE_KEY\x10\x04\x12\x15\n" +
+	"\vACTION_STOP\x10\x05\x1a\x04\x80\xb5\x18\x04\"\xd3\x01\n" +
 	"\x0fInstallCloudKey\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1e\n" +
@@ -17119,7 +17192,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05round\x18\x05 \x01(\x04R\x05round\x12\x12\n" +
 	"\x04name\x18\x06 \x01(\tR\x04name\"d\n" +
 	"\x13ObserveCertificates\x12M\n" +
-	"\fobservations\x18\x01 \x03(\v2).keysteward.fsm.v1.CertificateObservationR\fobservations\"\xea\x05\n" +
+	"\fobservations\x18\x01 \x03(\v2).keysteward.fsm.v1.CertificateObservationR\fobservations\"\xfc\x05\n" +
 	"\x16CertificateObservation\x12B\n" +
 	"\x04kind\x18\x01 \x01(\x0e2..keysteward.fsm.v1.CertificateObservation.KindR\x04kind\x12\x18\n" +
 	"\aproject\x18\x02 \x01(\tR\aproject\x12\x14\n" +
@@ -17138,9 +17211,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x11not_after_wall_ms\x18\v \x01(\x03R\x0enotAfterWallMs\x12\x1a\n" +
 	"\brevision\x18\f \x01(\x04R\brevision\x12\x12\n" +
 	"\x04code\x18\r \x01(\tR\x04code\x12\x16\n" +
-	"\x06detail\x18\x0e \x01(\tR\x06detail\x12\"\n" +
-	"\rrenew_wall_ms\x18\x0f \x01(\x03R\vrenewWallMs\x12\x18\n" +
-	"\aremarks\x18\x10 \x03(\tR\aremarks\"\xde\x01\n" +
+	"\x06detail\x18\x0e \x01(\tR\x06detail\x12(\n" +
+	"\rrenew_wall_ms\x18\x0f \x01(\x03B\x04\x80\xb5\x18\x04R\vrenewWallMs\x12\x1e\n" +
+	"\aremarks\x18\x10 \x03(\tB\x04\x80\xb5\x18\x04R\aremarks\"\xe4\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_WAITING\x10\x01\x12\x12\n" +
@@ -17154,8 +17227,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\fKIND_REMOVED\x10\t\x12\x0e\n" +
 	"\n" +
 	"KIND_STUCK\x10\n" +
-	"\x12\x11\n" +
-	"\rKIND_REJECTED\x10\v\"Y\n" +
+	"\x12\x17\n" +
+	"\rKIND_REJECTED\x10\v\x1a\x04\x80\xb5\x18\x04\"Y\n" +
 	"\x0fIdentifyCluster\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x10\n" +
@@ -17223,7 +17296,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x18CERTIFICATE_STATE_ISSUED\x10\x04\x12\x1c\n" +
 	"\x18CERTIFICATE_STATE_DENIED\x10\x05\x12\x1c\n" +
 	"\x18CERTIFICATE_STATE_FAILED\x10\x06\x12 \n" +
-	"\x1cCERTIFICATE_STATE_NOT_NEEDED\x10\aB,Z*github.com/keysteward/keysteward/fsm/fsmpbb\x06proto3"
+	"\x1cCERTIFICATE_STATE_NOT_NEEDED\x10\a:5\n" +
+	"\x05level\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\rR\x05level:D\n" +
+	"\vvalue_level\x12!.google.protobuf.EnumValueOptions\x18І\x03 \x01(\rR\n" +
+	"valueLevelB,Z*github.com/keysteward/keysteward/fsm/fsmpbb\x06proto3"
 
 var (
 	file_fsm_fsmpb_fsm_proto_rawDescOnce sync.Once
@@ -17240,196 +17316,198 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
 var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 168)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
-	(KeyState)(0),                    // 0: keysteward.fsm.v1.KeyState
-	(DepositCheck)(0),                // 1: keysteward.fsm.v1.DepositCheck
-	(AllocationState)(0),             // 2: keysteward.fsm.v1.AllocationState
-	(DepositState)(0),                // 3: keysteward.fsm.v1.DepositState
-	(Verdict)(0),                     // 4: keysteward.fsm.v1.Verdict
-	(UserCredential)(0),              // 5: keysteward.fsm.v1.UserCredential
-	(CloudState)(0),                  // 6: keysteward.fsm.v1.CloudState
-	(CertificateState)(0),            // 7: keysteward.fsm.v1.CertificateState
-	(UpdateKeyring_Change)(0),        // 8: keysteward.fsm.v1.UpdateKeyring.Change
-	(PodObservation_Kind)(0),         // 9: keysteward.fsm.v1.PodObservation.Kind
-	(Observation_Kind)(0),            // 10: keysteward.fsm.v1.Observation.Kind
-	(PauseTarget_Scope)(0),           // 11: keysteward.fsm.v1.PauseTarget.Scope
-	(Pause_Cause)(0),                 // 12: keysteward.fsm.v1.Pause.Cause
-	(Pause_Block)(0),                 // 13: keysteward.fsm.v1.Pause.Block
-	(PoolPod_State)(0),               // 14: keysteward.fsm.v1.PoolPod.State
-	(PoolPod_Work)(0),                // 15: keysteward.fsm.v1.PoolPod.Work
-	(Proof_Kind)(0),                  // 16: keysteward.fsm.v1.Proof.Kind
-	(Proof_Check)(0),                 // 17: keysteward.fsm.v1.Proof.Check
-	(StakeChange_State)(0),           // 18: keysteward.fsm.v1.StakeChange.State
-	(StakeOperation_Kind)(0),         // 19: keysteward.fsm.v1.StakeOperation.Kind
-	(ActOnCloud_Action)(0),           // 20: keysteward.fsm.v1.ActOnCloud.Action
-	(CertificateObservation_Kind)(0), // 21: keysteward.fsm.v1.CertificateObservation.Kind
-	(*Batch)(nil),                    // 22: keysteward.fsm.v1.Batch
-	(*Command)(nil),                  // 23: keysteward.fsm.v1.Command
-	(*AllowExits)(nil),               // 24: keysteward.fsm.v1.AllowExits
-	(*PutPool)(nil),                  // 25: keysteward.fsm.v1.PutPool
-	(*DeletePool)(nil),               // 26: keysteward.fsm.v1.DeletePool
-	(*MoveKeys)(nil),                 // 27: keysteward.fsm.v1.MoveKeys
-	(*OfferKeys)(nil),                // 28: keysteward.fsm.v1.OfferKeys
-	(*RegisterOffers)(nil),           // 29: keysteward.fsm.v1.RegisterOffers
-	(*ObserveOffers)(nil),            // 30: keysteward.fsm.v1.ObserveOffers
-	(*ApproveDeposit)(nil),           // 31: keysteward.fsm.v1.ApproveDeposit
-	(*SetPoolPod)(nil),               // 32: keysteward.fsm.v1.SetPoolPod
-	(*AllocateToSigner)(nil),         // 33: keysteward.fsm.v1.AllocateToSigner
-	(*DecideSignatures)(nil),         // 34: keysteward.fsm.v1.DecideSignatures
-	(*SigningRequest)(nil),           // 35: keysteward.fsm.v1.SigningRequest
-	(*KeysOfPod)(nil),                // 36: keysteward.fsm.v1.KeysOfPod
-	(*ImportHistory)(nil),            // 37: keysteward.fsm.v1.ImportHistory
-	(*RaiseFeatureLevel)(nil),        // 38: keysteward.fsm.v1.RaiseFeatureLevel
-	(*Checkpoint)(nil),               // 39: keysteward.fsm.v1.Checkpoint
-	(*Mark)(nil),                     // 40: keysteward.fsm.v1.Mark
-	(*Caller)(nil),                   // 41: keysteward.fsm.v1.Caller
-	(*CreateToken)(nil),              // 42: keysteward.fsm.v1.CreateToken
-	(*RevokeToken)(nil),              // 43: keysteward.fsm.v1.RevokeToken
-	(*ExtendTokens)(nil),             // 44: keysteward.fsm.v1.ExtendTokens
-	(*ConfirmToken)(nil),             // 45: keysteward.fsm.v1.ConfirmToken
-	(*RecordAct)(nil),                // 46: keysteward.fsm.v1.RecordAct
-	(*BeginSession)(nil),             // 47: keysteward.fsm.v1.BeginSession
-	(*Tick)(nil),                     // 48: keysteward.fsm.v1.Tick
-	(*SetMember)(nil),                // 49: keysteward.fsm.v1.SetMember
-	(*RemoveMember)(nil),             // 50: keysteward.fsm.v1.RemoveMember
-	(*InstallKeyring)(nil),           // 51: keysteward.fsm.v1.InstallKeyring
-	(*UpdateKeyring)(nil),            // 52: keysteward.fsm.v1.UpdateKeyring
-	(*Reseal)(nil),                   // 53: keysteward.fsm.v1.Reseal
-	(*Resealed)(nil),                 // 54: keysteward.fsm.v1.Resealed
-	(*InstallSeed)(nil),              // 55: keysteward.fsm.v1.InstallSeed
-	(*Allocate)(nil),                 // 56: keysteward.fsm.v1.Allocate
-	(*Release)(nil),                  // 57: keysteward.fsm.v1.Release
-	(*ObservePods)(nil),              // 58: keysteward.fsm.v1.ObservePods
-	(*PodObservation)(nil),           // 59: keysteward.fsm.v1.PodObservation
-	(*RenewLease)(nil),               // 60: keysteward.fsm.v1.RenewLease
-	(*GenerateKeys)(nil),             // 61: keysteward.fsm.v1.GenerateKeys
-	(*OpenAccount)(nil),              // 62: keysteward.fsm.v1.OpenAccount
-	(*SignDeposits)(nil),             // 63: keysteward.fsm.v1.SignDeposits
-	(*SignedDeposit)(nil),            // 64: keysteward.fsm.v1.SignedDeposit
-	(*ObserveDeposits)(nil),          // 65: keysteward.fsm.v1.ObserveDeposits
-	(*Observation)(nil),              // 66: keysteward.fsm.v1.Observation
-	(*SetDepositStatus)(nil),         // 67: keysteward.fsm.v1.SetDepositStatus
-	(*SetSpareKeys)(nil),             // 68: keysteward.fsm.v1.SetSpareKeys
-	(*StopAccount)(nil),              // 69: keysteward.fsm.v1.StopAccount
-	(*ResumeDeposits)(nil),           // 70: keysteward.fsm.v1.ResumeDeposits
-	(*AdvanceNonce)(nil),             // 71: keysteward.fsm.v1.AdvanceNonce
-	(*ReplaceDeposit)(nil),           // 72: keysteward.fsm.v1.ReplaceDeposit
-	(*ImportKeys)(nil),               // 73: keysteward.fsm.v1.ImportKeys
-	(*ImportedKey)(nil),              // 74: keysteward.fsm.v1.ImportedKey
-	(*ConfirmStopped)(nil),           // 75: keysteward.fsm.v1.ConfirmStopped
-	(*ObserveActivity)(nil),          // 76: keysteward.fsm.v1.ObserveActivity
-	(*PauseTarget)(nil),              // 77: keysteward.fsm.v1.PauseTarget
-	(*Pause)(nil),                    // 78: keysteward.fsm.v1.Pause
-	(*PauseSigning)(nil),             // 79: keysteward.fsm.v1.PauseSigning
-	(*ResumeSigning)(nil),            // 80: keysteward.fsm.v1.ResumeSigning
-	(*ObserveImports)(nil),           // 81: keysteward.fsm.v1.ObserveImports
-	(*WaiveDeposit)(nil),             // 82: keysteward.fsm.v1.WaiveDeposit
-	(*ExportKeys)(nil),               // 83: keysteward.fsm.v1.ExportKeys
-	(*RetireKeys)(nil),               // 84: keysteward.fsm.v1.RetireKeys
-	(*ObserveValidators)(nil),        // 85: keysteward.fsm.v1.ObserveValidators
-	(*Validator)(nil),                // 86: keysteward.fsm.v1.Validator
-	(*AdoptKeys)(nil),                // 87: keysteward.fsm.v1.AdoptKeys
-	(*FoundKey)(nil),                 // 88: keysteward.fsm.v1.FoundKey
-	(*AdoptMoreKeys)(nil),            // 89: keysteward.fsm.v1.AdoptMoreKeys
-	(*StageRestore)(nil),             // 90: keysteward.fsm.v1.StageRestore
-	(*AbandonRestore)(nil),           // 91: keysteward.fsm.v1.AbandonRestore
-	(*FinishRestore)(nil),            // 92: keysteward.fsm.v1.FinishRestore
-	(*ConfirmRestore)(nil),           // 93: keysteward.fsm.v1.ConfirmRestore
-	(*SettleAccount)(nil),            // 94: keysteward.fsm.v1.SettleAccount
-	(*SeeFinal)(nil),                 // 95: keysteward.fsm.v1.SeeFinal
-	(*Record)(nil),                   // 96: keysteward.fsm.v1.Record
-	(*Header)(nil),                   // 97: keysteward.fsm.v1.Header
-	(*Trailer)(nil),                  // 98: keysteward.fsm.v1.Trailer
-	(*Meta)(nil),                     // 99: keysteward.fsm.v1.Meta
-	(*Offers)(nil),                   // 100: keysteward.fsm.v1.Offers
-	(*Pool)(nil),                     // 101: keysteward.fsm.v1.Pool
-	(*LastMove)(nil),                 // 102: keysteward.fsm.v1.LastMove
-	(*CountedExit)(nil),              // 103: keysteward.fsm.v1.CountedExit
-	(*PoolSettings)(nil),             // 104: keysteward.fsm.v1.PoolSettings
-	(*DepositTerms)(nil),             // 105: keysteward.fsm.v1.DepositTerms
-	(*Offer)(nil),                    // 106: keysteward.fsm.v1.Offer
-	(*PoolPod)(nil),                  // 107: keysteward.fsm.v1.PoolPod
-	(*Restore)(nil),                  // 108: keysteward.fsm.v1.Restore
-	(*IndexRange)(nil),               // 109: keysteward.fsm.v1.IndexRange
-	(*AllowReplacements)(nil),        // 110: keysteward.fsm.v1.AllowReplacements
-	(*Staging)(nil),                  // 111: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                   // 112: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                // 113: keysteward.fsm.v1.SealState
-	(*DataKeyUse)(nil),               // 114: keysteward.fsm.v1.DataKeyUse
-	(*SeedSearch)(nil),               // 115: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),               // 116: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                    // 117: keysteward.fsm.v1.Stake
-	(*Member)(nil),                   // 118: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),         // 119: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                   // 120: keysteward.fsm.v1.Secret
-	(*Token)(nil),                    // 121: keysteward.fsm.v1.Token
-	(*Pod)(nil),                      // 122: keysteward.fsm.v1.Pod
-	(*Key)(nil),                      // 123: keysteward.fsm.v1.Key
-	(*Request)(nil),                  // 124: keysteward.fsm.v1.Request
-	(*Proof)(nil),                    // 125: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),               // 126: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),           // 127: keysteward.fsm.v1.SigningHistory
-	(*SignedBlock)(nil),              // 128: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),        // 129: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),           // 130: keysteward.fsm.v1.SigningRefusal
-	(*RemotePod)(nil),                // 131: keysteward.fsm.v1.RemotePod
-	(*Deposit)(nil),                  // 132: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                  // 133: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                     // 134: keysteward.fsm.v1.Loss
-	(*Account)(nil),                  // 135: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),               // 136: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                     // 137: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),            // 138: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                    // 139: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                    // 140: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),              // 141: keysteward.fsm.v1.StakeChange
-	(*PendingWithdrawals)(nil),       // 142: keysteward.fsm.v1.PendingWithdrawals
-	(*StakeOperation)(nil),           // 143: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),          // 144: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),          // 145: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),        // 146: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                 // 147: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                   // 148: keysteward.fsm.v1.Object
-	(*Project)(nil),                  // 149: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),          // 150: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                    // 151: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),        // 152: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),            // 153: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),           // 154: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),             // 155: keysteward.fsm.v1.LogicalCloud
-	(*CloudPlan)(nil),                // 156: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),            // 157: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                // 158: keysteward.fsm.v1.CloudUser
-	(*UserKey)(nil),                  // 159: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),         // 160: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                 // 161: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),              // 162: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),         // 163: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),           // 164: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),             // 165: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                // 166: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),             // 167: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),         // 168: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),               // 169: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),              // 170: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                // 171: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),             // 172: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),               // 173: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),          // 174: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),      // 175: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),       // 176: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),      // 177: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),   // 178: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),          // 179: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),       // 180: keysteward.fsm.v1.DiscloseKubeconfig
-	(*AllowExits_Exit)(nil),          // 181: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),  // 182: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                              // 183: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                              // 184: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                              // 185: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                              // 186: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                              // 187: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                              // 188: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                              // 189: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(KeyState)(0),                         // 0: keysteward.fsm.v1.KeyState
+	(DepositCheck)(0),                     // 1: keysteward.fsm.v1.DepositCheck
+	(AllocationState)(0),                  // 2: keysteward.fsm.v1.AllocationState
+	(DepositState)(0),                     // 3: keysteward.fsm.v1.DepositState
+	(Verdict)(0),                          // 4: keysteward.fsm.v1.Verdict
+	(UserCredential)(0),                   // 5: keysteward.fsm.v1.UserCredential
+	(CloudState)(0),                       // 6: keysteward.fsm.v1.CloudState
+	(CertificateState)(0),                 // 7: keysteward.fsm.v1.CertificateState
+	(UpdateKeyring_Change)(0),             // 8: keysteward.fsm.v1.UpdateKeyring.Change
+	(PodObservation_Kind)(0),              // 9: keysteward.fsm.v1.PodObservation.Kind
+	(Observation_Kind)(0),                 // 10: keysteward.fsm.v1.Observation.Kind
+	(PauseTarget_Scope)(0),                // 11: keysteward.fsm.v1.PauseTarget.Scope
+	(Pause_Cause)(0),                      // 12: keysteward.fsm.v1.Pause.Cause
+	(Pause_Block)(0),                      // 13: keysteward.fsm.v1.Pause.Block
+	(PoolPod_State)(0),                    // 14: keysteward.fsm.v1.PoolPod.State
+	(PoolPod_Work)(0),                     // 15: keysteward.fsm.v1.PoolPod.Work
+	(Proof_Kind)(0),                       // 16: keysteward.fsm.v1.Proof.Kind
+	(Proof_Check)(0),                      // 17: keysteward.fsm.v1.Proof.Check
+	(StakeChange_State)(0),                // 18: keysteward.fsm.v1.StakeChange.State
+	(StakeOperation_Kind)(0),              // 19: keysteward.fsm.v1.StakeOperation.Kind
+	(ActOnCloud_Action)(0),                // 20: keysteward.fsm.v1.ActOnCloud.Action
+	(CertificateObservation_Kind)(0),      // 21: keysteward.fsm.v1.CertificateObservation.Kind
+	(*Batch)(nil),                         // 22: keysteward.fsm.v1.Batch
+	(*Command)(nil),                       // 23: keysteward.fsm.v1.Command
+	(*AllowExits)(nil),                    // 24: keysteward.fsm.v1.AllowExits
+	(*PutPool)(nil),                       // 25: keysteward.fsm.v1.PutPool
+	(*DeletePool)(nil),                    // 26: keysteward.fsm.v1.DeletePool
+	(*MoveKeys)(nil),                      // 27: keysteward.fsm.v1.MoveKeys
+	(*OfferKeys)(nil),                     // 28: keysteward.fsm.v1.OfferKeys
+	(*RegisterOffers)(nil),                // 29: keysteward.fsm.v1.RegisterOffers
+	(*ObserveOffers)(nil),                 // 30: keysteward.fsm.v1.ObserveOffers
+	(*ApproveDeposit)(nil),                // 31: keysteward.fsm.v1.ApproveDeposit
+	(*SetPoolPod)(nil),                    // 32: keysteward.fsm.v1.SetPoolPod
+	(*AllocateToSigner)(nil),              // 33: keysteward.fsm.v1.AllocateToSigner
+	(*DecideSignatures)(nil),              // 34: keysteward.fsm.v1.DecideSignatures
+	(*SigningRequest)(nil),                // 35: keysteward.fsm.v1.SigningRequest
+	(*KeysOfPod)(nil),                     // 36: keysteward.fsm.v1.KeysOfPod
+	(*ImportHistory)(nil),                 // 37: keysteward.fsm.v1.ImportHistory
+	(*RaiseFeatureLevel)(nil),             // 38: keysteward.fsm.v1.RaiseFeatureLevel
+	(*Checkpoint)(nil),                    // 39: keysteward.fsm.v1.Checkpoint
+	(*Mark)(nil),                          // 40: keysteward.fsm.v1.Mark
+	(*Caller)(nil),                        // 41: keysteward.fsm.v1.Caller
+	(*CreateToken)(nil),                   // 42: keysteward.fsm.v1.CreateToken
+	(*RevokeToken)(nil),                   // 43: keysteward.fsm.v1.RevokeToken
+	(*ExtendTokens)(nil),                  // 44: keysteward.fsm.v1.ExtendTokens
+	(*ConfirmToken)(nil),                  // 45: keysteward.fsm.v1.ConfirmToken
+	(*RecordAct)(nil),                     // 46: keysteward.fsm.v1.RecordAct
+	(*BeginSession)(nil),                  // 47: keysteward.fsm.v1.BeginSession
+	(*Tick)(nil),                          // 48: keysteward.fsm.v1.Tick
+	(*SetMember)(nil),                     // 49: keysteward.fsm.v1.SetMember
+	(*RemoveMember)(nil),                  // 50: keysteward.fsm.v1.RemoveMember
+	(*InstallKeyring)(nil),                // 51: keysteward.fsm.v1.InstallKeyring
+	(*UpdateKeyring)(nil),                 // 52: keysteward.fsm.v1.UpdateKeyring
+	(*Reseal)(nil),                        // 53: keysteward.fsm.v1.Reseal
+	(*Resealed)(nil),                      // 54: keysteward.fsm.v1.Resealed
+	(*InstallSeed)(nil),                   // 55: keysteward.fsm.v1.InstallSeed
+	(*Allocate)(nil),                      // 56: keysteward.fsm.v1.Allocate
+	(*Release)(nil),                       // 57: keysteward.fsm.v1.Release
+	(*ObservePods)(nil),                   // 58: keysteward.fsm.v1.ObservePods
+	(*PodObservation)(nil),                // 59: keysteward.fsm.v1.PodObservation
+	(*RenewLease)(nil),                    // 60: keysteward.fsm.v1.RenewLease
+	(*GenerateKeys)(nil),                  // 61: keysteward.fsm.v1.GenerateKeys
+	(*OpenAccount)(nil),                   // 62: keysteward.fsm.v1.OpenAccount
+	(*SignDeposits)(nil),                  // 63: keysteward.fsm.v1.SignDeposits
+	(*SignedDeposit)(nil),                 // 64: keysteward.fsm.v1.SignedDeposit
+	(*ObserveDeposits)(nil),               // 65: keysteward.fsm.v1.ObserveDeposits
+	(*Observation)(nil),                   // 66: keysteward.fsm.v1.Observation
+	(*SetDepositStatus)(nil),              // 67: keysteward.fsm.v1.SetDepositStatus
+	(*SetSpareKeys)(nil),                  // 68: keysteward.fsm.v1.SetSpareKeys
+	(*StopAccount)(nil),                   // 69: keysteward.fsm.v1.StopAccount
+	(*ResumeDeposits)(nil),                // 70: keysteward.fsm.v1.ResumeDeposits
+	(*AdvanceNonce)(nil),                  // 71: keysteward.fsm.v1.AdvanceNonce
+	(*ReplaceDeposit)(nil),                // 72: keysteward.fsm.v1.ReplaceDeposit
+	(*ImportKeys)(nil),                    // 73: keysteward.fsm.v1.ImportKeys
+	(*ImportedKey)(nil),                   // 74: keysteward.fsm.v1.ImportedKey
+	(*ConfirmStopped)(nil),                // 75: keysteward.fsm.v1.ConfirmStopped
+	(*ObserveActivity)(nil),               // 76: keysteward.fsm.v1.ObserveActivity
+	(*PauseTarget)(nil),                   // 77: keysteward.fsm.v1.PauseTarget
+	(*Pause)(nil),                         // 78: keysteward.fsm.v1.Pause
+	(*PauseSigning)(nil),                  // 79: keysteward.fsm.v1.PauseSigning
+	(*ResumeSigning)(nil),                 // 80: keysteward.fsm.v1.ResumeSigning
+	(*ObserveImports)(nil),                // 81: keysteward.fsm.v1.ObserveImports
+	(*WaiveDeposit)(nil),                  // 82: keysteward.fsm.v1.WaiveDeposit
+	(*ExportKeys)(nil),                    // 83: keysteward.fsm.v1.ExportKeys
+	(*RetireKeys)(nil),                    // 84: keysteward.fsm.v1.RetireKeys
+	(*ObserveValidators)(nil),             // 85: keysteward.fsm.v1.ObserveValidators
+	(*Validator)(nil),                     // 86: keysteward.fsm.v1.Validator
+	(*AdoptKeys)(nil),                     // 87: keysteward.fsm.v1.AdoptKeys
+	(*FoundKey)(nil),                      // 88: keysteward.fsm.v1.FoundKey
+	(*AdoptMoreKeys)(nil),                 // 89: keysteward.fsm.v1.AdoptMoreKeys
+	(*StageRestore)(nil),                  // 90: keysteward.fsm.v1.StageRestore
+	(*AbandonRestore)(nil),                // 91: keysteward.fsm.v1.AbandonRestore
+	(*FinishRestore)(nil),                 // 92: keysteward.fsm.v1.FinishRestore
+	(*ConfirmRestore)(nil),                // 93: keysteward.fsm.v1.ConfirmRestore
+	(*SettleAccount)(nil),                 // 94: keysteward.fsm.v1.SettleAccount
+	(*SeeFinal)(nil),                      // 95: keysteward.fsm.v1.SeeFinal
+	(*Record)(nil),                        // 96: keysteward.fsm.v1.Record
+	(*Header)(nil),                        // 97: keysteward.fsm.v1.Header
+	(*Trailer)(nil),                       // 98: keysteward.fsm.v1.Trailer
+	(*Meta)(nil),                          // 99: keysteward.fsm.v1.Meta
+	(*Offers)(nil),                        // 100: keysteward.fsm.v1.Offers
+	(*Pool)(nil),                          // 101: keysteward.fsm.v1.Pool
+	(*LastMove)(nil),                      // 102: keysteward.fsm.v1.LastMove
+	(*CountedExit)(nil),                   // 103: keysteward.fsm.v1.CountedExit
+	(*PoolSettings)(nil),                  // 104: keysteward.fsm.v1.PoolSettings
+	(*DepositTerms)(nil),                  // 105: keysteward.fsm.v1.DepositTerms
+	(*Offer)(nil),                         // 106: keysteward.fsm.v1.Offer
+	(*PoolPod)(nil),                       // 107: keysteward.fsm.v1.PoolPod
+	(*Restore)(nil),                       // 108: keysteward.fsm.v1.Restore
+	(*IndexRange)(nil),                    // 109: keysteward.fsm.v1.IndexRange
+	(*AllowReplacements)(nil),             // 110: keysteward.fsm.v1.AllowReplacements
+	(*Staging)(nil),                       // 111: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                        // 112: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                     // 113: keysteward.fsm.v1.SealState
+	(*DataKeyUse)(nil),                    // 114: keysteward.fsm.v1.DataKeyUse
+	(*SeedSearch)(nil),                    // 115: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),                    // 116: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                         // 117: keysteward.fsm.v1.Stake
+	(*Member)(nil),                        // 118: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),              // 119: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                        // 120: keysteward.fsm.v1.Secret
+	(*Token)(nil),                         // 121: keysteward.fsm.v1.Token
+	(*Pod)(nil),                           // 122: keysteward.fsm.v1.Pod
+	(*Key)(nil),                           // 123: keysteward.fsm.v1.Key
+	(*Request)(nil),                       // 124: keysteward.fsm.v1.Request
+	(*Proof)(nil),                         // 125: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),                    // 126: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),                // 127: keysteward.fsm.v1.SigningHistory
+	(*SignedBlock)(nil),                   // 128: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),             // 129: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),                // 130: keysteward.fsm.v1.SigningRefusal
+	(*RemotePod)(nil),                     // 131: keysteward.fsm.v1.RemotePod
+	(*Deposit)(nil),                       // 132: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                       // 133: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                          // 134: keysteward.fsm.v1.Loss
+	(*Account)(nil),                       // 135: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),                    // 136: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                          // 137: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),                 // 138: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                         // 139: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                         // 140: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),                   // 141: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),            // 142: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),                // 143: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),               // 144: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),               // 145: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),             // 146: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                      // 147: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                        // 148: keysteward.fsm.v1.Object
+	(*Project)(nil),                       // 149: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),               // 150: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                         // 151: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),             // 152: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),                 // 153: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),                // 154: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),                  // 155: keysteward.fsm.v1.LogicalCloud
+	(*CloudPlan)(nil),                     // 156: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),                 // 157: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                     // 158: keysteward.fsm.v1.CloudUser
+	(*UserKey)(nil),                       // 159: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),              // 160: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                      // 161: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),                   // 162: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),              // 163: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),                // 164: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),                  // 165: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                     // 166: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),                  // 167: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),              // 168: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),                    // 169: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),                   // 170: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                     // 171: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),                  // 172: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),                    // 173: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),               // 174: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),           // 175: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),            // 176: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),           // 177: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),        // 178: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),               // 179: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),            // 180: keysteward.fsm.v1.DiscloseKubeconfig
+	(*AllowExits_Exit)(nil),               // 181: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 182: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 183: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 184: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 185: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 186: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 187: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 188: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 189: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 190: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 191: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	23,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -17546,150 +17624,153 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	77,  // 111: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
 	12,  // 112: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
 	13,  // 113: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
-	77,  // 114: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	77,  // 115: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	86,  // 116: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	115, // 117: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	88,  // 118: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	117, // 119: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	88,  // 120: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	125, // 121: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	116, // 122: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	97,  // 123: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	99,  // 124: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	118, // 125: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	120, // 126: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	123, // 127: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	124, // 128: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	126, // 129: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	132, // 130: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	135, // 131: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	138, // 132: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	140, // 133: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	98,  // 134: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	121, // 135: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	148, // 136: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	170, // 137: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	112, // 138: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	127, // 139: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	130, // 140: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	131, // 141: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	78,  // 142: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	141, // 143: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	101, // 144: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	105, // 145: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	106, // 146: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	107, // 147: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	102, // 148: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
-	103, // 149: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
-	115, // 150: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	116, // 151: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	113, // 152: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	40,  // 153: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	108, // 154: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	111, // 155: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	100, // 156: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	104, // 157: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	122, // 158: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	14,  // 159: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	15,  // 160: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	109, // 161: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
-	114, // 162: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	119, // 163: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	0,   // 164: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	122, // 165: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	125, // 166: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	117, // 167: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	1,   // 168: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	122, // 169: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	16,  // 170: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	17,  // 171: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	122, // 172: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	2,   // 173: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	125, // 174: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	128, // 175: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	129, // 176: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	122, // 177: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	3,   // 178: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	133, // 179: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	134, // 180: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	137, // 181: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	136, // 182: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	139, // 183: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	41,  // 184: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	143, // 185: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	18,  // 186: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	133, // 187: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	4,   // 188: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	142, // 189: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	19,  // 190: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	143, // 191: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	142, // 192: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	133, // 193: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	18,  // 194: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	18,  // 195: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	4,   // 196: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	149, // 197: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	150, // 198: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	152, // 199: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	155, // 200: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	163, // 201: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	164, // 202: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	165, // 203: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	166, // 204: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	159, // 205: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	167, // 206: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	168, // 207: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	169, // 208: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	147, // 209: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 210: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	151, // 211: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	147, // 212: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	153, // 213: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 214: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	153, // 215: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 216: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	147, // 217: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	183, // 218: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	160, // 219: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	184, // 220: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	185, // 221: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	6,   // 222: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	156, // 223: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	161, // 224: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	162, // 225: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	164, // 226: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	165, // 227: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	157, // 228: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	186, // 229: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	158, // 230: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	160, // 231: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	187, // 232: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	188, // 233: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	161, // 234: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	147, // 235: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 236: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 237: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	189, // 238: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	147, // 239: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 240: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 241: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 242: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 243: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	148, // 244: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	148, // 245: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	20,  // 246: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	174, // 247: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	161, // 248: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	176, // 249: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	176, // 250: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	178, // 251: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	21,  // 252: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	253, // [253:253] is the sub-list for method output_type
-	253, // [253:253] is the sub-list for method input_type
-	253, // [253:253] is the sub-list for extension type_name
-	253, // [253:253] is the sub-list for extension extendee
-	0,   // [0:253] is the sub-list for field type_name
+	122, // 114: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
+	77,  // 115: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	77,  // 116: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	86,  // 117: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	115, // 118: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	88,  // 119: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	117, // 120: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	88,  // 121: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	125, // 122: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	116, // 123: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	97,  // 124: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	99,  // 125: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	118, // 126: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	120, // 127: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	123, // 128: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	124, // 129: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	126, // 130: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	132, // 131: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	135, // 132: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	138, // 133: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	140, // 134: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	98,  // 135: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	121, // 136: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	148, // 137: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	170, // 138: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	112, // 139: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	127, // 140: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	130, // 141: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	131, // 142: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	78,  // 143: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	141, // 144: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	101, // 145: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	105, // 146: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	106, // 147: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	107, // 148: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	102, // 149: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	103, // 150: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	115, // 151: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	116, // 152: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	113, // 153: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	40,  // 154: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	108, // 155: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	111, // 156: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	100, // 157: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	104, // 158: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	122, // 159: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	14,  // 160: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	15,  // 161: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
+	109, // 162: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	114, // 163: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	119, // 164: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	0,   // 165: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	122, // 166: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	125, // 167: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	117, // 168: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	1,   // 169: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	122, // 170: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	16,  // 171: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	17,  // 172: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	122, // 173: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	2,   // 174: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	125, // 175: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	128, // 176: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	129, // 177: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	122, // 178: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	3,   // 179: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	133, // 180: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	134, // 181: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	137, // 182: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	136, // 183: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	139, // 184: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	41,  // 185: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	143, // 186: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	18,  // 187: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	133, // 188: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	4,   // 189: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	142, // 190: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	19,  // 191: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	143, // 192: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	142, // 193: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	133, // 194: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	18,  // 195: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	18,  // 196: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	4,   // 197: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	149, // 198: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	150, // 199: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	152, // 200: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	155, // 201: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	163, // 202: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	164, // 203: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	165, // 204: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	166, // 205: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	159, // 206: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	167, // 207: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	168, // 208: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	169, // 209: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	147, // 210: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 211: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	151, // 212: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	147, // 213: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	153, // 214: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 215: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	153, // 216: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 217: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	147, // 218: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	183, // 219: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	160, // 220: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	184, // 221: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	185, // 222: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	6,   // 223: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	156, // 224: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	161, // 225: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	162, // 226: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	164, // 227: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	165, // 228: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	157, // 229: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	186, // 230: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	158, // 231: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	160, // 232: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	187, // 233: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	188, // 234: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	161, // 235: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	147, // 236: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 237: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 238: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	189, // 239: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	147, // 240: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 241: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 242: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 243: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 244: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	148, // 245: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	148, // 246: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	20,  // 247: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	174, // 248: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	161, // 249: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	176, // 250: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	176, // 251: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	178, // 252: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	21,  // 253: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	190, // 254: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	191, // 255: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	256, // [256:256] is the sub-list for method output_type
+	256, // [256:256] is the sub-list for method input_type
+	256, // [256:256] is the sub-list for extension type_name
+	254, // [254:256] is the sub-list for extension extendee
+	0,   // [0:254] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -17821,13 +17902,14 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      22,
 			NumMessages:   168,
-			NumExtensions: 0,
+			NumExtensions: 2,
 			NumServices:   0,
 		},
 		GoTypes:           file_fsm_fsmpb_fsm_proto_goTypes,
 		DependencyIndexes: file_fsm_fsmpb_fsm_proto_depIdxs,
 		EnumInfos:         file_fsm_fsmpb_fsm_proto_enumTypes,
 		MessageInfos:      file_fsm_fsmpb_fsm_proto_msgTypes,
+		ExtensionInfos:    file_fsm_fsmpb_fsm_proto_extTypes,
 	}.Build()
 	File_fsm_fsmpb_fsm_proto = out.File
 	file_fsm_fsmpb_fsm_proto_goTypes = nil

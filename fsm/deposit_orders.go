@@ -1,0 +1,59 @@
+package fsm
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// Order is a number of equal deposits that the cluster has yet to sign.
+type Order struct {
+	Pool string
+	Keys int
+	// Terms is nil if the leader's settings apply.
+	Terms *fsmpb.DepositTerms
+}
+
+// UnpaidOrders returns what the cluster would pay for without being asked again, in the order of the pools' IDs. It includes the
+// deposits that are not planned yet, because they wait for a key, for a pod's predecessor, or for adopted keys to get their pool.
+//
+// Restores decide by this result, so changing it needs a feature level.
+func (v *View) UnpaidOrders() (orders []Order) {
+	byOrigin := make(map[uint32]int)
+	for d := range v.ToSign() {
+		byOrigin[v.Key(d.GetPubkey()).GetOrigin()]++
+	}
+	requested := make(map[uint32]int)
+	for r := range v.Requests() {
+		requested[r.GetPool()] += int(r.GetWant()) - len(r.GetReserved())
+	}
+	byOrigin[0] += v.uncovered(0, requested[0]) + v.unplannedSpares()
+	for p := range v.Pools() {
+		wanted := max(v.uncovered(p.GetId(), requested[p.GetId()]), lackingShared(p))
+		byOrigin[originIn(p)] += max(0, min(wanted, allowedDeposits(p)))
+	}
+	for _, origin := range slices.Sorted(maps.Keys(byOrigin)) {
+		if keys := byOrigin[origin]; keys > 0 {
+			orders = append(orders, Order{Pool: v.PoolName(origin >> termsBits), Keys: keys, Terms: termsOf(v.txn, origin)})
+		}
+	}
+	return orders
+}
+
+// uncovered returns for how many of the requested keys the pool has none that is free or due.
+func (v *View) uncovered(pool uint32, requested int) int {
+	return max(0, requested-dueKeys(v.txn, v.Meta(), pool)-countFree(v.txn, pool, requested))
+}
+
+// unplannedSpares is [View.SpareShortfall], less the keys that the confirmation of a restore will make free or due.
+func (v *View) unplannedSpares() int {
+	lacking := v.SpareShortfall()
+	if !v.RestoreOpen() {
+		return lacking
+	}
+	for _, pool := range []uint32{0, unplaced} {
+		lacking -= countWith(v.txn, tableKeys, indexAwaitsOperator, poolKey(pool), lacking)
+	}
+	return lacking
+}

@@ -1,0 +1,197 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// Confirming a restore resumes signing. Paying is a second decision, because a backup also brings back what the operator has
+// withdrawn or corrected since.
+//
+// The record of the restore can hold all new payments. The hold belongs to no account, so it also covers accounts that are opened
+// later. Transactions that are already signed are still sent and replaced. A further restore keeps the hold of either state. Only a
+// ResumeDeposits after the confirmation ends it, because pods cannot ask for keys earlier, and nobody could see what would be paid.
+
+// HeldStop begins the reason that [View.StopOf] gives for a hold.
+const HeldStop = "payments are held after a restore"
+
+// maxHoldReasons bounds the reasons that a series of restores collects.
+const maxHoldReasons = 10
+
+// CanHoldPayments reports whether the cluster's feature level lets the confirmation of a restore hold payments.
+func (v *View) CanHoldPayments() bool { return restoresHoldPayments.holdsIn(v.Meta()) }
+
+// PaymentsHeld reports whether a confirmed restore holds all new payments.
+func (v *View) PaymentsHeld() bool { return paymentsHeld(v.Meta()) }
+
+func paymentsHeld(m *fsmpb.Meta) bool {
+	return len(m.GetRestore().GetHoldReasons()) > 0 && !isRestoreOpen(m)
+}
+
+// StopOf returns why an account pays nothing until an operator resumes deposits, or nil if there is no such reason. It joins the
+// account's own stop and the hold of a restore. The account may be nil.
+func (v *View) StopOf(a *fsmpb.Account) *fsmpb.Stop { return stopOf(v.Meta(), a) }
+
+func stopOf(m *fsmpb.Meta, a *fsmpb.Account) *fsmpb.Stop {
+	own := a.GetStop()
+	if a == nil || !paymentsHeld(m) {
+		return own
+	}
+	r := m.GetRestore()
+	// Every waiting pod is shown this text, so it names no pool and no other pod.
+	reason := HeldStop + ": check in keysteward restore status what would be paid, then run keysteward deposits resume"
+	if own != nil {
+		reason = own.GetReason() + "; also: " + reason
+	}
+	return &fsmpb.Stop{
+		Reason: reason, Nonce: max(own.GetNonce(), a.GetNextNonce()), SinceWallMs: cmp.Or(own.GetSinceWallMs(), r.GetConfirmedWallMs()),
+	}
+}
+
+// holdPayments holds payments for one more reason.
+func (w *entryTxn) holdPayments(reason string) {
+	reasons := w.meta.GetRestore().GetHoldReasons()
+	if len(reasons) >= maxHoldReasons || slices.Contains(reasons, reason) {
+		return
+	}
+	r := w.changeRestore()
+	r.HoldReasons = append(r.HoldReasons, reason)
+	w.record("restore.hold", w.meta.GetClusterId(), reason)
+}
+
+// holdFor holds payments if there are any names. The format has one verb, for the first few of them.
+func (w *entryTxn) holdFor(format string, names []string) {
+	const named = 3
+	if len(names) == 0 {
+		return
+	}
+	list := strings.Join(names[:min(len(names), named)], ", ")
+	if len(names) > named {
+		list += fmt.Sprintf(" and %d more", len(names)-named)
+	}
+	w.holdPayments(truncate(fmt.Sprintf(format, list)))
+}
+
+// holdDoubtfulPayments holds payments if the restored state could pay for something that the operator no longer wants.
+func (w *entryTxn) holdDoubtfulPayments(backup *View, old *entryTxn) {
+	w.holdFor("the restore reverted what is paid for pool %s", w.revertedPools(old))
+	w.holdFor(heldForOrders, poolsWithOrders(backup))
+	w.holdFor("the restore gave released keys back to pod %s", w.revertedReleases(backup, old))
+	w.holdFor(heldForImports, keyNames(w.revertedImports(backup, old)))
+	for _, reason := range slices.Concat(old.meta.GetRestore().GetHoldReasons(), backup.Meta().GetRestore().GetHoldReasons()) {
+		w.holdPayments(reason)
+	}
+}
+
+const (
+	heldForOrders  = "the backup has unpaid orders of pool %s"
+	heldForImports = "the restore undid the import of key %s"
+)
+
+// holdAfterUpgrade applies to an unconfirmed restore of an earlier feature level the reasons that the state still shows.
+func (w *entryTxn) holdAfterUpgrade() {
+	w.holdFor(heldForOrders, poolsWithOrders(w.view()))
+	w.holdFor(heldForImports, keyNames(w.meta.GetRestore().GetFirstDiscardedImports()))
+}
+
+func keyNames(pubkeys [][]byte) (names []string) {
+	for _, pubkey := range pubkeys {
+		names = append(names, hexName(pubkey))
+	}
+	return names
+}
+
+func poolsWithOrders(v *View) (pools []string) {
+	for _, order := range v.UnpaidOrders() {
+		pools = append(pools, order.Pool)
+	}
+	return slices.Compact(pools)
+}
+
+// revertedPools names the pools that can pay for something that they could not in the discarded state.
+func (w *entryTxn) revertedPools(old *entryTxn) (names []string) {
+	for p := range w.view().Pools() {
+		was := poolByName(old.txn, p.GetName())
+		if was != nil && (was.GetDeleted() || paysOtherwise(p.GetSettings(), was.GetSettings())) {
+			names = append(names, p.GetName())
+		}
+	}
+	return names
+}
+
+// paysOtherwise reports whether the settings s allow a payment that the settings was did not.
+func paysOtherwise(s, was *fsmpb.PoolSettings) bool {
+	limitRaised := was.GetMaxKeys() > 0 && (s.GetMaxKeys() == 0 || s.GetMaxKeys() > was.GetMaxKeys())
+	sizeRaised := s.GetSharedKeys() > was.GetSharedKeys()
+	sharingEnded := s.GetCopies() == 0 && was.GetCopies() > 0
+	namespaceAdded := slices.ContainsFunc(s.GetNamespaces(), func(namespace string) bool {
+		return !AllowsNamespace(&fsmpb.Pool{Settings: was}, namespace)
+	})
+	return limitRaised || sizeRaised || sharingEnded || namespaceAdded || !proto.Equal(paymentSettings(s), paymentSettings(was))
+}
+
+// paymentSettings clears the limits, and the settings that are known not to affect a payment. So a new setting counts as one that does.
+func paymentSettings(s *fsmpb.PoolSettings) *fsmpb.PoolSettings {
+	s = proto.CloneOf(s)
+	s.MaxKeys = 0
+	s.SharedKeys = 0
+	s.Copies = 0
+	s.Namespaces = nil
+	s.FeeRecipient = nil
+	s.GasLimit = 0
+	s.Graffiti = ""
+	s.Groups = nil
+	s.PauseOnSlashing = false
+	s.NoKeystores = false
+	return s
+}
+
+// revertedReleases names the pods that have a key again which other pods had, or could wait for. Those would now cause deposits.
+// The release can even be older than the backup, because a restore discards every proof of termination.
+func (w *entryTxn) revertedReleases(backup *View, old *entryTxn) (pods []string) {
+	sameCluster := old.meta.GetClusterId() == w.meta.GetClusterId()
+	for a := range w.view().Allocations() {
+		pod := a.GetPod()
+		hadLeft := func(pubkey []byte) bool {
+			was := old.key(pubkey)
+			if was.GetRetiredReason() != "" {
+				// An operator can undo such a block, but no exit.
+				return old.blockOf(was) != fsmpb.Pause_BLOCK_UNSPECIFIED && !proto.Equal(old.allocation(pod).GetPod(), pod)
+			}
+			adoptedByStranger := !sameCluster && IsQuarantinedSinceImport(was)
+			return was != nil && !adoptedByStranger && !proto.Equal(was.GetHolder(), pod)
+		}
+		wasDue := isDue(old.allocation(pod)) || isDue(backup.Allocation(pod.GetNamespace(), pod.GetName()))
+		if wasDue || slices.ContainsFunc(a.GetKeys(), hadLeft) {
+			pods = append(pods, podName(pod))
+		}
+	}
+	return pods
+}
+
+// revertedImports returns the imported keys that pods can no longer wait for: the restored state lacks them, or their deposits.
+func (w *entryTxn) revertedImports(backup *View, old *entryTxn) [][]byte {
+	pubkeys := gather(old.view().DiscardedImports(backup))
+	for k := range w.view().QuarantinedWithoutPod() {
+		if was := old.key(k.GetPubkey()); was != nil && WaitsForDeposit(k) && !WaitsForDeposit(was) {
+			pubkeys = append(pubkeys, k.GetPubkey())
+		}
+	}
+	return pubkeys
+}
+
+// correctHeldDeposits gives the unsigned deposits of a pool its present withdrawal credentials and amount. A deposit normally keeps
+// those that it was planned with, but a held one may have been planned from the very settings that the operator is correcting.
+func (w *entryTxn) correctHeldDeposits(p *fsmpb.Pool) {
+	for _, d := range gather(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
+		k := copyKey(w.key(d.GetPubkey()))
+		k.Origin = originIn(p)
+		w.putKey(k)
+	}
+}

@@ -1,0 +1,110 @@
+package fsm
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// customerPool is a pool whose keys are paid for when its pod asks.
+const customerPool = "customer"
+
+// wishes is what the operator wants. No restore changes it, and it is never read from the cluster's state.
+type wishes struct {
+	// manifests has the files that the operator applies.
+	manifests map[string]*fsmpb.PoolSettings
+	// gonePods has the UIDs of the pods that were released, and have not asked since.
+	gonePods map[string]bool
+	// brought has the keys that were imported so that no deposit is needed.
+	brought map[string]bool
+	// untold is set while the cluster can know of no reason to doubt its backup, because its disks were lost.
+	untold bool
+}
+
+func newWishes() wishes {
+	return wishes{manifests: map[string]*fsmpb.PoolSettings{}, gonePods: map[string]bool{}, brought: map[string]bool{}}
+}
+
+func (w *world) applyManifests() {
+	for _, name := range slices.Sorted(maps.Keys(w.manifests)) {
+		w.try(&fsmpb.PutPool{Name: name, Settings: w.manifests[name]})
+	}
+}
+
+func (w *world) changePool(name string, change poolOption) bool {
+	settings := proto.CloneOf(w.manifests[name])
+	if settings == nil {
+		return false
+	}
+	change(settings)
+	w.manifests[name] = settings
+	return w.accepts(&fsmpb.PutPool{Name: name, Settings: settings})
+}
+
+func (w *world) growPool() { w.changePool(sharedPool, func(s *fsmpb.PoolSettings) { s.SharedKeys++ }) }
+
+func (w *world) cancelOrder() { w.changePool(sharedPool, sharedAt(0)) }
+
+func (w *world) changePayer() {
+	w.changePool(customerPool, func(s *fsmpb.PoolSettings) { s.External = !s.GetExternal() })
+}
+
+// correctAddress gives a pool another owner. It first withdraws the planned deposits, which would keep their address.
+func (w *world) correctAddress() {
+	name := pick(w, []string{sharedPool, customerPool})
+	w.changePool(name, func(s *fsmpb.PoolSettings) {
+		withdrawn := proto.CloneOf(s)
+		withdrawn.External = true
+		withdrawn.SharedKeys = 0
+		w.try(&fsmpb.PutPool{Name: name, Settings: withdrawn})
+		s.WithdrawalAddress[0]++
+	})
+}
+
+func (w *world) askForCustomer() {
+	w.try(&fsmpb.AllocateToSigner{Pod: w.pod("c"), Keys: 1 + w.random.Uint32N(2), Pool: customerPool})
+}
+
+// review tells a restored cluster again what the operator wants. The imported keys that it lacks are given up.
+func (w *world) review() {
+	w.applyManifests()
+	gone := w.listedGonePods(w.view())
+	clear(w.gonePods)
+	for _, a := range gone {
+		w.releaseStopped(a)
+	}
+	maps.DeleteFunc(w.brought, func(key string, _ bool) bool { return w.view().Key([]byte(key)) == nil })
+	w.untold = false
+}
+
+func (w *world) listedGonePods(v *View) []*fsmpb.Allocation {
+	return slices.DeleteFunc(slices.Collect(v.Allocations()), func(a *fsmpb.Allocation) bool {
+		return !w.gonePods[a.GetPod().GetUid()] || a.GetProof() != nil
+	})
+}
+
+// checkWanted judges the first transaction for a key by what the operator wants. The state before it is v.
+func (w *world) checkWanted(v *View, pool string, s *fsmpb.SignedDeposit) {
+	if manifest := w.manifests[pool]; manifest != nil {
+		w.forbid(!bytes.Equal(s.GetCredentials(), CredentialsOf(manifest)), wrongOwner, "pool %s", pool)
+		canceled := pool == sharedPool && manifest.GetSharedKeys() == 0
+		w.forbid(canceled || manifest.GetExternal(), orderRevived, "pool %s", pool)
+	}
+	for _, a := range w.listedGonePods(v) {
+		w.forbid(v.PoolName(a.GetPool()) == pool, paidForGonePod, "pod %s", a.GetPod().GetUid())
+	}
+	for key := range w.brought {
+		w.forbid(pool == DefaultPool && v.Key([]byte(key)) == nil, paidForImport, "%.4x", key)
+	}
+}
+
+// stopNamedPods stops the pods that the pause of a key names.
+func (w *world) stopNamedPods(key []byte) {
+	reason := w.view().Pause(KeyTarget(key)).GetReason()
+	w.stop(func(c *secretCopy) bool { return strings.Contains(reason, "(UID "+c.party+")") })
+}
