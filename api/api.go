@@ -80,6 +80,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	cfg.Operation.DefaultPool = cfg.Validators.DefaultPool
 	operation, err := operation.New(cfg.Operation, cfg.HTTP, cfg.Validators.RestAfterProof)
 	if err != nil {
 		return nil, nil, err

@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Keysteward
-  version: 0.5.0
+  version: 0.6.0
   description: |
     The HTTP API of a Keysteward node.
 
@@ -921,14 +921,15 @@ paths:
     post:
       operationId: resumeDeposits
       tags: [deposits]
-      summary: Resume deposits after other use of the funding account
+      summary: Resume deposits after a restore, or other use of the funding account
       description: |
         Deposits stop when something other than this cluster uses the funding account. `GET
         /v1/deposits` then has the code `stopped`, and the account a `stop`. An operator
         confirms here that deposits can continue from this account. Nonces used by others
         are skipped once this is final. If the account has newer transactions than the
         confirmed `stop`, nothing changes and the answer is 409 `stale-stop`. Other reasons
-        to wait remain. Repeating is safe. Roles: admin, operator.
+        to wait remain. A confirmed restore that holds payments shows as a `stop` of every
+        account, and resuming any account ends that hold for all. Repeating is safe. Roles: admin, operator.
       requestBody:
         required: true
         content:
@@ -4046,6 +4047,39 @@ components:
           type: array
           description: Up to 1,000 keys whose import the restore has undone, and that were not imported again.
           items: {type: string}
+        podsWithPausedKeys:
+          type: array
+          description: Pods that had the keystores of paused keys before the restore, and were not proven to have stopped.
+          items: {$ref: "#/components/schemas/PodWithPausedKeys"}
+        canHoldDeposits: {type: boolean, description: "Whether the restore is open, and the feature level allows `holdDeposits`."}
+        holdReasons:
+          type: array
+          description: Why new payments wait for `deposits resume` after the confirmation. Absent if they do not.
+          items: {type: string}
+        unpaidOrders:
+          type: array
+          description: |
+            What the cluster would pay for, while the restore is open or holds payments. Pods can
+            add their requests only after the confirmation.
+          items: {$ref: "#/components/schemas/UnpaidOrder"}
+    PodWithPausedKeys:
+      type: object
+      additionalProperties: false
+      required: [namespace, pod, podUid, keys]
+      properties:
+        namespace: {type: string}
+        pod: {type: string}
+        podUid: {type: string}
+        keys: {type: integer, description: Number of paused keys.}
+    UnpaidOrder:
+      type: object
+      additionalProperties: false
+      required: [pool, keys, amountGwei]
+      properties:
+        pool: {type: string}
+        keys: {type: integer, description: Number of deposits.}
+        amountGwei: {type: integer, format: int64, description: Amount of each deposit.}
+        withdrawalAddress: {type: string, description: Absent for BLS credentials.}
     KeyUses:
       type: object
       additionalProperties: false
@@ -4095,6 +4129,11 @@ components:
           description: |
             Confirms that there were never deposits for keys of this seed, so none are
             searched for. Ignored if the backup contains deposits.
+        holdDeposits:
+          type: boolean
+          description: |
+            Pay nothing new until `POST /v1/deposits/resume`. Needs feature level 8. A restore with
+            `holdReasons` holds payments in any case.
     TokenExtension:
       type: object
       additionalProperties: false

@@ -112,6 +112,7 @@ var titles = map[string]string{ //nolint:gosec // no credentials
 	"restore.allow-replacements": "Confirmation of a restore requested",
 	"restore.confirm":            "Restore confirmed",
 	"restore.finish":             "Backup restored",
+	"restore.hold":               "Payments held after a restore",
 	"restore.stage":              "Backup upload started",
 	"seed.install":               "Seed set",
 	"seed.search":                "Seed checked for deposits",

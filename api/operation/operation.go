@@ -32,6 +32,8 @@ type Config struct {
 	// CheckRestored is called before a restore is confirmed. It returns an error if validators from before the restore may
 	// still be running. It reports quiet if it saw a whole epoch without their signatures. It is nil without a beacon node.
 	CheckRestored func(view *fsm.View, now time.Time) (quiet bool, err error)
+	// DefaultPool has the amount and withdrawal address that the status of a restore shows for the default pool.
+	DefaultPool wire.PoolSpec
 	// Notes returns informational lines for /readyz. They do not affect readiness.
 	Notes func() []node.Check
 	// Version is the program's version, for metrics and backups.

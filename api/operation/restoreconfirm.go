@@ -19,6 +19,15 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 	if body.Number < 1 {
 		return httpserver.Answer{}, problem.BadField("number", "expected the number from /v1/restore")
 	}
+	confirmation := &fsmpb.ConfirmRestore{
+		Number: uint64(body.Number), NoDeposits: body.NoDeposits, HoldDeposits: body.HoldDeposits,
+		WaitMs: uint64(s.restAfterProof.Milliseconds()), //nolint:gosec // not negative
+	}
+	cmd := &fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: confirmation}}
+	// A feature level that is too low must not show only after the wait for the chain.
+	if err := c.Node().View().Accepts(cmd); err != nil {
+		return httpserver.Answer{}, err
+	}
 	if !c.Node().View().MayReplace() {
 		// Asking counts even if the confirmation is refused, because it may be waiting for a stuck transaction.
 		allow := &fsmpb.AllowReplacements{Number: uint64(body.Number)}
@@ -26,20 +35,16 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 			return httpserver.Answer{}, err
 		}
 	}
-	quiet := false
 	detail := "validators run only in the pods that hold keys"
 	if body.WithoutChainCheck {
 		detail += "; not checked on the chain"
 	} else if check := s.cfg.CheckRestored; check != nil && c.Node().View().RestoreOpen() {
 		var err error
-		quiet, err = check(c.Node().View(), time.Now())
+		confirmation.QuietEpoch, err = check(c.Node().View(), time.Now())
 		if err != nil {
 			return httpserver.Answer{}, problem.New(problem.RestoreIncomplete, "%v", err)
 		}
 	}
-	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
-		Number: uint64(body.Number), NoDeposits: body.NoDeposits, QuietEpoch: quiet,
-		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name, Detail: detail},
-		WaitMs: uint64(s.restAfterProof.Milliseconds()), //nolint:gosec // not negative
-	}}})
+	confirmation.Proof = &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name, Detail: detail}
+	return c.Change(cmd)
 }

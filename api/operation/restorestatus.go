@@ -1,9 +1,13 @@
 package operation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/ethereum/go-ethereum/common"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
@@ -17,6 +21,11 @@ func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
 	if r.Number > 0 {
 		addKeysOfRestore(&r, c.View)
 		addRemainingWork(&r, c.View)
+		r.PodsWithPausedKeys = podsWithPausedKeys(c.View)
+		r.HoldReasons = c.View.Meta().GetRestore().GetHoldReasons()
+	}
+	if r.Open || c.View.PaymentsHeld() {
+		r.UnpaidOrders = s.unpaidOrders(c.View)
 	}
 	if check := s.cfg.CheckRestored; check != nil && r.Open {
 		if _, err := check(c.View, time.Now()); err != nil {
@@ -34,7 +43,7 @@ func restoreOf(view *fsm.View) wire.Restore {
 		At:          httpserver.Time(r.GetWallMs()),
 		ConfirmedBy: r.GetConfirmedBy(), ConfirmedAt: httpserver.Time(r.GetConfirmedWallMs()),
 		ReplacedCluster: r.GetReplacedCluster(), ReplacedIndex: httpserver.Int(r.GetReplacedIndex()),
-		Missing: []wire.RestoreMissing{},
+		Missing: []wire.RestoreMissing{}, CanHoldDeposits: r.GetOpen() && view.CanHoldPayments(),
 	}
 	for _, m := range view.RestoreMissing() {
 		w.Missing = append(w.Missing, wire.RestoreMissing{Code: m.Code, Detail: missingText(m)})
@@ -66,11 +75,9 @@ func isAdoptedInQuarantine(k *fsmpb.Key) bool {
 func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 	r := view.Meta().GetRestore()
 	for p := range view.Pauses() {
-		k := view.PausedKey(p.GetTarget())
+		carried := p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED
 		sinceRestore := p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && p.GetWallMs() <= r.GetWallMs()
-		// The search for deposits can still bring an absent key.
-		matters := k.GetRetiredReason() == "" && (k != nil || r.GetOpen())
-		if sinceRestore && matters && len(w.PausedKeys) < fsm.MaxPauseTargets {
+		if (carried || sinceRestore) && pauseMatters(view, p) && len(w.PausedKeys) < fsm.MaxPauseTargets {
 			w.PausedKeys = append(w.PausedKeys, wire.Pause{
 				Scope: "key", Name: p.GetTarget().GetName(), Cause: "runs-elsewhere", Reason: p.GetReason(), Since: httpserver.Time(p.GetWallMs()),
 			})
@@ -81,6 +88,47 @@ func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 			w.DiscardedImports = append(w.DiscardedImports, httpserver.Hex(pubkey))
 		}
 	}
+}
+
+// pauseMatters reports whether a pause keeps a key out of use. The search for deposits can still bring an absent key.
+func pauseMatters(view *fsm.View, p *fsmpb.Pause) bool {
+	k := view.PausedKey(p.GetTarget())
+	return k.GetRetiredReason() == "" && (k != nil || view.RestoreOpen())
+}
+
+// podsWithPausedKeys names all such pods, even if there are too many keys to list.
+func podsWithPausedKeys(view *fsm.View) (pods []wire.PodWithPausedKeys) {
+	counts := make(map[wire.PodWithPausedKeys]int)
+	for p := range view.Pauses() {
+		if !pauseMatters(view, p) {
+			continue
+		}
+		for _, pod := range p.GetPods() {
+			counts[wire.PodWithPausedKeys{Namespace: pod.GetNamespace(), Pod: pod.GetName(), PodUID: pod.GetUid()}]++
+		}
+	}
+	for pod, keys := range counts {
+		pod.Keys = keys
+		pods = append(pods, pod)
+	}
+	slices.SortFunc(pods, func(a, b wire.PodWithPausedKeys) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Pod, b.Pod), cmp.Compare(a.PodUID, b.PodUID))
+	})
+	return pods
+}
+
+func (s *Service) unpaidOrders(view *fsm.View) (orders []wire.UnpaidOrder) {
+	for _, o := range view.UnpaidOrders() {
+		order := wire.UnpaidOrder{
+			Pool: o.Pool, Keys: o.Keys, AmountGwei: s.cfg.DefaultPool.AmountGwei, WithdrawalAddress: s.cfg.DefaultPool.WithdrawalAddress,
+		}
+		if o.Terms != nil {
+			order.AmountGwei = httpserver.Int(o.Terms.GetAmountGwei())
+			order.WithdrawalAddress = common.BytesToAddress(o.Terms.GetCredentials()).Hex()
+		}
+		orders = append(orders, order)
+	}
+	return orders
 }
 
 // addRemainingWork counts what still waits for the operator.
@@ -106,7 +154,7 @@ func addRemainingWork(w *wire.Restore, view *fsm.View) {
 		}
 	}
 	for a := range view.Accounts() {
-		w.DepositsStopped = w.DepositsStopped || a.GetStop() != nil
+		w.DepositsStopped = w.DepositsStopped || view.StopOf(a) != nil
 	}
 }
 

@@ -60,23 +60,33 @@ func (c *census) seedItem(text string) item {
 	}
 }
 
+func (c *census) stopItem(a *fsmpb.Account, stop *fsmpb.Stop) item {
+	it := item{
+		code: "deposits-stopped", object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped",
+		since: httpserver.Time(stop.GetSinceWallMs()), concerns: c.podsWait, command: "keysteward deposits resume",
+	}
+	switch reason := stop.GetReason(); {
+	case strings.HasPrefix(reason, fsm.FrontRun):
+		it.text = withReason("A deposit went to another owner", reason)
+		it.action = frontRunAction
+	case strings.HasPrefix(reason, fsm.UnexplainedStop):
+		it.text = withReason("The cluster may lack keys that it paid for", reason)
+		it.action = "Top-ups are harmless. For missing keys, restore a newer backup or restart the nodes with --seed-start-indexes."
+	case strings.HasPrefix(reason, fsm.HeldStop):
+		it.text = "Payments are held after a restore, because the backup can have orders that were withdrawn or corrected since."
+		it.action = "Check what would be paid, correct it, and then resume deposits."
+		it.command = "keysteward restore status"
+	default:
+		it.text = withReason("Another program used the funding account", reason)
+		it.action = "Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice."
+	}
+	return it
+}
+
 func (c *census) depositItems(view *fsm.View, network string) (items []item) {
 	for a := range view.Accounts() {
-		if stop := a.GetStop(); stop != nil {
-			items = append(items, item{
-				code: "deposits-stopped", object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped",
-				since: httpserver.Time(stop.GetSinceWallMs()),
-				text:  withReason("Another program used the funding account", stop.GetReason()), concerns: c.podsWait,
-				action:  "Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice.",
-				command: "keysteward deposits resume",
-			})
-			if it := &items[len(items)-1]; strings.HasPrefix(stop.GetReason(), fsm.FrontRun) {
-				it.text = withReason("A deposit went to another owner", stop.GetReason())
-				it.action = frontRunAction
-			} else if strings.HasPrefix(stop.GetReason(), fsm.UnexplainedStop) {
-				it.text = withReason("The cluster may lack keys that it paid for", stop.GetReason())
-				it.action = "Top-ups are harmless. For missing keys, restore a newer backup or restart the nodes with --seed-start-indexes."
-			}
+		if stop := view.StopOf(a); stop != nil {
+			items = append(items, c.stopItem(a, stop))
 		}
 	}
 	status := view.DepositStatus()

@@ -83,7 +83,7 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 		answered.ForkVersion = httpserver.Hex(s.cfg.Stakes.Network.ForkVersion[:])
 	}
 	if !c.Caller.Limited() { // Only callers with access to the whole cluster may see its funds.
-		answered.Accounts = accountsOf(view.Accounts())
+		answered.Accounts = accountsOf(view)
 		answered.Spares = sparesOf(view.Spares())
 		answered.Funds = fundsOf(view.DepositStatus().GetFunds())
 		answered.Pace = PaceOf(view)

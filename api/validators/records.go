@@ -2,7 +2,6 @@ package validators
 
 import (
 	"cmp"
-	"iter"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -154,14 +153,14 @@ func attemptsOf(attempts []*fsmpb.Attempt) []wire.Attempt {
 	return list
 }
 
-func accountsOf(accounts iter.Seq[*fsmpb.Account]) []wire.FundingAccount {
+func accountsOf(view *fsm.View) []wire.FundingAccount {
 	var all []wire.FundingAccount
-	for a := range accounts {
+	for a := range view.Accounts() {
 		w := wire.FundingAccount{
 			ChainID: httpserver.Int(a.GetChainId()), GenesisHash: httpserver.Hex(a.GetGenesisHash()), Address: httpserver.Hex(a.GetAddress()),
 			FirstNonce: httpserver.Int(a.GetFirstNonce()), NextNonce: httpserver.Int(a.GetNextNonce()),
 		}
-		if stop := a.GetStop(); stop != nil {
+		if stop := view.StopOf(a); stop != nil {
 			w.Stop = wire.Stop{Reason: stop.GetReason(), Nonce: httpserver.Int(stop.GetNonce()), Since: httpserver.Time(stop.GetSinceWallMs())}
 		}
 		for _, r := range a.GetGivenUp() {

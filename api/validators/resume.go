@@ -9,7 +9,7 @@ import (
 )
 
 // resumeDeposits handles the operator's confirmation that deposits can continue after something else has used the funding
-// account.
+// account, or after a restore.
 func resumeDeposits(c *httpserver.Call, body wire.SeenStop) (httpserver.Answer, error) {
 	address, err := validator.ParseAddress(body.Account)
 	if err != nil {

@@ -3293,6 +3293,15 @@ type PodStatus struct {
 	Pending    PendingAllocation `json:"pending,omitempty,omitzero"`
 }
 
+// PodWithPausedKeys defines model for PodWithPausedKeys.
+type PodWithPausedKeys struct {
+	// Keys Number of paused keys.
+	Keys      int    `json:"keys"`
+	Namespace string `json:"namespace"`
+	Pod       string `json:"pod"`
+	PodUID    string `json:"podUid"`
+}
+
 // Pool defines model for Pool.
 type Pool struct {
 	// CountedKeys Keys that the pool ever had with a deposit or an offer, retired and moved ones included.
@@ -3626,6 +3635,9 @@ type Restore struct {
 	// By Name of the caller.
 	By string `json:"by,omitempty,omitzero"`
 
+	// CanHoldDeposits Whether the restore is open, and the feature level allows `holdDeposits`.
+	CanHoldDeposits bool `json:"canHoldDeposits,omitempty,omitzero"`
+
 	// ConfirmedAdoptedKeys Those of them that are confirmed and only wait.
 	ConfirmedAdoptedKeys int       `json:"confirmedAdoptedKeys,omitempty,omitzero"`
 	ConfirmedAt          time.Time `json:"confirmedAt,omitempty,omitzero"`
@@ -3636,6 +3648,9 @@ type Restore struct {
 
 	// DiscardedImports Up to 1,000 keys whose import the restore has undone, and that were not imported again.
 	DiscardedImports []string `json:"discardedImports,omitempty,omitzero"`
+
+	// HoldReasons Why new payments wait for `deposits resume` after the confirmation. Absent if they do not.
+	HoldReasons []string `json:"holdReasons,omitempty,omitzero"`
 
 	// ListedPods Pods of the backup whose keys are still in quarantine because of the restore.
 	ListedPods int `json:"listedPods,omitempty,omitzero"`
@@ -3652,6 +3667,9 @@ type Restore struct {
 	// PausedKeys Up to 1,000 keys that have been paused since the restore, because they may be in use outside the cluster.
 	PausedKeys []Pause `json:"pausedKeys,omitempty,omitzero"`
 
+	// PodsWithPausedKeys Pods that had the keystores of paused keys before the restore, and were not proven to have stopped.
+	PodsWithPausedKeys []PodWithPausedKeys `json:"podsWithPausedKeys,omitempty,omitzero"`
+
 	// ReplacedCluster ID of the cluster whose state was replaced.
 	ReplacedCluster string `json:"replacedCluster,omitempty,omitzero"`
 
@@ -3666,6 +3684,10 @@ type Restore struct {
 
 	// UnconfirmedImports Imported keys that have awaited `keys confirm-stopped` since the restore.
 	UnconfirmedImports int `json:"unconfirmedImports,omitempty,omitzero"`
+
+	// UnpaidOrders What the cluster would pay for, while the restore is open or holds payments. Pods can
+	// add their requests only after the confirmation.
+	UnpaidOrders []UnpaidOrder `json:"unpaidOrders,omitempty,omitzero"`
 
 	// UnplacedKeys Adopted keys that have no pool until `keys move`.
 	UnplacedKeys int `json:"unplacedKeys,omitempty,omitzero"`
@@ -3686,6 +3708,10 @@ type RestoreMissing struct {
 
 // RestoreWord defines model for RestoreWord.
 type RestoreWord struct {
+	// HoldDeposits Pay nothing new until `POST /v1/deposits/resume`. Needs feature level 8. A restore with
+	// `holdReasons` holds payments in any case.
+	HoldDeposits bool `json:"holdDeposits,omitempty,omitzero"`
+
 	// NoDeposits Confirms that there were never deposits for keys of this seed, so none are
 	// searched for. Ignored if the backup contains deposits.
 	NoDeposits bool `json:"noDeposits,omitempty,omitzero"`
@@ -4161,6 +4187,19 @@ type Transfer struct {
 type Transferred struct {
 	// Leader Node ID of the new leader; empty if there was none after five seconds.
 	Leader string `json:"leader"`
+}
+
+// UnpaidOrder defines model for UnpaidOrder.
+type UnpaidOrder struct {
+	// AmountGwei Amount of each deposit.
+	AmountGwei int64 `json:"amountGwei"`
+
+	// Keys Number of deposits.
+	Keys int    `json:"keys"`
+	Pool string `json:"pool"`
+
+	// WithdrawalAddress Absent for BLS credentials.
+	WithdrawalAddress string `json:"withdrawalAddress,omitempty,omitzero"`
 }
 
 // UserPermission defines model for UserPermission.

@@ -86,6 +86,37 @@ func TestRestoreCommands(t *testing.T) {
 	require.Equal(t, ExitUsage, sh.run(t, "tokens", "confirm").code)
 }
 
+func TestRestoreStatusShowsPaymentsBeforeItOffersToResume(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	now := wire.Restore{
+		Number: 1, Open: true,
+		UnpaidOrders:       []wire.UnpaidOrder{{Pool: "acme", Keys: 3, AmountGwei: 32e9, WithdrawalAddress: "0x11"}},
+		PodsWithPausedKeys: []wire.PodWithPausedKeys{{Namespace: "ns", Pod: "b", PodUID: "b-1", Keys: 2}},
+	}
+	var word wire.RestoreWord
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodPost {
+			_ = json.NewDecoder(r.Body).Decode(&word)
+		}
+		tell(w, now)
+		return true
+	}
+	sh := at(cluster)
+	require.NotContains(t, sh.prints(t, "restore status"), "--hold-deposits", "this cluster would refuse the flag")
+	now.CanHoldDeposits = true
+	require.Regexp(t, `(?s)pod ns/b \(UID b-1\).*--hold-deposits`, sh.prints(t, "restore status"))
+	require.Contains(t, sh.prints(t, "restore confirm --validators-stopped --hold-deposits"), "payments are held")
+	require.True(t, word.HoldDeposits)
+
+	now.Open = false
+	require.Equal(t, ExitFailure, sh.run(t, "restore", "confirm", "--validators-stopped", "--hold-deposits").code, "nothing is held")
+	now.DepositsStopped = true
+	now.HoldReasons = []string{"a reason"}
+	require.Contains(t, sh.prints(t, "restore confirm --validators-stopped --hold-deposits"), "already confirmed")
+	require.Regexp(t, `(?s)a reason.*pool acme, 3 deposits of 32 ETH.*0x11.*keysteward deposits resume`, sh.prints(t, "restore status"))
+}
+
 func TestConfirmingAllTokensLeavesOutExpiredOnes(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)

@@ -38,17 +38,22 @@ func restore(r Request) (*Dialog, error) {
 		return nil, problem.New(problem.NotFound, "no restore waits for confirmation")
 	}
 	number := httpserver.Int(r.View.Meta().GetRestore().GetNumber())
+	word := wire.RestoreWord{Number: number, ValidatorsStopped: true, HoldDeposits: r.View.CanHoldPayments()}
+	payments := "It also pays deposits again."
+	if word.HoldDeposits {
+		payments = "It pays nothing new until you also resume deposits."
+	}
 	return &Dialog{
 		Title: "Confirm the restore", Seen: strconv.FormatInt(number, 10),
 		Text: "The cluster does not know what happened after the backup. Once you confirm, it assigns keys, " +
-			"signs deposits and changes logical clouds again.",
+			"signs duties and changes logical clouds again. " + payments,
 		Danger: &Danger{
 			Title: "A key that signs in two places is slashed", Name: "validators stopped", Button: "Confirm restore",
 			Text: "You confirm that this cluster's keystores are in use only in the pods that Assignments lists for them. " +
 				"First stop the lost cluster and all other validators with keystores, permanently. Pods of shared pools keep running.",
 		},
 		run: func(url.Values) error {
-			return r.Invoke(http.MethodPost, "/v1/restore/confirm", wire.RestoreWord{Number: number, ValidatorsStopped: true}, nil)
+			return r.Invoke(http.MethodPost, "/v1/restore/confirm", word, nil)
 		},
 	}, nil
 }

@@ -1,6 +1,7 @@
 package action
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -14,12 +15,12 @@ import (
 func resume(r Request) (*Dialog, error) {
 	for a := range r.View.Accounts() {
 		address := httpserver.Hex(a.GetAddress())
-		stop := a.GetStop()
+		stop := r.View.StopOf(a)
 		if stop == nil || !strings.EqualFold(address, r.Object) {
 			continue
 		}
 		seen := wire.SeenStop{Account: address, ChainID: httpserver.Int(a.GetChainId()), Nonce: httpserver.Int(stop.GetNonce())}
-		return &Dialog{
+		d := &Dialog{
 			Title: "Resume deposits", Seen: fmt.Sprint(seen.ChainID, seen.Nonce),
 			Text: fmt.Sprintf("Deposits from %s stopped before nonce %d: %s", address, seen.Nonce, stop.GetReason()),
 			Danger: &Danger{
@@ -28,7 +29,35 @@ func resume(r Request) (*Dialog, error) {
 					"If a second cluster has the same seed, keys can be deposited twice.",
 			},
 			run: func(url.Values) error { return r.Invoke(http.MethodPost, "/v1/deposits/resume", seen, nil) },
-		}, nil
+		}
+		if !r.View.PaymentsHeld() {
+			return d, nil
+		}
+		if a.GetStop() == nil {
+			d.Text = "Payments are held after a restore."
+			d.Danger.Title = "A deposit cannot be taken back"
+			d.Danger.Text = "The backup can have orders that were withdrawn or corrected since."
+		}
+		return d, addHeldOrders(r, d)
 	}
 	return nil, problem.New(problem.NotFound, "deposits from this account are not stopped")
+}
+
+// addHeldOrders shows what the end of a restore's hold would pay. The form is rejected if that changes while it is open.
+func addHeldOrders(r Request, d *Dialog) error {
+	var restore wire.Restore
+	if err := r.Invoke(http.MethodGet, "/v1/restore", nil, &restore); err != nil {
+		return err
+	}
+	sentences := []string{strings.TrimSuffix(d.Text, "."), "Reasons for the hold: " + strings.Join(restore.HoldReasons, "; ")}
+	for _, order := range restore.UnpaidOrders {
+		sentences = append(sentences, "This would be paid: "+order.String())
+	}
+	if len(restore.UnpaidOrders) == 0 {
+		sentences = append(sentences, "Nothing would be paid until a pod asks for more keys")
+	}
+	d.Text = strings.Join(sentences, ". ") + "."
+	d.Danger.Text += " You confirm that the pools, pods and imported keys are as you want them."
+	d.Seen += fmt.Sprintf(" %d %x", restore.Number, sha256.Sum256([]byte(d.Text)))
+	return nil
 }

@@ -78,7 +78,7 @@ func (p *pass) recoverNonces(ctx context.Context) error {
 	return nil
 }
 
-const replacementHint = "; fees rise up to --max-fee-gwei once you run keysteward restore confirm --validators-stopped --wait"
+const replacementHint = "; fees rise up to --max-fee-gwei once you run keysteward restore confirm"
 
 // waitReason returns why the next nonce is not known, nil if it is.
 func (n *nonces) waitReason() *waiting.Reason {

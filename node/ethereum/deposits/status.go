@@ -62,7 +62,7 @@ func (p *pass) stopped(view *fsm.View) *waiting.Reason {
 	if !p.cfg.Configured() {
 		return nil
 	}
-	if stop := p.account(view).GetStop(); stop != nil {
+	if stop := view.StopOf(p.account(view)); stop != nil {
 		return waiting.For(waiting.Stopped, "%s", stop.GetReason())
 	}
 	return nil

@@ -44,9 +44,9 @@ func (c *Cluster) Propose(cmd *fsmpb.Command) {
 func (c *Cluster) Resume() {
 	c.t.Helper()
 	for a := range c.Machine.View().Accounts() {
-		if a.GetStop() != nil {
+		if stop := c.Machine.View().StopOf(a); stop != nil {
 			c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
-				ChainId: a.GetChainId(), Account: a.GetAddress(), Nonce: a.GetStop().GetNonce(),
+				ChainId: a.GetChainId(), Account: a.GetAddress(), Nonce: stop.GetNonce(),
 			}}})
 		}
 	}

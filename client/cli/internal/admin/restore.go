@@ -26,7 +26,7 @@ type restoreConfirmFlags struct {
 	kit.Connection
 
 	validatorsStopped, noDeposits, withoutChainCheck bool
-	wait                                             bool
+	wait, holdDeposits                               bool
 	number                                           int64
 }
 
@@ -52,6 +52,10 @@ a whole epoch has shown that free and remote keys sign nowhere else. With
 Afterwards the remote signer works again. Keystores and exports wait for the servers'
 --rest-after-proof, and keysteward restore status prints what is left to do.
 
+A backup can bring back orders that you have withdrawn or corrected since. With
+--hold-deposits nothing new is paid until keysteward deposits resume. Without it, payments
+are held only if the cluster sees such a risk, which it may not after a loss of disks.
+
 ` + kit.ExitHelp,
 		Args: kit.NoArguments,
 		PreRun: func(cmd *cobra.Command, _ []string) {
@@ -68,6 +72,7 @@ Afterwards the remote signer works again. Keystores and exports wait for the ser
 	kit.WithoutVariable(cmd, "wait")
 	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
 		"confirm that this cluster's keystores are in use only in the pods that assignments lists for them (required)")
+	cmd.Flags().BoolVar(&f.holdDeposits, "hold-deposits", false, "pay nothing new until keysteward deposits resume (recommended)")
 	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false,
 		"confirm that no deposit was ever made for this cluster's seed; for clusters without an execution client")
 	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false,
@@ -86,15 +91,23 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		return err
 	}
 	result := fmt.Sprintf("restore %d confirmed; next: keysteward restore status", before.Number)
+	held := len(before.HoldReasons) > 0
+	if held || f.holdDeposits {
+		result = fmt.Sprintf("restore %d confirmed, and payments are held; next: keysteward restore status", before.Number)
+	}
 	namesAnother := f.number != 0 && f.number != before.Number
 	switch {
 	case before.Number == 0 || namesAnother:
 		return fmt.Errorf("no such restore to confirm: the last one has the number %d", before.Number)
 	case !before.Open:
 		result = fmt.Sprintf("restore %d was already confirmed by %s", before.Number, before.ConfirmedBy)
+		if f.holdDeposits && !held {
+			return fmt.Errorf("%s, and payments are not held: see keysteward deposits list", result)
+		}
 	default:
 		confirmation := wire.RestoreWord{
 			Number: before.Number, ValidatorsStopped: true, NoDeposits: f.noDeposits, WithoutChainCheck: f.withoutChainCheck,
+			HoldDeposits: f.holdDeposits,
 		}
 		if err := f.confirm(ctx, cmd, a, c, confirmation); err != nil {
 			return err

@@ -24,6 +24,7 @@ func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *clie
 		}
 		if r.Number > 0 {
 			restoredKeyNotes(g, r)
+			paymentNotes(g, r)
 			printSteps(g, stepsAfter(r))
 		}
 	})
@@ -55,8 +56,26 @@ func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
 	for _, p := range r.PausedKeys {
 		g.Note("paused: key %s %s", p.Name, p.Reason)
 	}
+	for _, p := range r.PodsWithPausedKeys {
+		g.Note("may still sign: pod %s/%s (UID %s), with %s", p.Namespace, p.Pod, p.PodUID, format.Plural(p.Keys, "paused key"))
+	}
 	for _, pubkey := range r.DiscardedImports {
 		g.Note("discarded: the import of key %s", pubkey)
+	}
+}
+
+func paymentNotes(g *kit.Grid, r wire.Restore) {
+	if !r.Open && !r.DepositsStopped {
+		return // Without a funding account, a hold has nothing to stop.
+	}
+	for _, reason := range r.HoldReasons {
+		g.Note("payments are held: %s", reason)
+	}
+	for _, order := range r.UnpaidOrders {
+		g.Note("would pay: %s", order)
+	}
+	if !r.Open && len(r.HoldReasons) > 0 && len(r.UnpaidOrders) == 0 {
+		g.Note("would pay: nothing until a pod asks for more keys")
 	}
 }
 
@@ -68,6 +87,11 @@ type restoreStep struct {
 
 // stepsAfter lists the steps in the order in which validators return soonest.
 func stepsAfter(r wire.Restore) []restoreStep {
+	confirm := "keysteward restore confirm --validators-stopped --wait"
+	if r.CanHoldDeposits {
+		confirm += " --hold-deposits"
+	}
+	held := !r.Open && r.DepositsStopped && len(r.HoldReasons) > 0
 	return []restoreStep{
 		{
 			r.SuspendedTokens > 0, "keysteward tokens confirm --all",
@@ -82,7 +106,7 @@ func stepsAfter(r wire.Restore) []restoreStep {
 			"run keysteward release --confirm-stopped for each pod that no longer exists, or other pods cause deposits in place of its keys",
 		},
 		{
-			r.Open, "keysteward restore confirm --validators-stopped --wait",
+			r.Open, confirm,
 			"first stop the lost cluster, and every validator with a keystore that keysteward assignments does not list for it; " +
 				"pods of the remote signer and of shared pools keep running",
 		},
@@ -100,11 +124,28 @@ func stepsAfter(r wire.Restore) []restoreStep {
 			format.Plural(r.UnconfirmedImports, "imported key") + " in quarantine: first stop the validators with their keystores",
 		},
 		{
+			!r.Open && len(r.PodsWithPausedKeys) > 0, "keysteward resume PUBLICKEY… --confirm-stopped",
+			"for the paused keys of each pod that may still sign: first stop that pod permanently, or its validators are slashed",
+		},
+		{
 			!r.Open && len(r.PausedKeys) > 0, "keysteward keys retire PUBLICKEY --force --reason TEXT",
 			"for each paused key that stays elsewhere; to use one here, stop it there and run keysteward resume PUBLICKEY --confirm-stopped",
 		},
 		{
-			!r.Open && r.DepositsStopped, "keysteward deposits resume",
+			held, "keysteward pools",
+			"pools are as in the backup: apply again what you changed since, above all withdrawal addresses, payers and sizes",
+		},
+		{
+			held, "keysteward assignments",
+			"release each pod that no longer exists, and import the keys that are missing, or other pods cause deposits in their place",
+		},
+		{
+			held, "keysteward deposits resume",
+			"only if you want all that would be paid, once your pods have asked for their keys; " +
+				"this also ends any other stop, so first read keysteward status",
+		},
+		{
+			!r.Open && r.DepositsStopped && !held, "keysteward deposits resume",
 			"deposits are stopped: first read the reason in keysteward status",
 		},
 		{

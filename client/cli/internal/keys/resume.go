@@ -26,13 +26,16 @@ func resumeCommand(a *kit.App) *cobra.Command {
 	f := &resumeFlags{}
 	cmd := &cobra.Command{
 		Use:   "resume",
-		Short: "Resume deposits after other use of the funding account",
+		Short: "Resume deposits after a restore, or other use of the account",
 		Long: `Resume deposits that stopped because another party used the funding account. Nonces
 used by its transactions are skipped once those are final. Any further use stops deposits
 again.
 
 First find out who else has the account's key. If it was stolen, do not resume: move the
 money and give Keysteward another account (--funding-keystore).
+
+The command also ends the hold of a confirmed restore, for all accounts. First check in
+keysteward restore status what would be paid: a deposit cannot be taken back.
 
 ` + kit.ExitHelp,
 		Args: kit.NoArguments,
