@@ -114,8 +114,6 @@ func (n *Node) starved() bool {
 func (n *Node) DiskSpeedCheck() Check {
 	took := n.raft.SyncTime()
 	limit := n.cfg.HeartbeatTimeout / 5
-	// The time of a sync includes the waits for a processor.
-	ok := took < limit || !n.ProcessorCheck().OK
 	detail := fmt.Sprintf("a sync takes %v, and should take less than %v", took.Round(time.Millisecond), limit)
-	return Check{Name: "disk-speed", OK: ok, Detail: detail}
+	return Check{Name: "disk-speed", OK: took < limit, Detail: detail}
 }

@@ -93,7 +93,7 @@ func TestFormerLeaderKeepsItsTermUntilItHasWritten(t *testing.T) {
 		disk := newHeldLog(raft.NewInmemStore())
 		defer disk.release()
 		log := &backgroundLog{LogStore: disk, needsFollowers: func() bool { return true }}
-		stable := &stableStore{VoteStore: store, log: log, waits: &diskWaits{}}
+		stable := &stableStore{VoteStore: store, log: log, waits: &diskWaits{processor: &processorWaits{}}}
 		stored := func() uint64 {
 			synctest.Wait()
 			v, err := stable.GetUint64(term)

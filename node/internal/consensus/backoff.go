@@ -64,7 +64,7 @@ func (w *watch) adjustPatience() {
 	l := w.leader
 	workedFor := w.now() - w.leaderSilence() - l.since
 	silentFromTheStart := l.answered && workedFor < 2*w.timeout && w.leaderSilence() >= w.lateAfter() && l.refusedSince.IsZero()
-	isSlow := silentFromTheStart || w.leaderDelays() > 0 || l.health.disk.steady >= w.lateAfter()
+	isSlow := silentFromTheStart || w.leaderDelays() > 0 || l.health.disk.steady >= w.slowWrite()
 	patience := w.slowTerms.observe(time.Now(), l.term, w.isCurrent() && isSlow)
 	if w.raft.Starved() { // The library's timers cannot tell this node's delays from the leader's.
 		patience = maxPatience

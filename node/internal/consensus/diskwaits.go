@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -10,9 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// diskWaits times Raft's reads and writes. Times are for each sync, so that different writes can be compared.
+// diskWaits times Raft's reads and writes. Times are for each sync, so that different writes can be compared. They leave out the
+// time in which this process has waited for a processor.
 type diskWaits struct {
 	heartbeatTimeout time.Duration
+	processor        *processorWaits
 
 	mu sync.Mutex
 	// pending has the unfinished operations, and writes the last finished ones with a sync. Both begin with the oldest.
@@ -27,17 +28,25 @@ const keptWrites = 5
 type diskOperation struct {
 	began, ended time.Time
 	syncs        int
+	// stalledBefore is the value of [processorWaits.stalled] at the start.
+	stalledBefore time.Duration
+	// took is set at the end.
+	took time.Duration
 }
 
-// took returns the time so far if the operation has not ended.
-func (o diskOperation) took() time.Duration {
-	return cmp.Or(o.ended, time.Now()).Sub(o.began) / time.Duration(max(o.syncs, 1))
+// timeOf returns the time so far if the operation has not ended.
+func (w *diskWaits) timeOf(o diskOperation) time.Duration {
+	if !o.ended.IsZero() {
+		return o.took
+	}
+	stalled := w.processor.stalled() - o.stalledBefore
+	return max(0, time.Since(o.began)-stalled) / time.Duration(max(o.syncs, 1))
 }
 
 // timed runs a disk operation that makes the given number of syncs.
 func (w *diskWaits) timed(syncs int, operation func() error) error {
 	w.mu.Lock()
-	o := diskOperation{began: time.Now(), syncs: syncs}
+	o := diskOperation{began: time.Now(), syncs: syncs, stalledBefore: w.processor.stalled()}
 	w.pending = append(w.pending, o)
 	w.mu.Unlock()
 	defer w.finish(o)
@@ -52,10 +61,11 @@ func (w *diskWaits) finish(o diskOperation) {
 	if o.syncs == 0 {
 		return
 	}
+	o.took = w.timeOf(o)
 	o.ended = time.Now()
 	w.writes = append(w.writes, o)
 	w.writes = slices.Delete(w.writes, 0, max(0, len(w.writes)-keptWrites))
-	w.peaks = slices.DeleteFunc(w.peaks, func(peak diskOperation) bool { return peak.took() <= o.took() || !w.isRecent(peak) })
+	w.peaks = slices.DeleteFunc(w.peaks, func(peak diskOperation) bool { return peak.took <= o.took || !w.isRecent(peak) })
 	w.peaks = append(w.peaks, o)
 }
 
@@ -92,7 +102,7 @@ func (w *diskWaits) delay() (d diskDelay) {
 		d.steady = w.bothTook(w.writes[n-2], w.writes[n-1])
 	}
 	if len(w.pending) > 0 {
-		d.pending = w.pending[0].took()
+		d.pending = w.timeOf(w.pending[0])
 	}
 	if len(w.pending) > 0 && n >= 1 {
 		d.steady = max(d.steady, w.bothTook(w.writes[n-1], w.pending[0]))
@@ -105,7 +115,7 @@ func (w *diskWaits) bothTook(first, second diskOperation) time.Duration {
 	if between := second.began.Sub(first.ended); between < 0 || between >= 2*w.heartbeatTimeout {
 		return 0
 	}
-	return min(first.took(), second.took())
+	return min(first.took, w.timeOf(second))
 }
 
 // slowestLately covers the last two heartbeat timeouts. A small test write alone would prove too little: the leader may be waiting for a
@@ -115,7 +125,7 @@ func (w *diskWaits) slowestLately() (slowest time.Duration) {
 	defer w.mu.Unlock()
 	for _, o := range slices.Concat(w.pending, w.peaks) {
 		if w.isRecent(o) {
-			slowest = max(slowest, o.took())
+			slowest = max(slowest, w.timeOf(o))
 		}
 	}
 	return slowest
@@ -143,7 +153,7 @@ func (w *diskWaits) typical() time.Duration {
 	defer w.mu.Unlock()
 	var times [keptWrites]time.Duration
 	for i, o := range w.writes {
-		times[i] = o.took()
+		times[i] = o.took
 	}
 	slices.Sort(times[:len(w.writes)])
 	return times[(len(w.writes)-1)/2]

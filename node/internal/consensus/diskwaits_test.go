@@ -12,7 +12,7 @@ import (
 func TestDiskIsStalledByOneLongOperationOrTwoSlowOnesInARow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := &diskWaits{heartbeatTimeout: 500 * ms}
+		w := &diskWaits{heartbeatTimeout: 500 * ms, processor: &processorWaits{}}
 		// stalls runs an operation, and reports whether the disk counted as stalled just before its end.
 		stalls := func(takes time.Duration) (stalled bool) {
 			require.NoError(t, w.timed(1, func() error {
@@ -34,5 +34,8 @@ func TestDiskIsStalledByOneLongOperationOrTwoSlowOnesInARow(t *testing.T) {
 		other.Go(func() { stalls(300 * ms) })
 		require.False(t, stalls(310*ms), "both operations waited for one stall")
 		other.Wait()
+
+		w.processor.tick(50*ms, 0)
+		require.False(t, stalls(time.Minute), "the process has made no tick meanwhile")
 	})
 }

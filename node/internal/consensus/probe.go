@@ -200,7 +200,7 @@ func (w *watch) exchange(conn net.Conn, p *probed, question byte) (health, error
 func (w *watch) questionFor(p *probed) byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	canStore := w.raft.waits.delay().perWrite() < w.lateAfter()
+	canStore := w.raft.waits.delay().perWrite() < w.slowWrite()
 	if p == w.leader.probed && w.symptom() == well && canStore && w.raft.isVoter() {
 		return probeServed
 	}
@@ -221,7 +221,7 @@ func (w *watch) noteAnswer(p *probed, h health) {
 	if p == w.leader.probed && !h.servesMinority {
 		w.leader.servedMajority = now
 	}
-	if h.disk.perWrite() >= w.lateAfter()/2 {
+	if h.disk.perWrite() >= w.slowWrite()/2 {
 		w.reviewSoon()
 	}
 }

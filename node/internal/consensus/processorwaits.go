@@ -29,6 +29,8 @@ type processorWaits struct {
 	interval time.Duration
 	// awake is the value of [processorWaits.now] at the last tick.
 	awake time.Duration
+	// lost is the value of [processorWaits.stalled] at the last tick.
+	lost time.Duration
 	// elapsed and waited are sums over the current period. share is their ratio in the last complete one.
 	elapsed, waited time.Duration
 	share           float64
@@ -78,10 +80,25 @@ func (w *processorWaits) sinceTick() time.Duration {
 	return min(time.Since(w.tickedAt), w.interval)
 }
 
+// stalled returns the sum of all delays so far, without the tenth of a tick that any timer may be late.
+func (w *processorWaits) stalled() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.lost + w.lostSinceTick()
+}
+
+func (w *processorWaits) lostSinceTick() time.Duration {
+	if w.tickedAt.IsZero() {
+		return 0
+	}
+	return max(0, time.Since(w.tickedAt)-w.interval*11/10)
+}
+
 // tick records that a sleep of the given interval has ended with a delay.
 func (w *processorWaits) tick(interval, delay time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.lost += w.lostSinceTick()
 	w.awake += w.sinceTick()
 	w.tickedAt = time.Now()
 	w.interval = interval

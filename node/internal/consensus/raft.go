@@ -109,9 +109,10 @@ const (
 // New starts the library, which then votes and replicates.
 func New(cfg Config) (_ *Raft, err error) {
 	r := &Raft{
-		cfg: cfg, log: cfg.Logger, waits: &diskWaits{heartbeatTimeout: cfg.HeartbeatTimeout},
+		cfg: cfg, log: cfg.Logger,
 		served: servedVoters{byConn: map[net.Conn]time.Time{}}, toldAbandoned: make(chan struct{}, 1), testWrites: make(chan raft.RPC),
 	}
+	r.waits = &diskWaits{heartbeatTimeout: cfg.HeartbeatTimeout, processor: &r.processor}
 	r.watch = newWatch(r)
 	r.timedLog = timedLog{cfg.Log, r.waits}
 	r.entries = r.newBackgroundLog()

@@ -49,9 +49,7 @@ func (w *watch) probeFirstRelease(ctx context.Context, p *probed) {
 // does not probe.
 func (r *Raft) releasedCanReplace(ctx context.Context, term uint64) bool {
 	voters, quorum := r.otherVoters("")
-	// The time of a disk operation includes the waits for a processor.
-	excused := r.Starved() && r.waits.longest() < maxPatience*r.cfg.HeartbeatTimeout
-	if excused || !slices.ContainsFunc(voters, r.cfg.Host.IsUnsealed) {
+	if !slices.ContainsFunc(voters, r.cfg.Host.IsUnsealed) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.HeartbeatTimeout/2)

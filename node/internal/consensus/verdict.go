@@ -55,7 +55,7 @@ func (w *watch) delays(a *arrivals) (n int) {
 	return n
 }
 
-// lateAfter is the time from which a message or a write is late. A node that lacks processor time cannot tell whose delay it sees,
+// lateAfter is the time from which a message is late. A node that lacks processor time cannot tell whose delay it sees,
 // so it judges only silence.
 func (w *watch) lateAfter() time.Duration {
 	if w.raft.Starved() {
@@ -63,6 +63,8 @@ func (w *watch) lateAfter() time.Duration {
 	}
 	return w.silentAfter() / 2
 }
+
+func (w *watch) slowWrite() time.Duration { return w.patiently(w.timeout) / 2 }
 
 func (w *watch) silentAfter() time.Duration {
 	if w.raft.Starved() {
@@ -86,7 +88,7 @@ func (w *watch) symptom() verdict {
 		return refusing
 	case w.leaderSilence() >= w.silentAfter():
 		return silent
-	case w.leaderDelays() >= 2, w.leader.health.disk.perWrite() >= w.silentAfter()/2:
+	case w.leaderDelays() >= 2, w.leader.health.disk.perWrite() >= w.slowWrite():
 		return slow
 	}
 	return well
@@ -125,7 +127,7 @@ func (w *watch) doubts() bool {
 }
 
 func (w *watch) looksSlow() bool {
-	return w.leaderDelays() > 0 || w.leader.health.disk.perWrite() >= w.silentAfter()/4
+	return w.leaderDelays() > 0 || w.leader.health.disk.perWrite() >= w.slowWrite()/2
 }
 
 // passes applies the test of the leader to a voter that would replace it.
