@@ -55,8 +55,8 @@ test-more: setup ## the long tests (root, Linux): crashes, chaos, upgrades, Kube
 	@scripts/test/more $(STEPS)
 
 .PHONY: test-release
-test-release: ## what a release must pass beyond CI (root, Linux): chaos for DURATION (30m), crash, fuzz, e2e, model, chaos-broken
-	@$(MAKE) --no-print-directory -j1 chaos crash fuzz e2e model chaos-broken DURATION='$(or $(DURATION),30m)'
+test-release: ## what a release must pass beyond CI (root, Linux): chaos for DURATION (30m), crash, fuzz, e2e, model, elections, chaos-broken
+	@$(MAKE) --no-print-directory -j1 chaos crash fuzz e2e model elections chaos-broken DURATION='$(or $(DURATION),30m)'
 
 .PHONY: lint
 lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS
@@ -108,6 +108,10 @@ chaos-broken: setup ## check that the chaos test detects broken builds; BROKEN="
 .PHONY: model
 model: setup ## play HISTORIES (100000) incidents against the model of restores, and check that it fails without any one rule
 	@go test -tags broken -vet=off -timeout 60m -v -run 'TestRestoresInAnyHistory|TestModel' ./fsm -histories '$(or $(HISTORIES),100000)'
+
+.PHONY: elections
+elections: setup ## play HISTORIES (2000) in the simulation of elections, and check that it fails without any one rule
+	@go test -tags broken -vet=off -timeout 60m -run TestElection ./node/internal/consensus -histories '$(or $(HISTORIES),2000)'
 
 .PHONY: fuzz
 fuzz: setup ## run every fuzz target for FUZZTIME (10s)
