@@ -33,6 +33,8 @@ var kinds = map[string]kind{
 	"restore-unconfirmed":     {critical, wire.AreaCluster},
 	"certificate-authority":   {critical, wire.AreaCluster},
 	"member-unreachable":      {warning, wire.AreaCluster},
+	"member-undialable":       {warning, wire.AreaCluster},
+	"member-slow-disk":        {warning, wire.AreaCluster},
 	"member-starved":          {warning, wire.AreaCluster},
 	"member-lagging":          {warning, wire.AreaCluster},
 	"member-sealed":           {warning, wire.AreaCluster},

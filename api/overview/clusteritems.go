@@ -57,8 +57,13 @@ func (s *snapshot) leaderItems(status node.Status) []item {
 
 func (s *snapshot) memberItems() (items []item) {
 	for _, m := range s.cluster.Members {
-		if m.State == wire.MemberStateUnreachable {
+		unreachable := m.State == wire.MemberStateUnreachable
+		if by := s.cannotDial(m.ID); len(by) > 0 {
+			items = append(items, undialableItem(m, by))
+		} else if unreachable {
 			items = append(items, s.unreachableItem(m))
+		}
+		if unreachable {
 			continue
 		}
 		if m.Lag > maxLag {
@@ -126,6 +131,12 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 			code: "member-starved", object: m.ID, title: m.Name + " lacks processor time", grace: memberGrace,
 			text:   withReason("Its signatures can be late", detail),
 			action: "Raise its CPU request, remove its CPU limit, or move other work off its machine.",
+		}
+	case diskSpeedCheck:
+		return item{
+			code: "member-slow-disk", object: m.ID, title: m.Name + " has a slow disk", grace: memberGrace,
+			text:   withReason("Signatures and elections that need it are late", detail),
+			action: "Give it a faster volume, or move other work off its disk.",
 		}
 	case diskCheck:
 		return item{

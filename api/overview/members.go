@@ -17,6 +17,7 @@ const maxLag = 1000
 const (
 	unsealedCheck  = "unsealed"
 	diskCheck      = "disk"
+	diskSpeedCheck = "disk-speed"
 	processorCheck = "processor"
 )
 

@@ -138,6 +138,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.mispaidItems(), next.confirmationItems(), next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
 		next.outdatedItems(view, s.cfg.Epoch),
 	))
+	next.blameCluster(s.cfg.Epoch)
 	s.last = next
 	return next
 }

@@ -39,6 +39,8 @@ type Report struct {
 	Snapshot           time.Time `json:"snapshot,omitzero"`
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
 	CertificateWarning string    `json:"certificateWarning,omitempty"`
+	// CannotDial has the IDs of the members that reach this one, but that it cannot reach. [Reports] fills it in.
+	CannotDial []string `json:"cannotDial,omitempty"`
 	// HoldsLevel is true if --max-feature-level stops the member from raising the cluster's feature level as far as it could.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// Failing maps the name of each failing readiness check to its detail.
@@ -107,6 +109,7 @@ type Reports struct {
 	uses    func() access.Uses
 	members http.RoundTripper
 	last    atomic.Pointer[map[string]received]
+	oneWay  oneWayLinks
 	// collected is called each time that all members have been asked for their reports.
 	collected func()
 }
@@ -131,6 +134,7 @@ func NewReports(own func() Report, members http.RoundTripper) *Reports {
 func (r *Reports) own() Report {
 	report := r.facts()
 	report.Uses = r.uses()
+	report.CannotDial = r.oneWay.members()
 	now := time.Now().UTC()
 	report.Runs = mergeRuns(r.all(), now)
 	if report.Signer {
@@ -140,7 +144,8 @@ func (r *Reports) own() Report {
 }
 
 // ServeHTTP sends this node's report to another member.
-func (r *Reports) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+func (r *Reports) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+	r.oneWay.noteRequest(request.Header.Get(askerHeader))
 	w.Header().Set("Content-Type", httpserver.JSONType)
 	_ = json.NewEncoder(w).Encode(r.own()) //nolint:errchkjson // the member disconnected
 }
@@ -166,7 +171,7 @@ func (r *Reports) collect(ctx context.Context, status node.Status) {
 		asked.Go(func() {
 			if p.ID == status.NodeID {
 				answers[i] = received{Report: r.own(), at: time.Now().UTC()}
-			} else if report, answered := r.ask(ctx, p); answered {
+			} else if report, answered := r.ask(ctx, status.NodeID, p); answered {
 				answers[i] = received{Report: report, at: time.Now().UTC()}
 			} else {
 				answers[i] = r.all()[p.ID]
@@ -180,14 +185,16 @@ func (r *Reports) collect(ctx context.Context, status node.Status) {
 	for i, p := range status.Peers {
 		all[p.ID] = answers[i]
 	}
+	r.oneWay.noteAnswers(status.Peers, all)
 	r.last.Store(&all)
 }
 
-func (r *Reports) ask(ctx context.Context, p node.Peer) (report Report, answered bool) {
+func (r *Reports) ask(ctx context.Context, ownID string, p node.Peer) (report Report, answered bool) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.Raft+ReportPath, nil)
 	if err != nil {
 		return report, false
 	}
+	request.Header.Set(askerHeader, ownID)
 	answer, err := r.members.RoundTrip(request)
 	if err != nil {
 		return report, false

@@ -108,3 +108,19 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 	}
 	return items
 }
+
+// blameCluster corrects the advice for each pod that misses duties while the cluster could not decide its requests.
+func (s *snapshot) blameCluster(epoch time.Duration) {
+	unserved := map[string]bool{}
+	for _, r := range s.refusals() {
+		if r.Reason == "unavailable" && s.at.Sub(r.Last) < 2*epoch {
+			unserved[r.Namespace+"/"+r.Pod] = true
+		}
+	}
+	for i := range s.items {
+		if it := &s.items[i]; it.code == "duties-missed" && unserved[it.object] {
+			it.action = "The cluster could not answer its requests. Check the members first: their disks, and the network between them."
+			it.command = clusterStatus
+		}
+	}
+}

@@ -242,6 +242,7 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		own.Store(&refusing)
 		h.pass(5 * time.Second)
 		require.Equal(h, wire.MissReasonRefused, h.overview().ChainDuties.Pods[0].Why)
+		require.Contains(h, h.needs("keys-idle duties-missed")[1].Action, "The cluster could not answer")
 		h.pass(3 * epoch)
 		require.Empty(h, h.overview().ChainDuties.Pods, "outdated")
 		require.Contains(h, h.needs("duties-missed")[0].Text, "in two epochs")

@@ -309,8 +309,10 @@ func (c *components) notes() []node.Check {
 	list := append([]node.Check{c.sealer.Check(c.node.View())}, memoryNotes()...)
 	list = append(list, c.hangNotes()...)
 	list = append(list, c.certificates.authorityNotes()...)
-	if check := c.node.ProcessorCheck(); !check.OK {
-		list = append(list, check)
+	for _, check := range []node.Check{c.node.ProcessorCheck(), c.node.DiskSpeedCheck()} {
+		if !check.OK {
+			list = append(list, check)
+		}
 	}
 	if c.auditFile != nil {
 		list = append(list, c.auditFile.Check())

@@ -373,6 +373,20 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
     annotations:
       summary: '{{ "The disk of {{ $labels.pod }} hangs" }}'
       description: The node neither signs nor helps to commit. Signing stops unless a majority is healthy. Check its volume.
+  - alert: KeystewardDiskSlow
+    runbook: a-disk-is-slow
+    attention: [member-slow-disk]
+    for: 5m
+    annotations:
+      summary: A member has a slow disk
+      description: "Signatures and elections that need it are late. `keysteward status` names the member."
+  - alert: KeystewardMemberUndialable
+    runbook: a-member-cannot-be-dialed
+    attention: [member-undialable]
+    for: 1m
+    annotations:
+      summary: A member runs, but others cannot connect to it
+      description: "Check the firewalls and network policies for the Raft port. `keysteward status` names both sides."
   - alert: KeystewardProcessorStarved
     runbook: nodes-lack-processor-time
     covers: [member-starved]

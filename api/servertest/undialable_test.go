@@ -1,0 +1,56 @@
+package servertest
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/overview"
+)
+
+func TestMemberIsUndialableOnlyWhileItsOwnRequestsArrive(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		reports, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
+			if r.Host == "c:7500" {
+				_ = json.NewEncoder(w).Encode(overview.Report{ID: "node-c"})
+			}
+		})
+		request := httptest.NewRequest(http.MethodPost, overview.ReportPath, nil)
+		request.Header.Set("X-Keysteward-Member", "node-b")
+		for range 10 {
+			reports.ServeHTTP(httptest.NewRecorder(), request)
+			exchange()
+		}
+		it := h.needs("member-undialable")[0]
+		require.Equal(h, "node-b runs, but cannot be dialed", it.Title)
+		require.Contains(h, it.Text, "fail from node-a,")
+		for range 5 {
+			exchange()
+		}
+		h.needs("member-unreachable")
+	})
+}
+
+func TestNodeLearnsOfItsOneWayLinksAndOfSlowDisksFromReports(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		answers := map[string]overview.Report{
+			"b:7500": {ID: "node-b", CannotDial: []string{"node-a"}},
+			"c:7500": {ID: "node-c", Failing: map[string]string{"disk-speed": "a sync takes 130ms"}},
+		}
+		_, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("X-Keysteward-Member") == "node-a" {
+				_ = json.NewEncoder(w).Encode(answers[r.Host])
+			}
+		})
+		exchange()
+		require.Equal(h, "node-a runs, but cannot be dialed", h.needs("member-undialable")[0].Title)
+		h.pass(time.Minute)
+		h.needs("member-undialable member-slow-disk")
+	})
+}
