@@ -224,5 +224,5 @@ func (v dutyVerdict) figures() string {
 		"  not judged: %d duties without a healthy majority, %d that were missed while the machine stalled",
 		v.judged, v.asked, v.duringFaults, v.slowest.took.Round(time.Millisecond), v.slowest.began.UTC().Format(clockFormat),
 		v.spells, v.noMajority, len(v.excused))
-	return strings.Join(append([]string{text}, v.excused...), "\n    ")
+	return strings.Join(append([]string{text}, summary(v.excused)...), "\n    ")
 }
