@@ -78,6 +78,10 @@ func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEnt
 // The repetitions also find a broken connection. So one is sent in each heartbeat timeout, and all are sent while the answer to
 // a heartbeat is overdue.
 func (p *pipeline) isNeedless(q *raft.AppendEntriesRequest) bool {
+	// A leadership transfer repeats the request until the member has caught up. Only sending it keeps that loop from spinning.
+	if term := p.trans.absences.transferTerm.Load(); term > 0 && term == q.Term {
+		return false
+	}
 	repeats := len(q.Entries) == 0 && q.LeaderCommitIndex == p.sentCommit
 	sentLately := time.Since(p.sentAt) < p.trans.heartbeatTimeout
 	return repeats && sentLately && p.trans.absences.answeredWithin(p.to, p.trans.heartbeatTimeout/4)
