@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
@@ -64,6 +65,9 @@ func (s *Server) authenticateByCurrentState(r *http.Request) (access.Holder, err
 		}
 	}
 	if err := s.cfg.Signer.Update(r.Context()); err != nil {
+		if cause := s.cfg.Signer.Healthy(); errors.Is(cause, node.ErrMissedRestore) {
+			err = cause // It says why the node cannot catch up, and what to do.
+		}
 		return access.Holder{}, err
 	}
 	return s.cfg.Holders.Authenticate(r)
