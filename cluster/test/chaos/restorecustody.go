@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -92,9 +93,11 @@ func (c *custody) use(pubkey validator.PublicKey, party string) error {
 	return nil
 }
 
+func (c *custody) lastPod() string { return fmt.Sprint("files-", c.pods) }
+
 func (c *custody) startPod(ctx context.Context, keys int) error {
 	c.pods++
-	name := fmt.Sprint("files-", c.pods)
+	name := c.lastPod()
 	options := client.AllocateOptions{Namespace: namespace, Pod: name, PodUID: name, Keys: int64(keys), Pool: custodyPool}
 	var got *client.KeySet
 	err := c.repeat(ctx, "keystores", func() (err error) {
@@ -194,12 +197,32 @@ func (c *custody) beforeConfirmation(ctx context.Context, how incident, r wire.R
 	if how == restoreOverCluster && !slices.Contains(r.DiscardedImports, c.late.String()) {
 		return fmt.Errorf("the restore does not name the discarded key %s", c.late)
 	}
+	if how == restoreOverCluster {
+		return c.resumeKeysOfPods(ctx, r)
+	}
 	if how == totalLoss {
 		for pubkey := range c.users {
 			err = errors.Join(err, c.retire(ctx, pubkey))
 		}
 	}
 	return err
+}
+
+// resumeKeysOfPods requires that the restore names the last pod, and confirms that the pods which it names have stopped.
+func (c *custody) resumeKeysOfPods(ctx context.Context, r wire.Restore) error {
+	if !slices.ContainsFunc(r.PodsWithPausedKeys, func(p wire.PodWithPausedKeys) bool { return p.Pod == c.lastPod() }) {
+		return fmt.Errorf("the restore does not name pod %s, which has a keystore", c.lastPod())
+	}
+	request := wire.ResumeRequest{ConfirmStopped: true}
+	for _, p := range r.PausedKeys {
+		if strings.HasPrefix(p.Reason, "had its keystore in pod") {
+			request.Targets.Pubkeys = append(request.Targets.Pubkeys, p.Name)
+		}
+	}
+	return c.repeat(ctx, "end of the pods' pauses", func() error {
+		_, err := c.operator.Resume(ctx, request)
+		return err
+	})
 }
 
 // takeAll gives a new pod every keystore that the cluster offers.

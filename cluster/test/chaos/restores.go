@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/await"
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -139,7 +141,24 @@ func (x *restoreRound) survive(ctx context.Context, how incident) error {
 	if err := x.repeat(ctx, "repair of pools", func() error { return x.clients.owners.repair(ctx, x.operator) }); err != nil {
 		return err
 	}
+	if err := x.repeat(ctx, "end of the hold", func() error { return x.resumePayments(ctx) }); err != nil {
+		return err
+	}
 	return errors.Join(x.custody.takeAll(ctx), x.awaitOffer(ctx))
+}
+
+// resumePayments ends the hold of a restore, unless an account is stopped for another reason too.
+func (x *restoreRound) resumePayments(ctx context.Context) error {
+	page, err := x.operator.DepositPage(ctx, "", "")
+	if err != nil {
+		return err
+	}
+	for _, account := range page.Accounts {
+		if strings.HasPrefix(account.Stop.Reason, fsm.HeldStop) {
+			return x.operator.ResumeDeposits(ctx, account)
+		}
+	}
+	return nil
 }
 
 // batchesPerStep bounds the offered keys, which each repair handles one by one. Otherwise, the slower a machine is, the more of

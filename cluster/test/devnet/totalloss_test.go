@@ -38,7 +38,7 @@ func TestTotalLoss(t *testing.T) {
 		return newest.MadeAt.After(settled)
 	})
 	s.alarms.Must("restore-unconfirmed")
-	s.alarms.May("no-leader", "member-unreachable", "seed-missing", "keys-unserved", "block-missed")
+	s.alarms.May("no-leader", "member-unreachable", "seed-missing", "keys-unserved", "block-missed", "deposits-stopped")
 	s.replaceAllNodes()
 
 	listed := regexp.MustCompile(`keysteward-\S+`).FindString(s.keysteward(t, "backup", "list"))
@@ -48,10 +48,12 @@ func TestTotalLoss(t *testing.T) {
 	// An operator needs time for the checks, while the proxy reports every second.
 	require.NoError(t, sleep.For(t.Context(), 2*time.Minute))
 	began := s.Now()
-	s.logf(t, "%s", s.keysteward(t, "restore", "confirm", "--validators-stopped", "--wait"))
+	s.logf(t, "%s", s.keysteward(t, "restore", "confirm", "--validators-stopped", "--wait", "--hold-deposits"))
 	s.await(t, "an attestation", 3, func() bool { return p.status().Working })
 	s.logf(t, "the pool signed %d slots after restore confirm; an epoch has %d", s.Now()-began, s.FirstSlot(1))
 	require.LessOrEqual(t, s.Now()-began, s.FirstSlot(3)+1)
+	require.Contains(t, s.keysteward(t, "restore", "status"), "would pay: nothing")
+	s.keysteward(t, "deposits", "resume")
 
 	first := s.EpochOf(s.Now()) + 1
 	s.awaitSlot(t, s.FirstSlot(first+2)+1)

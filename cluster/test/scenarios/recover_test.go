@@ -136,11 +136,12 @@ func (l *launcher) confirmRecovery(t *testing.T, book *runbook) {
 		out, err = book.run(t, l, quorumLost, "keysteward restore status")
 		return err == nil && strings.Contains(out, "ready to confirm: ")
 	}, 2*patience, pollTime, "%s", latest(&out))
-	require.Contains(t, out, ": keysteward restore confirm --validators-stopped --wait\n")
+	require.Contains(t, out, ": keysteward restore confirm --validators-stopped --wait --hold-deposits\n")
 	book.mustRun(t, l, backupAndRestore, "keysteward restore confirm --validators-stopped --wait")
 	book.mustRun(t, l, backupAndRestore, "keysteward keys confirm-stopped --all-adopted")
 	status, answer := l.requestKeys(t, "before", 2) // the pod gets the same keys
 	require.Equal(t, http.StatusOK, status, "%s", answer)
+	require.Contains(t, book.mustRun(t, l, backupAndRestore, "keysteward deposits resume"), "payments are held after a restore")
 }
 
 // changeMembersManually transfers leadership, and removes and adds members by command.

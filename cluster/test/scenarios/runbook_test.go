@@ -136,6 +136,7 @@ func (d *runbookTest) backupAndRestore(t *testing.T) {
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --force-older",
 		"--force-older", "--force-older --yes")
 	d.confirmRestore(t)
+	require.Regexp(t, `may still sign: pod \S+/after `, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore status"))
 	d.allocate(t, "before", 2)
 	require.Contains(t, d.verifyAuditFiles(t, "--head", strings.TrimSpace(discarded)), "note: restore 1, by admin")
 }
@@ -173,6 +174,8 @@ func (d *runbookTest) confirmRestore(t *testing.T) {
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward tokens confirm ID…", "ID…", id)
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore confirm --validators-stopped")
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward keys confirm-stopped --all-adopted")
+	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore status"), "would pay: nothing")
+	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward deposits resume"), "payments are held after a restore")
 }
 
 // replaceLostNode removes a lost node, which then joins again with an empty disk.
