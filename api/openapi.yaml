@@ -1054,9 +1054,9 @@ paths:
         Exchanges the request's access token or client certificate for a cookie (HttpOnly,
         SameSite=Strict) that every node accepts. It ends after `--session-duration`, or with its
         credential. Followers forward its requests to the leader and do not redirect them. A
-        session cannot create sessions, create, extend or confirm tokens, allocate, import or export keys,
-        exit validators, change stakes, download or restore backups, set the seed, or add members
-        or key-encryption keys. Requests without a bearer token that change something are rejected
+        session cannot create sessions, or do what redirects money or gives lasting access, such as
+        changing pools, stakes or members, creating tokens, or getting keys. docs/operate/access.md
+        has the list. Requests without a bearer token that change something are rejected
         (403) if `Sec-Fetch-Site` or `Origin` shows another origin. Roles: admin, operator, viewer.
       responses:
         "204":
