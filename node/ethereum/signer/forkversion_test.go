@@ -30,7 +30,8 @@ func newForkedCluster(t *testing.T) cluster {
 			cfg.Chain.GenesisTime, time.Hour, 32)
 		require.NoError(t, err)
 	})
-	require.Eventually(t, func() bool { return c.forkVersions.Check(t.Context(), [4]byte{7}, 100) != nil }, rafttest.Patience, time.Millisecond)
+	knowsFork := func() bool { return c.forkVersions.Check(t.Context(), [4]byte{7}, 100) != nil }
+	require.Eventually(t, knowsFork, rafttest.Patience, time.Millisecond)
 	return c
 }
 

@@ -27,7 +27,7 @@ func (s *Signer) explainLate(ctx context.Context, pubkey validator.PublicKey, m 
 		return err
 	}
 	return refusedError(&fsm.Refusal{Code: LateRequest, Detail: fmt.Sprintf(
-		"the request for slot %d came after key %s had signed a later duty: if that repeats, check the client's clock", slotOf(m), pubkey)})
+		"the request for slot %d came after a later one: %s", slotOf(m), refusalError{refusal}.Error())})
 }
 
 func (s *Signer) isPast(m *message.Message) bool {

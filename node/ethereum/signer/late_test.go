@@ -22,11 +22,13 @@ func TestLateRequestIsRefusedButNotCalledSlashable(t *testing.T) {
 	require.Equal(t, "slashable", c.attest(by, key, thisEpoch, 9), "the request is on time, so another one came early")
 
 	propose := func(slot uint64, root byte) error {
-		_, err := c.Sign(t.Context(), by, key, &message.Message{Type: message.TypeBlockV2, Block: &message.Block{Slot: slot}, Root: [32]byte{root}})
+		block := &message.Message{Type: message.TypeBlockV2, Block: &message.Block{Slot: slot}, Root: [32]byte{root}}
+		_, err := c.Sign(t.Context(), by, key, block)
 		return err
 	}
 	require.NoError(t, propose(nextEpoch.Slot, 1))
 	require.Equal(t, "late-request", ReasonOf(propose(presentSlot-1, 2)))
+	require.ErrorContains(t, propose(presentSlot-1, 2), "could be slashed", "the text keeps the state machine's reason")
 	require.Equal(t, "slashable", ReasonOf(propose(nextEpoch.Slot, 2)))
 }
 
