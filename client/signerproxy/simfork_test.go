@@ -18,7 +18,10 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-var formerVersion, newVersion = [4]byte{7}, [4]byte{8}
+var (
+	formerVersion = [4]byte{7}
+	newVersion    = [4]byte{8}
+)
 
 // simFork is a fork of the simulated chain. Its numbers are slots. The zero value is a fork at genesis.
 type simFork struct {

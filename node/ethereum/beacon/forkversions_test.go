@@ -17,7 +17,10 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-var fuluVersion, gloasVersion = [4]byte{7}, [4]byte{8}
+var (
+	fuluVersion  = [4]byte{7}
+	gloasVersion = [4]byte{8}
+)
 
 // forkNode is a simulated beacon node with epochs of eight slots.
 type forkNode struct {
