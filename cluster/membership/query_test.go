@@ -122,7 +122,7 @@ func TestWhoseRestoreCounts(t *testing.T) {
 			{"a lower number", `{"id":"n2-a",` + ours + `,"restore":2}`, 3},
 			{"an older version afterwards", `{"id":"n2-a",` + ours + `}`, 3},
 		} {
-			p.cluster.peers.queryMember(t.Context(), node.Peer{ID: "n2-a", Raft: answering(t, step.identity)}, false)
+			p.cluster.peers.queryMember(t.Context(), node.Peer{ID: "n2-a", Raft: answering(t, step.identity)})
 			require.Equal(t, step.want, p.node.LastRestore(), step.who)
 		}
 	})
