@@ -332,7 +332,9 @@ func (s *Store) lowerMark(last uint64) error {
 }
 
 // Set implements raft.StableStore.
-func (s *Store) Set(name, value []byte) error { return s.setValues(map[string][]byte{string(name): value}) }
+func (s *Store) Set(name, value []byte) error {
+	return s.setValues(map[string][]byte{string(name): value})
+}
 
 // SetVote stores the values KeyLastVoteTerm and KeyLastVoteCand atomically, with one sync.
 func (s *Store) SetVote(term uint64, candidate []byte) error {
