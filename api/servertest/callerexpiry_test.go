@@ -36,7 +36,7 @@ func TestCertificateOfAnAdminIsAnnouncedUntilItIsReplaced(t *testing.T) {
 
 		// After a restart, the node learns of the certificate from another member.
 		w := httptest.NewRecorder()
-		reports.ServeHTTP(w, nil)
+		reports.ServeHTTP(w, httptest.NewRequest(http.MethodPost, overview.ReportPath, nil))
 		other := read[overview.Report](h.T, w)
 		_, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
 			_ = json.NewEncoder(w).Encode(overview.Report{ID: "node-" + r.Host[:1], Uses: other.Uses})

@@ -171,7 +171,7 @@ func TestMembersPassOnTheUsesOfTokens(t *testing.T) {
 		// In each round a node without memory hears only from the node of the round before.
 		for range 2 {
 			w := httptest.NewRecorder()
-			reports.ServeHTTP(w, nil)
+			reports.ServeHTTP(w, httptest.NewRequest(http.MethodPost, overview.ReportPath, nil))
 			other := read[overview.Report](h.T, w)
 			other.ID = "node-b"
 			var exchange func()

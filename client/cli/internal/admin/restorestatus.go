@@ -132,7 +132,7 @@ func stepsAfter(r wire.Restore) []restoreStep {
 			"for each paused key that stays elsewhere; to use one here, stop it there and run keysteward resume PUBLICKEY --confirm-stopped",
 		},
 		{
-			held, "keysteward pools",
+			held, "keysteward pools list",
 			"pools are as in the backup: apply again what you changed since, above all withdrawal addresses, payers and sizes",
 		},
 		{
