@@ -51,9 +51,10 @@ func (p *phase) judgeReplacements() error {
 	return nil
 }
 
-// judgeTerms checks that even a fault that no election can cure causes only a few.
+// judgeTerms checks that even a fault that no election can cure causes only a few. A sealed leader keeps passing leadership on, and may
+// get it back. These terms are its own decision.
 func (p *phase) judgeTerms() error {
-	if p.newTerms() > fewTerms {
+	if p.newTerms() > fewTerms+2*p.transfers.Load() {
 		return fmt.Errorf("%d new terms", p.newTerms())
 	}
 	return nil

@@ -171,6 +171,7 @@ func (p *simProcess) transfer(ctx context.Context) {
 	servers := p.Servers()
 	for _, s := range slices.Concat(servers[p.member.number+1:], servers[:p.member.number]) {
 		if ctx.Err() == nil && p.AnswersHeartbeats(s.ID) && p.TransferTo(s) == nil {
+			p.member.sim.phase.Load().transfers.Add(1)
 			return
 		}
 	}

@@ -64,6 +64,8 @@ type phase struct {
 	samples []sample
 	// candidates counts the members that have stood against a silent or slow leader.
 	candidates atomic.Int32
+	// transfers counts the leadership transfers of sealed members.
+	transfers atomic.Uint64
 
 	mu sync.Mutex
 	// decisions has the times at which each member got a decision in time.
