@@ -108,8 +108,10 @@ func (c *conditions) timeToNotice() time.Duration {
 		lossy := p.Loss > 0 && p.Loss < 1
 		return lossy || p.Firewall == rafttest.DropsNew
 	}
-	for _, paths := range c.paths {
-		if slices.ContainsFunc(paths[:], worksInPart) {
+	for i, paths := range c.paths {
+		pauses := c.machines[i].pauses
+		stutters := pauses.runs > 0 && pauses.paused > mildLimit.paused
+		if stutters || slices.ContainsFunc(paths[:], worksInPart) {
 			return 7 * time.Second
 		}
 	}
