@@ -80,6 +80,26 @@ func TestVoteIsNotDeniedForLeaderThatIsOverdue(t *testing.T) {
 	})
 }
 
+func TestSlowFirstConnectionIsNoSilence(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		old := c.leader()
+		next := c.others(old)[0]
+		gate := rafttest.NewGate()
+		for _, m := range c.others(next) {
+			c.wires.AddGate(m.address, next.address, gate)
+		}
+		<-time.After(rafttest.HeartbeatTimeout)
+		gate.Set(true, false)
+		c.electNow(next)
+		term := next.CurrentTerm()
+		<-time.After(3 * rafttest.HeartbeatTimeout)
+		gate.Set(false, false)
+		require.Equal(t, term, c.leader().CurrentTerm())
+	})
+}
+
 func TestOwnPauseDoesNotCountAgainstTheLeader(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {

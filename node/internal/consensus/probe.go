@@ -103,7 +103,7 @@ func (r *Raft) ownHealth() health {
 // probed is what the probes of one member have shown. The mutex of the [watch] guards all but server.
 type probed struct {
 	server raft.Server
-	// answers has the time at which probing began, until answered is true.
+	// Until answered is true, answers has the time from which the silence counts.
 	answers  arrivals
 	answered bool
 	health   health

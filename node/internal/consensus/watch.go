@@ -92,6 +92,8 @@ func (w *watch) follow(term uint64, leader raft.Server) {
 		probed: w.newProbed(leader), preVote: preVote{ballots: map[raft.ServerID]ballot{}},
 		term: term, since: now, heartbeats: arrivals{last: now}, servedMajority: now, voters: map[raft.ServerID]*probed{},
 	}
+	// The first answer needs a name lookup and two handshakes, so it gets as much time as any later connection.
+	w.leader.answers.last += (renewAfter - 1) * w.timeout
 	w.reviewSoon()
 }
 
