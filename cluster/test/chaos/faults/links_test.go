@@ -258,3 +258,21 @@ func TestLostPacketsArriveLateAndInOrder(t *testing.T) {
 	undo()
 	requireReceived(t, c, "ab")
 }
+
+func TestFirewallBlocksOnlyTheConnectionsThatOthersOpen(t *testing.T) {
+	t.Parallel()
+	s := Cluster{Links: newLinkedMembers(t, 2), PodLinks: newEchoingMembers(t, 2, true)}
+	open := s.Links.call(t, memberHost(1), 0)
+	requireReceived(t, open, "0")
+	heal, err := s.Firewall(0).Inject(t.Context())
+	require.NoError(t, err)
+	send(t, open, "late")
+	requireSilence(t, open)
+	requireSilence(t, s.Links.call(t, memberHost(1), 0))
+	requireSilence(t, s.PodLinks.call(t, "127.0.0.1", 0))
+	own := s.Links.call(t, memberHost(0), 1)
+	send(t, own, "heartbeat")
+	requireReceived(t, own, "1heartbeat")
+	require.NoError(t, heal(t.Context()))
+	requireReceived(t, open, "late")
+}
