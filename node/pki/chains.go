@@ -61,7 +61,7 @@ func (s *Source) Covers(other *Source) (covered, by *x509.Certificate) {
 // which was renewed or cross-signed.
 func withIssuers(c *x509.Certificate, known []*x509.Certificate) []*x509.Certificate {
 	found := []*x509.Certificate{c}
-	for i := 0; i < len(found); i++ { //nolint:intrange // the list grows
+	for i := 0; i < len(found); i++ { // The list grows meanwhile.
 		for _, candidate := range known {
 			if slices.ContainsFunc(found, candidate.Equal) {
 				continue

@@ -116,14 +116,14 @@ func (w *watch) probe(ctx context.Context, p *probed) {
 	var connections sync.WaitGroup
 	defer connections.Wait()
 	closePrevious := func() {}
-	for failures := time.Duration(0); sleep.For(ctx, min(failures*w.timeout/ticksPerTimeout, w.timeout/2)) == nil; {
+	for pause := time.Duration(0); sleep.For(ctx, pause) == nil; {
 		conn, err := w.connect(ctx, p)
 		if err != nil {
-			failures++
+			pause = min(pause+w.timeout/ticksPerTimeout, w.timeout/2)
 			w.explainFailure(ctx, p, err)
 			continue
 		}
-		failures = 0
+		pause = 0
 		closePrevious()
 		open, closeIt := context.WithTimeout(ctx, 2*renewAfter*w.timeout)
 		closePrevious = closeIt

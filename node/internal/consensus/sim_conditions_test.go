@@ -112,11 +112,13 @@ func together(changes ...change) change {
 	}
 }
 
-func crash(g group) change                  { return onMachines(g, func(m *machine) { m.crashed = true }) }
+func crash(g group) change { return onMachines(g, func(m *machine) { m.crashed = true }) }
+
 func syncs(g group, d time.Duration) change { return onMachines(g, func(m *machine) { m.sync = d }) }
-func pause(g group, r rhythm) change        { return onMachines(g, func(m *machine) { m.pauses = r }) }
-func freeze(g group) change                 { return pause(g, rhythm{paused: forever}) }
-func loadOnLeader(r rhythm) change          { return func(c *conditions, _ []int) { c.leaderLoad = r } }
+
+func pause(g group, r rhythm) change { return onMachines(g, func(m *machine) { m.pauses = r }) }
+func freeze(g group) change          { return pause(g, rhythm{paused: forever}) }
+func loadOnLeader(r rhythm) change   { return func(c *conditions, _ []int) { c.leaderLoad = r } }
 
 // seal unseals all others.
 func seal(g group) change {

@@ -195,5 +195,5 @@ func (r *importRun) explainKnown(ctx context.Context, public validator.PublicKey
 	case key.Imported && key.State == wire.KeyStateResting:
 		row.Result = string(wire.ImportResultImported)
 	}
-	return nil
+	return nil //nolint:nilerr // see the second case
 }
