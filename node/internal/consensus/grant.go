@@ -73,7 +73,9 @@ func (w *watch) prefers(asker raft.ServerID, theirs position) bool {
 // allowsElectionBy reports whether the library may answer its own pre-vote. It would grant one that only spoils an election.
 func (w *watch) allowsElectionBy(asker raft.ServerID) bool {
 	cannotVote := w.raft.waits.delay().pending >= w.timeout
-	hasChosen := w.yields() && w.leader.yieldedTo != asker
+	// If our pre-votes lead to no election, they must not block the library's for good.
+	stuck := !w.leader.downSince.IsZero() && time.Since(w.leader.downSince) > abandonFor*w.timeout
+	hasChosen := w.yields() && w.leader.yieldedTo != asker && !stuck
 	noBetter := w.hasAbandoned() && asker == w.leader.server.ID
 	electing := w.isStanding() || w.raft.stable.writing.Load()
 	return !cannotVote && !hasChosen && !electing && !noBetter

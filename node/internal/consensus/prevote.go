@@ -91,7 +91,7 @@ func (w *watch) nextRequest(l *watchedLeader, voter raft.Server, mayStand bool) 
 	unreachable := p != nil && w.now()-p.answers.last >= w.silentAfter()
 	competes := w.isStanding() || w.hasTurn(mayStand)
 	// A node that cannot lead must not make the others abandon the leader.
-	mayAsk := mayStand || competes
+	mayAsk := mayStand || competes || w.holdsLog()
 	if l != w.leader || unreachable || !mayAsk {
 		return nil, pause
 	}

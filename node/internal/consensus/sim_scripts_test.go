@@ -234,6 +234,16 @@ func TestElectionScripts(t *testing.T) {
 	}
 }
 
+// Two followers lack the last entries, and keep granting each other pre-votes that are too few.
+func TestElectionNeedsSealedNodeWithNewestLog(t *testing.T) {
+	t.Parallel()
+	play(t, history{size: 5, want: servedAtLast, steps: []step{
+		{together(seal(follower1), crash(follower4), roundTrips(30*ms)), calmLength},
+		{lose(theLeader, follower2|follower3, 1), askEvery},
+		{freeze(theLeader), faultLength},
+	}})
+}
+
 func (e edit) source(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile(e.file)
