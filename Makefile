@@ -59,7 +59,7 @@ test-release: ## what a release must pass beyond CI (root, Linux): chaos for DUR
 	@$(MAKE) --no-print-directory -j1 chaos crash fuzz e2e model elections chaos-broken DURATION='$(or $(DURATION),30m)'
 
 .PHONY: lint
-lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS
+lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS, Windows and without cgo
 	@scripts/source/shellcheck
 	@scripts/source/generate --check
 	@scripts/source/manifests --check
@@ -70,6 +70,10 @@ lint: setup ## check scripts, generated code, go.mod, style and architecture; ve
 	@go vet -tags $(TEST_TAGS) ./...
 	@go run ./scripts/typecheck darwin/arm64 ./...
 	@go run ./scripts/typecheck darwin/arm64 -tags $(TEST_TAGS),failpoints ./...
+	@for system in linux darwin windows; do \
+		client=$$(CGO_ENABLED=0 GOOS=$$system go list -deps . | grep "^$$(go list -m)"); \
+		go run -exec 'env CGO_ENABLED=0' ./scripts/typecheck $$system/amd64 -test=false $$client; \
+	done
 	@go mod tidy -diff >/dev/null || { echo "go.mod is not tidy: run 'make fix'" >&2; exit 1; }
 
 .PHONY: fix
@@ -131,8 +135,12 @@ push: setup ## build the image and push it to your registry; IMAGE=REGISTRY/NAME
 package: setup ## Debian packages in bin/package; ARCHES="amd64 arm64"
 	@scripts/release/package '$(VERSION)' $(ARCHES)
 
+.PHONY: clients
+clients: ## the command line without the server, for Linux, macOS and Windows, in bin/clients; PLATFORMS=windows/amd64 selects
+	@scripts/release/clients '$(VERSION)' bin/clients $(PLATFORMS)
+
 .PHONY: dist
-dist: setup ## the files of a release in bin/dist: images, charts, Debian packages and checksums; ARCHES="amd64 arm64"
+dist: setup ## the files of a release in bin/dist: images, charts, Debian packages, clients and checksums; ARCHES="amd64 arm64"
 	@scripts/release/dist '$(VERSION)' $(ARCHES)
 
 KUBE_DIR := .kubernetes

@@ -1,5 +1,5 @@
 // Command keysteward is one member of a Keysteward cluster, and the client for
-// people and init containers.
+// people and init containers. Without cgo, and on Windows, it is only the client.
 package main
 
 import (
@@ -12,7 +12,6 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/keysteward/keysteward/client/cli"
-	"github.com/keysteward/keysteward/cluster/server"
 	"github.com/keysteward/keysteward/node/harden"
 )
 
@@ -30,6 +29,6 @@ func main() {
 	klog.SetLogger(klog.Logger{})
 	version := cmp.Or(version, cli.BuildVersion(strings.TrimSpace(releaseNumber)))
 	root := cli.New(version)
-	server.AddCommands(root, version)
+	addServerCommands(root, version)
 	os.Exit(cli.Main(root))
 }

@@ -9,7 +9,7 @@ import (
 
 // Config configures a [Client]. Only Servers is required.
 type Config struct {
-	// Servers are the base URLs of some members, such as https://node-1:8443. The client learns the other members from them.
+	// Servers are the base URLs of some members, such as https://node-1:8200. The client learns the other members from them.
 	// Plain http is accepted for loopback addresses only.
 	Servers []string
 	// Token is the bearer token. At most one of Token and TokenFile is set.

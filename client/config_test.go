@@ -19,7 +19,7 @@ func TestNewRejectsServers(t *testing.T) {
 	tests := []struct{ name, server, says string }{
 		{"plain http to another host", "http://10.0.0.1:8080", "plain http"},
 		{"plain http to a name", "http://node-1:8080", "plain http"},
-		{"no scheme", "node-1:8080", "expected https"},
+		{"no scheme", "node-1:8080", "write https://node-1:8080"},
 		{"other scheme", "ftp://node-1", "expected https"},
 		{"no host", "https://", "has no host"},
 		{"password", "https://admin:hunter2@node-1", "user name"},

@@ -1,5 +1,26 @@
 // Package client calls the API of a Keysteward cluster: it finds the leader, repeats requests, and decrypts secrets.
 //
+// Create one [Client] with [New], and share it between goroutines:
+//
+//	c, err := client.New(client.Config{Servers: []string{"https://node-1:8200"}, TokenFile: "token", CAFile: "ca.pem"})
+//	if err != nil {
+//		return err
+//	}
+//	defer c.Close()
+//
+// [Client.AllocateKeys] waits for the validator keys of a pod, and decrypts them. Give each running validator its own pod name
+// and UID: callers with the same ones get the same keys, and can be slashed.
+//
+//	set, err := c.AllocateKeys(ctx, client.AllocateOptions{Namespace: "default", Pod: "validator-0", PodUID: uid, Keys: 2}, nil)
+//
+// [Client.AwaitKubeconfig] waits for the kubeconfig of a logical cloud's user:
+//
+//	kubeconfig, err := c.AwaitKubeconfig(ctx, client.KubeconfigOptions{Project: "shop", Cloud: "web"}, nil)
+//
+// A server's refusal is a [Problem], whose type [IsType] tests. The types of requests and answers are in package [wire].
+//
+// The package builds for Linux, macOS and Windows, also with CGO_ENABLED=0. Only signing with a received key needs cgo.
+//
 // # Trust
 //
 // Requests go only to members: the servers in Config.Servers, and those that one of these servers lists in GET /v1/cluster.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -22,10 +23,14 @@ const (
 // parseServer parses the base URL of a server, and rejects it if credentials must not be
 // sent there.
 func parseServer(text string) (*url.URL, error) {
-	u, err := url.Parse(strings.TrimSpace(text))
+	text = strings.TrimSpace(text)
+	if bareAddress.MatchString(text) {
+		return nil, missingScheme(text)
+	}
+	u, err := url.Parse(text)
 	if err != nil {
 		// Leave out the error of url.Parse, because it quotes the URL, which may contain a password.
-		return nil, fmt.Errorf("%w: not a URL: expected one such as https://node-1:8443", ErrServer)
+		return nil, fmt.Errorf("%w: not a URL: expected one such as https://node-1:8200", ErrServer)
 	}
 	if u.User != nil {
 		return nil, fmt.Errorf("%w: %s: remove the user name, and use a token file", ErrServer, u.Host)
@@ -39,6 +44,18 @@ func parseServer(text string) (*url.URL, error) {
 	u.Path = strings.TrimSuffix(u.Path, "/")
 	u.RawPath = strings.TrimSuffix(u.RawPath, "/")
 	return u, nil
+}
+
+// bareAddress matches a host with an optional port. It matches nothing with a user name or password.
+var bareAddress = regexp.MustCompile(`^([A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]+)?/?$`)
+
+func missingScheme(address string) error {
+	advice := "write https://" + address
+	parsed := url.URL{Host: strings.TrimSuffix(address, "/")}
+	if outside.IsLoopback(parsed.Hostname()) {
+		advice += ", or http://" + address + " for a server without TLS"
+	}
+	return fmt.Errorf("%w: %s has no scheme: %s", ErrServer, address, advice)
 }
 
 // checkTarget accepts all https URLs, and http URLs of loopback hosts.

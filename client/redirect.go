@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"syscall"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -18,6 +19,17 @@ const maxRedirects = 5
 // errLoop means that servers disagree about the leader. It is temporary, because they agree again after the election.
 var errLoop = errors.New("servers redirect to each other")
 
+// Windows has its own numbers for ECONNRESET and ECONNREFUSED. No other system uses them.
+const (
+	windowsReset   syscall.Errno = 10054
+	windowsRefused syscall.Errno = 10061
+)
+
+func isRefusedOrReset(err error) bool {
+	number, _ := errors.AsType[syscall.Errno](err)
+	return slices.Contains([]syscall.Errno{syscall.ECONNREFUSED, syscall.ECONNRESET, windowsRefused, windowsReset}, number)
+}
+
 // sendAndFollow sends a request to one server and follows redirects to the leader.
 func (c *Client) sendAndFollow(ctx context.Context, base *url.URL, q call) (reply, error) {
 	target := requestURL(base, q)
@@ -27,7 +39,7 @@ func (c *Client) sendAndFollow(ctx context.Context, base *url.URL, q call) (repl
 		r, err := c.sendNotingSilence(ctx, target, q)
 		if err != nil {
 			r.redirectFailed = len(visited) > 1 && r.status == 0
-			r.leaderDown = len(visited) > 1 && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET))
+			r.leaderDown = len(visited) > 1 && isRefusedOrReset(err)
 			return r, err
 		}
 		if r.status != http.StatusTemporaryRedirect {

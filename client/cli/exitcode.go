@@ -77,6 +77,7 @@ func Main(root *cobra.Command) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
+	enableEscapeSequences()
 	cmd, _, _ := root.Find(os.Args[1:])
 	handleHangups(ctx, isService(cmd), stop)
 	if cmd != nil && cmd.Name() == "signer-proxy" {

@@ -3,6 +3,7 @@ package cli
 import (
 	"crypto/rand"
 	"os"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/clouds"
 	"github.com/keysteward/keysteward/client/cli/internal/keys"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // EnvName returns the environment variable of a flag: KEYSTEWARD_TOKEN_FILE for token-file.
@@ -24,10 +26,12 @@ func BindEnv(cmd *cobra.Command) error { return kit.BindEnv(cmd, os.LookupEnv) }
 // that package main adds are also bound to the environment. A command with its own PersistentPreRunE must call BindEnv
 // itself.
 func New(version string) *cobra.Command {
-	return root(&kit.App{
+	cmd := root(&kit.App{
 		Version: version, LookupEnv: os.LookupEnv, Terminal: kit.IsTerminal, Random: rand.Reader, Now: time.Now,
 		Command: clouds.OwnCommand, Proc: "/proc",
 	})
+	refuseUnavailable(cmd, runtime.GOOS, validator.CanSign)
+	return cmd
 }
 
 func root(a *kit.App) *cobra.Command {

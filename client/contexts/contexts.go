@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
@@ -59,15 +60,23 @@ type File struct {
 	path string
 }
 
-// Path returns $KEYSTEWARD_CONFIG, or else ~/.keysteward/config. It returns "" if neither that variable nor HOME is set.
+// Path returns $KEYSTEWARD_CONFIG, or else ~/.keysteward/config. It returns "" if neither that variable nor HOME is set. On Windows,
+// USERPROFILE takes the place of HOME.
 func Path(lookupEnv func(string) (string, bool)) string {
 	if path, _ := lookupEnv(Variable); path != "" {
 		return path
 	}
-	if home, _ := lookupEnv("HOME"); home != "" {
+	if home, _ := lookupEnv(homeVariable()); home != "" {
 		return filepath.Join(home, ".keysteward", "config")
 	}
 	return ""
+}
+
+func homeVariable() string {
+	if runtime.GOOS == "windows" {
+		return "USERPROFILE"
+	}
+	return "HOME"
 }
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,99}$`)

@@ -27,7 +27,7 @@ const (
 // deletes a token file that [File.StoreToken] wrote once no context uses that file.
 func Update(ctx context.Context, path string, change func(*File) error) error {
 	if path == "" {
-		return fmt.Errorf("no file for contexts: set HOME or %s", Variable)
+		return fmt.Errorf("no file for contexts: set %s or %s", homeVariable(), Variable)
 	}
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("write contexts: %s is not a regular file: set %s to one", path, Variable)

@@ -11,8 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/gofrs/flock"
 )
 
 const (
@@ -42,16 +43,11 @@ func OpenCache(folder, subject string) (*Cache, error) {
 		return nil, fmt.Errorf("%w: %w", ErrCache, err)
 	case !info.IsDir() || !isOurs(info):
 		return nil, fmt.Errorf("%w: %s is not a folder of this user", ErrCache, folder)
-	case info.Mode().Perm()&0o077 != 0:
+	case !isPrivate(info):
 		return nil, fmt.Errorf("%w: others can read %s: set its mode to 0700", ErrCache, folder)
 	}
 	sum := sha256.Sum256([]byte(subject))
 	return &Cache{path: filepath.Join(folder, hex.EncodeToString(sum[:16])+".json"), subject: subject}, nil
-}
-
-func isOurs(info os.FileInfo) bool {
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	return ok && int(stat.Uid) == os.Geteuid()
 }
 
 // record is the content of a cache file.
@@ -72,13 +68,13 @@ type record struct {
 // load reads the cached credential. It returns false if the file is missing, damaged, or accessible to other users.
 func (c *Cache) load() (record, bool) {
 	var r record
-	f, err := os.OpenFile(c.path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	f, err := os.OpenFile(c.path, os.O_RDONLY|plainFile, 0)
 	if err != nil {
 		return r, false
 	}
 	defer func() { _ = f.Close() }()
 	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() || !isOurs(info) || info.Mode().Perm()&0o077 != 0 {
+	if err != nil || !info.Mode().IsRegular() || !isOurs(info) || !isPrivate(info) {
 		return r, false
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxRecord))
@@ -144,26 +140,13 @@ func (c *Cache) remove() { _ = os.Remove(c.path) }
 // lock locks the cache against other processes until unlock is called. So if many kubectl processes start together, only one
 // of them sends a request to the cluster.
 func (c *Cache) lock(ctx context.Context) (unlock func(), err error) {
-	f, err := os.OpenFile(strings.TrimSuffix(c.path, ".json")+".lock", os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrCache, err)
+	lock := flock.New(strings.TrimSuffix(c.path, ".json")+".lock", flock.SetFlag(os.O_RDWR|os.O_CREATE|plainFile))
+	_, err = lock.TryLockContext(ctx, lockPause)
+	switch {
+	case err == nil:
+		return func() { _ = lock.Close() }, nil
+	case ctx.Err() != nil:
+		return nil, fmt.Errorf("%w: locked by another process, %s: %w", ErrCache, lock.Path(), err)
 	}
-	ticks := time.NewTicker(lockPause)
-	defer ticks.Stop()
-	for {
-		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			return func() { _ = f.Close() }, nil
-		}
-		if !errors.Is(err, syscall.EWOULDBLOCK) && !errors.Is(err, syscall.EINTR) {
-			_ = f.Close()
-			return nil, fmt.Errorf("%w: lock %s: %w", ErrCache, f.Name(), err)
-		}
-		select {
-		case <-ticks.C:
-		case <-ctx.Done():
-			_ = f.Close()
-			return nil, fmt.Errorf("%w: locked by another process, %s: %w", ErrCache, f.Name(), ctx.Err())
-		}
-	}
+	return nil, fmt.Errorf("%w: lock %s: %w", ErrCache, lock.Path(), err)
 }

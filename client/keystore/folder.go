@@ -31,6 +31,9 @@ type folder struct {
 // openFolder creates the destination if necessary, locks it, and removes what an earlier, killed process left unfinished.
 // The error wraps ErrBusy if another process has the lock.
 func openFolder(path string, d disk) (*folder, error) {
+	if err := checkSystem(); err != nil {
+		return nil, err
+	}
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return nil, fmt.Errorf("find folder: %w", err)
@@ -57,7 +60,7 @@ func (f *folder) acquire() error {
 	if err != nil {
 		return fmt.Errorf("open folder %s: %w", f.path, err)
 	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := tryLock(lock); err != nil {
 		_ = lock.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
 			return fmt.Errorf("%w %s", ErrBusy, f.path)

@@ -60,7 +60,7 @@ func Check(dir string, layout Layout) ([]validator.PublicKey, error) {
 		return nil, err
 	}
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		return nil, nil
+		return nil, checkSystem()
 	}
 	f, err := openFolder(dir, realDisk{})
 	if err != nil {

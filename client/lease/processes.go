@@ -83,7 +83,7 @@ func (o other) Kill() error      { return o.signal(syscall.SIGKILL) }
 func (o other) String() string   { return fmt.Sprintf("%d (%s)", o.pid, o.name) }
 
 func (o other) signal(s syscall.Signal) error {
-	err := syscall.Kill(o.pid, s)
+	err := kill(o.pid, s)
 	if err == nil || errors.Is(err, syscall.ESRCH) {
 		return nil
 	}

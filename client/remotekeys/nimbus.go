@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -65,17 +64,6 @@ func nimbusRuns(dir string) bool {
 	}
 	entries, _ := os.ReadDir(folder) // Write reports a folder that cannot be read.
 	return slices.ContainsFunc(entries, func(entry fs.DirEntry) bool { return isLocked(filepath.Join(folder, entry.Name(), nimbusFile)) })
-}
-
-func isLocked(path string) bool {
-	file, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer file.Close()
-	lock := syscall.Flock_t{Type: syscall.F_WRLCK}
-	err = syscall.FcntlFlock(file.Fd(), syscall.F_GETLK, &lock)
-	return err == nil && lock.Type != syscall.F_UNLCK
 }
 
 func nimbusPath(key validator.PublicKey) string {

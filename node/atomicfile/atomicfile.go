@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"syscall"
 )
 
@@ -46,10 +47,11 @@ func MakeFolder(path string) (made []string, err error) {
 	if err == nil && !info.IsDir() {
 		return nil, &fs.PathError{Op: "mkdir", Path: path, Err: syscall.ENOTDIR}
 	}
-	if !errors.Is(err, fs.ErrNotExist) {
+	parent := filepath.Dir(path)
+	// On Windows, a drive can be missing, and is its own parent.
+	if !errors.Is(err, fs.ErrNotExist) || parent == path {
 		return nil, err
 	}
-	parent := filepath.Dir(path)
 	made, err = MakeFolder(parent)
 	if err != nil {
 		return made, err
@@ -66,7 +68,11 @@ func MakeFolder(path string) (made []string, err error) {
 }
 
 // SyncFolder syncs a folder, so that the creation, renaming or deletion of its files survives a power failure.
+// It does nothing on Windows, which cannot sync a folder that is open for reading.
 func SyncFolder(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err

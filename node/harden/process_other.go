@@ -4,10 +4,9 @@ package harden
 
 import "errors"
 
-// Process returns an error: this system is not supported.
-func Process() error {
-	return errors.New("cannot disable core dumps or hide memory from other processes on this system")
-}
+// Process does nothing. On Windows, Go's runtime has already turned off the error reporting that would write a crash dump, and
+// new files get the permissions of their folder.
+func Process() error { return nil }
 
 func mapLocked(size int) ([]byte, error) { return make([]byte, size), errors.ErrUnsupported }
 

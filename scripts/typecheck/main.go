@@ -3,7 +3,7 @@
 //	typecheck darwin/arm64 -tags integration ./...
 //
 // The arguments after the first are those of `go list`. Unlike `go vet`, it compiles nothing, so it needs no C compiler
-// for that system.
+// for that system. With CGO_ENABLED=0 it checks the build without cgo, and with -test=false it omits the tests.
 package main
 
 import (
@@ -53,7 +53,7 @@ func check(ctx context.Context, dir, platform string, args ...string) error {
 	args = append([]string{"list", "-deps", "-test", "-json=ImportPath,ImportMap,Dir,GoFiles,CgoFiles,DepOnly"}, args...)
 	list := exec.CommandContext(ctx, "go", args...) //nolint:gosec // the developer's own arguments
 	list.Dir = dir
-	list.Env = append(list.Environ(), "GOOS="+system, "GOARCH="+architecture, "CGO_ENABLED=1")
+	list.Env = append(list.Environ(), "GOOS="+system, "GOARCH="+architecture, "CGO_ENABLED="+cmp.Or(os.Getenv("CGO_ENABLED"), "1"))
 	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {

@@ -20,6 +20,9 @@ type DepositData struct {
 // NewDepositData returns a signed and verified deposit for the network with this genesis fork
 // version.
 func NewDepositData(key *SecretKey, credentials Credentials, amountGwei uint64, forkVersion [4]byte) (DepositData, error) {
+	if !CanSign {
+		return DepositData{}, ErrNeedsCgo
+	}
 	deposit := DepositData{PublicKey: key.PublicKey(), Credentials: credentials, AmountGwei: amountGwei}
 	deposit.Signature = key.Sign(deposit.SigningRoot(forkVersion))
 	if err := deposit.Verify(forkVersion); err != nil {

@@ -54,7 +54,7 @@ func (m Mnemonic) Reveal() string {
 }
 
 // Seed derives the seed from the mnemonic and the passphrase, which can be empty (BIP-39). A
-// wrong passphrase is not detectable: it results in another seed.
+// wrong passphrase is not detectable: it results in another seed. Seed panics unless [CanSign].
 func (m Mnemonic) Seed(passphrase string) *Seed {
 	salt := []byte("mnemonic" + norm.NFKD.String(passphrase))
 	derived, err := pbkdf2.Key(sha512.New, m.Reveal(), salt, mnemonicRounds, seedLength)

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-
-	blst "github.com/supranational/blst/bindings/go"
 )
 
 // ErrPublicKey is wrapped by every error about a malformed public key.
@@ -46,7 +44,7 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 // Check verifies that the key is a point of the right subgroup and not infinity (KeyValidate of
 // the BLS signature draft).
 func (k PublicKey) Check() error {
-	if point := new(blst.P1Affine).Uncompress(k[:]); point == nil || !point.KeyValidate() {
+	if !isPublicKey(k) {
 		return fmt.Errorf("%w: %s is not a point of the group", ErrPublicKey, k)
 	}
 	return nil

@@ -1,13 +1,13 @@
 package validator
 
-import (
-	"errors"
-
-	blst "github.com/supranational/blst/bindings/go"
-)
+import "errors"
 
 // ErrSecretKey is returned by SecretKeyFromBytes.
 var ErrSecretKey = errors.New("malformed BLS secret key: expected 32 bytes, big endian, above zero and below the group order")
+
+// ErrNeedsCgo is the refusal of a build without cgo to derive a key or to sign. [SeedFromBytes] and [NewDepositData] return it.
+// [Mnemonic.Seed], [SecretKey.Sign], [SecretKey.SignHashed] and [HashRoot] return no error, so they panic: check [CanSign] first.
+var ErrNeedsCgo = errors.New("deriving keys and signing need the C library blst, and this program was built without cgo")
 
 // domainSeparation is the ciphersuite of the consensus specification.
 var domainSeparation = []byte("BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_")
@@ -16,14 +16,14 @@ var domainSeparation = []byte("BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_")
 // for concurrent use.
 type SecretKey struct {
 	Redacted
-	key Hidden[blst.SecretKey]
+	key Hidden[scalar]
 }
 
 // SecretKeyFromBytes copies a key of 32 bytes, big endian. It returns ErrSecretKey if the length is wrong, or if the number
 // is zero or not below the group order.
 func SecretKeyFromBytes(secret []byte) (*SecretKey, error) {
-	key := new(blst.SecretKey)
-	if key.Deserialize(secret) == nil || !key.Valid() {
+	key, valid := parseScalar(secret)
+	if !valid {
 		return nil, ErrSecretKey
 	}
 	return &SecretKey{key: Hide(key)}, nil
@@ -34,26 +34,26 @@ func (k *SecretKey) Bytes() []byte { return k.key.Reveal().Serialize() }
 
 // PublicKey returns the public key.
 func (k *SecretKey) PublicKey() PublicKey {
-	return PublicKey(new(blst.P1Affine).From(k.key.Reveal()).Compress())
+	return publicKeyOf(k.key.Reveal())
 }
 
-// Sign signs a signing root: the hash tree root of an object and its domain.
+// Sign signs a signing root: the hash tree root of an object and its domain. It panics unless [CanSign].
 func (k *SecretKey) Sign(root [32]byte) Signature {
-	return Signature(new(blst.P2Affine).Sign(k.key.Reveal(), root[:], domainSeparation).Compress())
+	return sign(k.key.Reveal(), root)
 }
 
 // HashedRoot is a signing root as a point of the curve.
-type HashedRoot struct{ point *blst.P2 }
+type HashedRoot struct{ point *hashedPoint }
 
 // HashRoot hashes a signing root to the curve. This step does not depend on the key, and is half of the work of a signature.
 func HashRoot(root [32]byte) HashedRoot {
-	return HashedRoot{blst.HashToG2(root[:], domainSeparation)}
+	return HashedRoot{hashToCurve(root)}
 }
 
 // SignHashed signs a root that HashRoot has already hashed to the curve. It is faster than Sign when many keys sign the same
 // root.
 func (k *SecretKey) SignHashed(root HashedRoot) Signature {
-	return Signature(root.point.Mult(k.key.Reveal()).Compress())
+	return signHashed(k.key.Reveal(), root.point)
 }
 
 // Zero clears the key from memory. Later signatures are invalid.

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 	"sync"
-
-	blst "github.com/supranational/blst/bindings/go"
 )
 
 const (
@@ -36,11 +34,14 @@ type Seed struct {
 type seedState struct {
 	mu      sync.RWMutex
 	bytes   [seedLength]byte
-	account *blst.SecretKey // account is the key at m/12381/3600, the parent of all validator keys. It is nil after Zero.
+	account *scalar // account is the key at m/12381/3600, the parent of all validator keys. It is nil after Zero.
 }
 
 // SeedFromBytes copies a seed. It must have 64 bytes, like every BIP-39 seed.
 func SeedFromBytes(seed []byte) (*Seed, error) {
+	if !CanSign {
+		return nil, ErrNeedsCgo
+	}
 	if len(seed) != seedLength {
 		return nil, fmt.Errorf("%w: %d bytes, expected %d", ErrSeed, len(seed), seedLength)
 	}
@@ -108,20 +109,20 @@ func (s *Seed) child(index uint64, rest ...uint32) (*SecretKey, error) {
 	if state.account == nil {
 		return nil, fmt.Errorf("derive key %d: %w", index, ErrZeroed)
 	}
-	key := descend(state.account.DeriveChildEip2333(uint32(index)), rest...)
+	key := descend(deriveChild(state.account, uint32(index)), rest...)
 	return &SecretKey{key: Hide(key)}, nil
 }
 
 // derive returns the key at a path below the seed's master key. The seed has at least 32 bytes.
-func derive(seed []byte, path ...uint32) *blst.SecretKey {
-	return descend(blst.DeriveMasterEip2333(seed), path...)
+func derive(seed []byte, path ...uint32) *scalar {
+	return descend(deriveMaster(seed), path...)
 }
 
 // descend derives the key at a path below key. It clears key and all intermediate keys.
-func descend(key *blst.SecretKey, path ...uint32) *blst.SecretKey {
+func descend(key *scalar, path ...uint32) *scalar {
 	for _, index := range path {
 		parent := key
-		key = parent.DeriveChildEip2333(index)
+		key = deriveChild(parent, index)
 		parent.Zeroize()
 	}
 	return key

@@ -1,10 +1,6 @@
 package validator
 
-import (
-	"encoding/hex"
-
-	blst "github.com/supranational/blst/bindings/go"
-)
+import "encoding/hex"
 
 // Signature is a compressed BLS12-381 signature.
 type Signature [96]byte
@@ -18,5 +14,5 @@ func (s Signature) MarshalText() ([]byte, error) { return []byte(s.String()), ni
 // Verify reports whether this is a valid signature of a signing root by key. It checks that both
 // points are in their groups and the key is not infinity.
 func (s Signature) Verify(key PublicKey, root [32]byte) bool {
-	return new(blst.P2Affine).VerifyCompressed(s[:], true, key[:], true, root[:], domainSeparation)
+	return verify(s, key, root)
 }

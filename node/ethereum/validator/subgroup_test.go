@@ -40,6 +40,9 @@ func TestPointsOutsideTheSubgroup(t *testing.T) {
 	stranger := PublicKey(owner.Bytes())
 	require.ErrorIs(t, stranger.Check(), ErrPublicKey)
 	require.False(t, signature.Verify(stranger, root), "a public key outside the subgroup")
+
+	requireSameVerdicts(t, twisted, public, root)
+	requireSameVerdicts(t, signature, stranger, root)
 }
 
 // torsionG1 multiplies the first point outside of the subgroup by the group order, bit by bit,

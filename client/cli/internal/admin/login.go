@@ -43,7 +43,7 @@ certificate from the Secret RELEASE-admin each time, and no secret is stored.
 The context's name is then CONTEXT, or the release's.
 
 ` + kit.ExitHelp,
-		Example: `  keysteward login prod --server https://node-1:8443 --ca-file ca.pem
+		Example: `  keysteward login prod --server https://node-1:8200 --ca-file ca.pem
   keysteward login --kubernetes --namespace keysteward
   pass show keysteward | keysteward login prod`,
 		Args: cobra.MaximumNArgs(1),
@@ -109,7 +109,7 @@ func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string
 		selected, _ := a.LookupEnv(kit.EnvName(kit.FlagContext))
 		old, found := file.Get(cmp.Or(name, selected, file.Current))
 		if !found {
-			return "", kit.Usagef("--server is required for a new context, such as https://node-1:8443, or else --kubernetes")
+			return "", kit.Usagef("--server is required for a new context, such as https://node-1:8200, or else --kubernetes")
 		}
 		name = old.Name
 		f.Servers = old.Servers

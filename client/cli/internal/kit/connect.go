@@ -75,7 +75,7 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 		return nil, err
 	}
 	if len(n.Servers) == 0 {
-		return nil, Usagef("--server is required (or the environment variable %s), such as https://node-1:8443; keysteward login saves it",
+		return nil, Usagef("--server is required (or the environment variable %s), such as https://node-1:8200; keysteward login saves it",
 			EnvName("server"))
 	}
 	if n.Timeout < 0 {

@@ -1,0 +1,18 @@
+//go:build unix
+
+package credential
+
+import (
+	"os"
+	"syscall"
+)
+
+// plainFile has the flags with which opening a file neither follows a link nor waits for a pipe.
+const plainFile = syscall.O_NOFOLLOW | syscall.O_NONBLOCK
+
+func isOurs(info os.FileInfo) bool {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && int(stat.Uid) == os.Geteuid()
+}
+
+func isPrivate(info os.FileInfo) bool { return info.Mode().Perm()&0o077 == 0 }
