@@ -9,24 +9,11 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/ethereum/go-ethereum/rpc"
 
 	"github.com/keysteward/keysteward/node/outside"
-)
-
-const (
-	// maxBatch is the maximum number of calls per request. go-ethereum allows 1,000.
-	maxBatch = 100
-	// smallBatch is the size up to which a rate limit does not shrink a batch. A larger batch may exceed a limit of calls per
-	// second on its own, and would then never succeed.
-	smallBatch = 10
-	// A reduced size is kept for statedLimitLife if the service has blamed the batch. Otherwise the refusal may have had
-	// another cause, and the size is kept only for guessedLimitLife.
-	statedLimitLife  = time.Hour
-	guessedLimitLife = 5 * time.Minute
 )
 
 // Client calls one service. It is safe for concurrent use.
@@ -36,9 +23,7 @@ type Client struct {
 	Timeout     time.Duration
 	MaxResponse int64
 
-	mu         sync.Mutex
-	limit      int
-	limitUntil time.Time
+	batchSize
 }
 
 // Batch makes the calls, and stores each result or error in its element. If Batch returns nil, the service has answered every
@@ -54,6 +39,7 @@ func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 		count := min(size, len(calls))
 		err := c.request(ctx, calls[:count], size > 1)
 		if err == nil {
+			c.noteAnswered(count)
 			calls = calls[count:]
 			waited = false
 			continue
@@ -67,7 +53,7 @@ func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 		case size > 1 && blamesBatch(refusal.Reason):
 			size = half
 			c.keepSize(size, statedLimitLife)
-		case refusal.RateLimited && count > smallBatch:
+		case refusal.RateLimited && c.noteRateLimited(count):
 			size = half
 			c.keepSize(size, guessedLimitLife)
 		case refusal.RateLimited && !waited:
@@ -94,20 +80,4 @@ func mayBeTooLarge(r *outside.Refusal) bool {
 		return !r.RateLimited
 	}
 	return false
-}
-
-func (c *Client) size() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if time.Now().Before(c.limitUntil) {
-		return c.limit
-	}
-	return maxBatch
-}
-
-func (c *Client) keepSize(size int, life time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.limit = size
-	c.limitUntil = time.Now().Add(life)
 }

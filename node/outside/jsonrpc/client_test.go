@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ethereum/go-ethereum/rpc"
@@ -28,18 +29,23 @@ type provider struct {
 	limit   int
 	refuse  func(http.ResponseWriter, []message)
 	refused atomic.Int64
+	// responseBytes limits the server's response to a batch, unless it is 0.
+	responseBytes int
 }
 
 func (p *provider) client(t *testing.T) *Client {
 	t.Helper()
 	backend := rpc.NewServer()
 	require.NoError(t, backend.RegisterName("test", new(counter)))
-	backend.SetBatchLimits(p.limit, 0)
+	backend.SetBatchLimits(p.limit, p.responseBytes)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		var batch []message
-		_ = json.Unmarshal(body, &batch)
+		isBatch := json.Unmarshal(body, &batch) == nil
 		if len(batch) > p.limit {
+			if !isBatch {
+				_ = json.Unmarshal(fmt.Appendf(nil, "[%s]", body), &batch)
+			}
 			p.refused.Add(1)
 			if p.refuse != nil {
 				p.refuse(w, batch)
@@ -89,6 +95,9 @@ func TestBatchesShrinkAndKeepTheirOrder(t *testing.T) {
 		"status 500":       {limit: 3, refuse: with(500, "Batch of more than 3 calls")},
 		"an error each":    {limit: 3, refuse: eachWith("batch too large")},
 		"calls per second": {limit: 15, refuse: with(429, "")},
+		"8 calls a second": {limit: 8, refuse: with(429, "")},
+		"1 call a second":  {limit: 1, refuse: with(429, "")},
+		"long response":    {limit: 4, refuse: with(200, strings.Repeat(" ", 1<<16))},
 		"no batches":       {limit: 0, refuse: with(403, "batches are not allowed")},
 	} {
 		c := p.client(t)
@@ -119,8 +128,8 @@ func TestUnansweredCallsFailTheBatch(t *testing.T) {
 		c := p.client(t)
 		calls, _ := newCalls(8)
 		require.ErrorContains(t, c.Batch(t.Context(), calls), says)
-		require.LessOrEqual(t, p.refused.Load(), int64(4), says)
-		require.Equal(t, maxBatch, c.size(), says)
+		require.LessOrEqual(t, p.refused.Load(), int64(5), says)
+		require.Equal(t, says == "rate limit reached", c.size() < maxBatch, says)
 	}
 }
 
@@ -133,4 +142,37 @@ func TestErrorOfACallHasItsCodeButNoKey(t *testing.T) {
 	require.ErrorAs(t, calls[1].Error, &answer)
 	require.Equal(t, -32005, answer.ErrorCode())
 	require.EqualError(t, answer, "not in the plan of [redacted]")
+}
+
+func TestBatchIsSplitIfItsResponseIsTooLargeForGeth(t *testing.T) {
+	t.Parallel()
+	p := &provider{limit: maxBatch, responseBytes: 10}
+	calls, results := newCalls(120)
+	require.NoError(t, p.client(t).Batch(t.Context(), calls))
+	for _, call := range calls {
+		require.NoError(t, call.Error)
+	}
+	require.IsIncreasing(t, results)
+}
+
+func TestSmallBatchShrinksOnlyIfAPauseDoesNotHelp(t *testing.T) {
+	t.Parallel()
+	var b batchSize
+	require.False(t, b.noteRateLimited(smallBatch))
+	b.noteAnswered(smallBatch)
+	require.False(t, b.noteRateLimited(smallBatch))
+	b.noteAnswered(1)
+	require.True(t, b.noteRateLimited(smallBatch))
+}
+
+func TestBatchesGrowAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var b batchSize
+		b.keepSize(20, guessedLimitLife)
+		for _, want := range []int{20, 40, 80, maxBatch, maxBatch} {
+			require.Equal(t, want, b.size())
+			<-time.After(guessedLimitLife + time.Second)
+		}
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -44,7 +43,9 @@ func (e *callError) Error() string { return cmp.Or(e.Message, fmt.Sprint("JSON-R
 // ErrorCode implements rpc.Error.
 func (e *callError) ErrorCode() int { return e.Code }
 
-var errTooLong = errors.New("response too long")
+// codeResponseTooLarge is geth's error for the calls that it leaves out once a batch's response has reached its limit. Other
+// services reject a transaction with this code, so it is the answer of a call that was sent alone.
+const codeResponseTooLarge = -32003
 
 // request sends one HTTP request. Without asBatch, there must be exactly one call.
 func (c *Client) request(ctx context.Context, calls []rpc.BatchElem, asBatch bool) error {
@@ -80,7 +81,7 @@ func (c *Client) decode(a outside.Answer) ([]response, error) {
 		return nil, fmt.Errorf("response interrupted: %w", err)
 	}
 	if int64(len(text)) > c.MaxResponse {
-		return nil, errTooLong
+		return nil, refusalFor("response too long", 0)
 	}
 	var list []response
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) && json.Unmarshal(text, &list) == nil {
@@ -97,12 +98,14 @@ func (c *Client) decode(a outside.Answer) ([]response, error) {
 // than the call.
 func store(responses []response, unanswered map[string]*rpc.BatchElem, secrets outside.Secrets) error {
 	var firstError, ofRequest *outside.Refusal
+	several := len(unanswered) > 1
 	for _, r := range responses {
 		if r.Error != nil {
 			r.Error.Message = secrets.Quote(r.Error.Message)
 			refusal := refusalFor(r.Error.Error(), r.Error.Code)
 			firstError = cmp.Or(firstError, refusal)
-			if refusal.RateLimited || blamesBatch(refusal.Reason) {
+			leftOut := several && r.Error.Code == codeResponseTooLarge
+			if refusal.RateLimited || blamesBatch(refusal.Reason) || leftOut {
 				ofRequest = refusal
 			}
 		}
