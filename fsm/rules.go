@@ -124,4 +124,6 @@ const (
 	restoresHoldPayments rule = HoldLevel
 	// A restore pauses the keys whose keystores it would forget in a pod.
 	restoresRememberKeystores rule = HoldLevel
+	// At the limit of tokens, those that expired first make room for a new one.
+	expiredTokensMakeRoom rule = HoldLevel
 )

@@ -114,21 +114,34 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 }
 
 // makeRoomForToken enforces the limits on the number of tokens before t is stored. If t belongs to a user who already has
-// MaxUserTokens, that user's oldest token is revoked. Otherwise t is refused if the cluster has too many tokens.
+// MaxUserTokens, that user's oldest token is revoked. If the cluster has too many tokens, those that expired first are revoked.
+// t is refused if that would not be enough.
 func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 	n := 0
-	var own []*fsmpb.Token
+	var own, expired []*fsmpb.Token
 	for other := range lowerBound[*fsmpb.Token](w.txn, tableTokens, nil) {
 		n++
 		if t.GetCloud() != "" && IsTokenOf(other, t.GetProjects()[0], t.GetCloud()) && other.GetUser() == t.GetUser() {
 			own = append(own, other)
 		}
+		if end := other.GetExpiresWallMs(); end > 0 && end <= w.cmd.GetWallMs() && w.follows(expiredTokensMakeRoom) {
+			expired = append(expired, other)
+		}
+	}
+	excess := n + 1 - MaxTokens
+	if t.GetRole() == roleUser {
+		excess += reservedTokens
 	}
 	switch {
 	case len(own) >= MaxUserTokens:
 		w.dropToken(slices.MinFunc(own, func(a, b *fsmpb.Token) int { return cmp.Compare(a.GetCreatedWallMs(), b.GetCreatedWallMs()) }))
-	case n >= MaxTokens, t.GetRole() == roleUser && n >= MaxTokens-reservedTokens:
+	case excess > len(expired):
 		return refuseTooManyTokens(n)
+	case excess > 0:
+		slices.SortStableFunc(expired, func(a, b *fsmpb.Token) int { return cmp.Compare(a.GetExpiresWallMs(), b.GetExpiresWallMs()) })
+		for _, old := range expired[:excess] {
+			w.dropToken(old)
+		}
 	}
 	return nil
 }

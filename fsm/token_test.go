@@ -142,26 +142,50 @@ func TestTokensThatAreRefused(t *testing.T) {
 	r.refused(NotFound, &fsmpb.RevokeToken{})
 }
 
+// fillTokens stores the maximum number of tokens. The first ones expire at these times, and the others never.
+func (r *replica) fillTokens(expiries ...int64) (tokens []*fsmpb.Token) {
+	// Commands would be slow, because createToken counts all tokens each time.
+	txn := r.store.Load().db.Txn(true)
+	defer txn.Commit()
+	for i := range MaxTokens {
+		sum := sha256.Sum256(orderKey(uint64(i)))
+		token := &fsmpb.Token{Name: "n", Role: "viewer", Sha256: sum[:]}
+		token.Id = tokenID(token)
+		if i < len(expiries) {
+			token.ExpiresWallMs = expiries[i]
+		}
+		mustInsert(txn, tableTokens, token)
+		tokens = append(tokens, token)
+	}
+	return tokens
+}
+
 func TestTokensAreBounded(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	var batch []*fsmpb.Command
-	for i := range MaxTokens {
-		sum := sha256.Sum256(orderKey(uint64(i)))
-		batch = append(batch, command(1, 1, &fsmpb.CreateToken{Token: &fsmpb.Token{Name: "n", Role: "viewer", Sha256: sum[:]}}))
-	}
-	// In one batch, because createToken counts all tokens each time.
-	txn := r.store.Load().db.Txn(true)
-	for _, c := range batch {
-		x := c.GetCreateToken().GetToken()
-		x.Id = tokenID(x)
-		mustInsert(txn, tableTokens, x)
-	}
-	txn.Commit()
+	tokens := r.fillTokens()
 	r.refused(TooManyTokens, &fsmpb.CreateToken{Token: testToken(1)})
-	r.ok(&fsmpb.CreateToken{Token: batch[5].GetCreateToken().GetToken()}) // which exists
-	r.ok(&fsmpb.RevokeToken{Id: batch[0].GetCreateToken().GetToken().GetId()})
+	r.ok(&fsmpb.CreateToken{Token: tokens[5]}) // which exists
+	r.ok(&fsmpb.RevokeToken{Id: tokens[0].GetId()})
 	r.ok(&fsmpb.CreateToken{Token: testToken(1)})
+}
+
+func TestTokenThatExpiredFirstMakesRoom(t *testing.T) {
+	t.Parallel()
+	r := newReplicaAt(t, HoldLevel-1)
+	tokens := r.fillTokens(200, 100, 301)
+	create := func(token *fsmpb.Token) error {
+		return r.apply(command(r.term, 300, &fsmpb.CreateToken{Token: token}))[0].Err()
+	}
+	require.Error(t, create(testToken(1)), "older entries are decided as ever")
+
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: HoldLevel})
+	require.NoError(t, create(testToken(1)))
+	require.NoError(t, create(testToken(1)), "a repetition needs no room")
+	require.Nil(t, r.View().Token(tokens[1].GetId()))
+	require.NotNil(t, r.View().Token(tokens[0].GetId()))
+	require.NoError(t, create(testToken(2)))
+	require.Error(t, create(testToken(3)), "all others are valid")
 }
 
 func TestCheckFindsWrongTokens(t *testing.T) {

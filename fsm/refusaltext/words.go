@@ -212,7 +212,7 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"token-role-invalid":       "invalid role {role}: must be one of {roles}",
 	"token-suspended":          "token {token} already exists and is suspended by a restore: confirm or revoke it",
 	"token-unknown":            "token {token} does not exist",
-	"too-many-tokens":          "the cluster has {most} tokens, the maximum: revoke expired ones",
+	"too-many-tokens":          "the cluster has {most} tokens, the maximum: revoke those that are no longer needed",
 	"uid-holds-nothing":        "pod {pod} with UID {uid} holds no keys",
 	"uid-invalid":              "invalid UID of {bytes} bytes",
 	"uid-taken":                "pod {pod} already uses the remote signer with UID {uid}: give each pod its own UID",
