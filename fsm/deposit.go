@@ -92,6 +92,10 @@ func (w *entryTxn) isWanted(d *fsmpb.Deposit) bool {
 // firstUnpaidDeposit returns the pool's oldest deposit that was never signed and whose key is reserved by a request. It
 // returns nil if there is none.
 func (w *entryTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
+	// A shared pool can have any number of deposits that no request reserves.
+	if countWith(w.txn, tableKeys, indexReservedDepositing, poolKey(pool)) == 0 {
+		return nil
+	}
 	for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(pool)...) {
 		if w.key(d.GetPubkey()).GetReservedBy() != "" {
 			return d

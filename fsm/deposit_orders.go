@@ -52,8 +52,8 @@ func (v *View) unplannedSpares() int {
 	if !v.RestoreOpen() {
 		return lacking
 	}
-	for _, pool := range []uint32{0, unplaced} {
-		lacking -= countWith(v.txn, tableKeys, indexAwaitsOperator, poolKey(pool), lacking)
+	for _, pool := range poolsAwaitedBy(0) {
+		lacking -= countWith(v.txn, tableKeys, indexAwaitsOperator, poolKey(pool))
 	}
-	return lacking
+	return max(0, lacking)
 }

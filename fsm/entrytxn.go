@@ -263,8 +263,9 @@ func firstWith[T any](txn *memdb.Txn, table, index string, prefix []byte) (row T
 	return row
 }
 
-// countWith counts the rows of an index whose keys have the prefix. It stops counting at the limit.
-func countWith(txn *memdb.Txn, table, index string, prefix []byte, limit int) (n int) {
-	must(txn.Prefix(table, index, prefix, func(any) bool { n++; return n < limit }))
-	return max(0, min(n, limit))
+// countWith counts the rows of an index whose keys have the prefix.
+func countWith(txn *memdb.Txn, table, index string, prefix []byte) int {
+	n, err := txn.Count(table, index, prefix, prefix)
+	must(err)
+	return n
 }

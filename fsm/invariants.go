@@ -273,7 +273,7 @@ func (c *checker) checkNeedlessDeposits() {
 		k := w.firstPaidKey(pool)
 		if d != nil && k != nil {
 			c.failf("a deposit for %x is planned while key %x needs none and is reserved by nobody", d.GetPubkey(), k.GetPubkey())
-		} else if n := unclaimedDueKeys(c.view.txn, c.meta, pool); d != nil && n > 0 {
+		} else if n := dueKeys(c.view.txn, c.meta, pool) - lackingKeys(c.view.txn, pool); d != nil && n > 0 {
 			c.failf("a deposit for %x is planned while %d keys that no request needs will be free by time alone", d.GetPubkey(), n)
 		}
 	}

@@ -285,7 +285,7 @@ func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 	// Also count the keys that are expected to become free. Leave out those in the pod's own allocation, because missingKeys
 	// has already counted them.
 	_, own := dueKeysOf(w.txn, held)
-	if free+unclaimedDueKeys(w.txn, w.meta, c.pool)-own >= lacks {
+	if free+unclaimedDueKeys(w.txn, w.meta, c.pool, lacks+own)-own >= lacks {
 		return nil
 	}
 	return refusePoolShort(podName(c.GetPod()), plural(lacks, "key"), free)

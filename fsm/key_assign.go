@@ -170,11 +170,11 @@ func (w *entryTxn) reserveForAll(pool uint32) {
 			}
 		}
 	}
-	due := dueKeys(w.txn, w.meta, pool)
-	if due == 0 {
+	if !hasDueKeys(w.txn, w.meta, pool) {
 		from(w.firstAvailable)
 		return
 	}
+	due := dueKeysUpTo(w.txn, w.meta, pool, lackingKeys(w.txn, pool))
 	from(w.firstPaidKey)
 	left := lackingKeys(w.txn, pool) - due
 	from(func(uint32) *fsmpb.Key {
@@ -335,7 +335,8 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 // dropCoveredDeposits makes requests wait for keys that are expected to become free, instead of paying for new keys. It drops
 // one unsigned deposit for each such key that no other request needs.
 func (w *entryTxn) dropCoveredDeposits(pool uint32) {
-	for range unclaimedDueKeys(w.txn, w.meta, pool) {
+	unpaid := countWith(w.txn, tableDeposits, indexUnpaid, poolKey(pool))
+	for range unclaimedDueKeys(w.txn, w.meta, pool, unpaid) {
 		d := w.firstUnpaidDeposit(pool)
 		if d == nil {
 			return

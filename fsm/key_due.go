@@ -20,22 +20,34 @@ import (
 // Free keys that are paused count too, because a pause can end but a deposit cannot be taken back.
 // For the same reason, so do the keys of [View.AwaitedSinceRestore].
 func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
+	return dueKeysUpTo(txn, meta, pool, math.MaxInt)
+}
+
+// dueKeysUpTo is like [dueKeys], but stops counting at the limit. Commands use it, so that their cost does not grow with the number
+// of pods in quarantine.
+func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 	if !requestsAwaitDueKeys.holdsIn(meta) {
 		return 0
 	}
 	due, err := txn.Len(tableKeys, indexKeyFreeAt)
 	must(err)
 	if due > 0 && hasPools(txn) {
-		due = countWith(txn, tableKeys, indexDue, poolKey(pool), due)
+		due = countWith(txn, tableKeys, indexDue, poolKey(pool))
+	}
+	due += pausedFreeKeys(txn, pool)
+	for _, id := range poolsAwaitedBy(pool) {
+		awaited, err := txn.Count(tableKeys, indexAwaitsOperator, poolKey(id), inPoolOrder(id, meta.GetRestore().GetConfirmedFence()))
+		must(err)
+		due += awaited
 	}
 	for a := range rows[*fsmpb.Allocation](txn, tableAllocations, indexDue, poolKey(pool)...) {
+		if due >= limit {
+			break
+		}
 		_, n := dueKeysOf(txn, a)
 		due += n
 	}
-	for range awaitedSinceRestore(txn, meta, pool) {
-		due++
-	}
-	return due + pausedFreeKeys(txn, pool)
+	return min(due, limit)
 }
 
 // indexAwaitsOperator has the keys of [awaitsOperator], by pool and fence.
@@ -50,19 +62,11 @@ func awaitsOperator(k *fsmpb.Key) bool {
 // AwaitedSinceRestore iterates over the adopted and imported keys that have awaited an operator since the last restore was
 // confirmed. The lost history may have given them to the very pods that now ask the pool for keys.
 func (v *View) AwaitedSinceRestore(pool uint32) iter.Seq[*fsmpb.Key] {
-	return awaitedSinceRestore(v.txn, v.Meta(), pool)
-}
-
-func awaitedSinceRestore(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) iter.Seq[*fsmpb.Key] {
-	pools := []uint32{pool}
-	if pool == 0 {
-		// A key without a pool may belong to the default pool. Named pools pay nothing at all while there is such a key.
-		pools = append(pools, unplaced)
-	}
+	confirmed := v.Meta().GetRestore().GetConfirmedFence()
 	return func(yield func(*fsmpb.Key) bool) {
-		for _, id := range pools {
-			for k := range rows[*fsmpb.Key](txn, tableKeys, indexAwaitsOperator, poolKey(id)...) {
-				if k.GetFence() > meta.GetRestore().GetConfirmedFence() {
+		for _, id := range poolsAwaitedBy(pool) {
+			for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexAwaitsOperator, poolKey(id)...) {
+				if k.GetFence() > confirmed {
 					break
 				}
 				if !yield(k) {
@@ -73,8 +77,16 @@ func awaitedSinceRestore(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) iter.Seq
 	}
 }
 
+func poolsAwaitedBy(pool uint32) []uint32 {
+	if pool == 0 {
+		// A key without a pool may belong to the default pool. Named pools pay nothing at all while there is such a key.
+		return []uint32{pool, unplaced}
+	}
+	return []uint32{pool}
+}
+
 func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {
-	return countWith(txn, tableKeys, indexPaused, poolKey(pool), math.MaxInt)
+	return countWith(txn, tableKeys, indexPaused, poolKey(pool))
 }
 
 // AwaitedPause returns the pause that holds up a pool's requests. That happens when the requests need a key that is free but
@@ -117,12 +129,17 @@ func lackingKeys(txn *memdb.Txn, pool uint32) int {
 }
 
 // unclaimedDueKeys counts the keys that are expected to become free (see [dueKeys]) and that no waiting request will need.
-func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
-	due := dueKeys(txn, meta, pool)
-	if due == 0 {
+// It stops counting at the limit.
+func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
+	if !hasDueKeys(txn, meta, pool) {
 		return 0
 	}
-	return max(0, due-lackingKeys(txn, pool))
+	lacking := lackingKeys(txn, pool)
+	return max(0, dueKeysUpTo(txn, meta, pool, lacking+limit)-lacking)
+}
+
+func hasDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) bool {
+	return dueKeysUpTo(txn, meta, pool, 1) > 0
 }
 
 // DueFor returns when the request's wait for quarantined keys will end, in milliseconds of cluster time. It takes into

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"math"
-
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
@@ -32,7 +30,7 @@ func countedExitTable() *memdb.TableSchema {
 func (v *View) ExitsToday(pool uint32) int { return exitsToday(v.txn, pool) }
 
 func exitsToday(txn *memdb.Txn, pool uint32) int {
-	return countWith(txn, tableCountedExits, indexOfPool, poolKey(pool), math.MaxInt)
+	return countWith(txn, tableCountedExits, indexOfPool, poolKey(pool))
 }
 
 // ExitCommands returns the commands that must be applied before exits are signed. Normally that is one AllowExits command,

@@ -53,7 +53,7 @@ func (w *entryTxn) planSpareKeys() {
 	wanted := int(w.depositStatus().GetSpareKeys())
 	have, planned := unreservedDeposits(w.txn, 0)
 	if wanted > 0 {
-		have += countFree(w.txn, 0, wanted-have) + unclaimedDueKeys(w.txn, w.meta, 0)
+		have += countFree(w.txn, 0, wanted-have) + unclaimedDueKeys(w.txn, w.meta, 0, wanted)
 	}
 	for len(planned) > 0 && have+len(planned) > wanted {
 		last := len(planned) - 1
@@ -88,7 +88,7 @@ func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsm
 
 // countFree counts the free keys of a pool that are neither reserved nor paused. It stops counting at the limit.
 func countFree(txn *memdb.Txn, pool uint32, limit int) int {
-	return countWith(txn, tableKeys, indexFree, poolKey(pool), limit)
+	return min(max(0, limit), countWith(txn, tableKeys, indexFree, poolKey(pool)))
 }
 
 // Spares counts the keys that no request reserves.
@@ -107,14 +107,14 @@ func (v *View) SpareShortfall() int {
 		return 0
 	}
 	signed, planned := unreservedDeposits(v.txn, 0)
-	have := signed + len(planned) + unclaimedDueKeys(v.txn, v.Meta(), 0)
+	have := signed + len(planned) + unclaimedDueKeys(v.txn, v.Meta(), 0, wanted)
 	return max(0, wanted-have-countFree(v.txn, 0, wanted-have))
 }
 
 // checkSpares checks that the right number of deposits is planned for spare keys.
 func (c *checker) checkSpares() {
 	s := c.view.Spares()
-	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned+unclaimedDueKeys(c.view.txn, c.meta, 0) > s.Wanted {
+	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned+unclaimedDueKeys(c.view.txn, c.meta, 0, s.Wanted) > s.Wanted {
 		c.failf("%d deposits are planned for nobody, beside %d free keys and %d on their way, while %d spare keys are wanted",
 			s.Planned, s.Free, s.OnTheirWay, s.Wanted)
 	}

@@ -231,7 +231,7 @@ func (w *entryTxn) deletePool(c *fsmpb.DeletePool) Result {
 		return Result{Refusal: cmp.Or(refusal, refusePoolInvalid(truncate(c.GetName())))}
 	}
 	keys := 0
-	pods := countWith(w.txn, tablePoolPods, indexOfPool, poolKey(p.GetId()), math.MaxInt)
+	pods := countWith(w.txn, tablePoolPods, indexOfPool, poolKey(p.GetId()))
 	for k := range lowerBound[*fsmpb.Key](w.txn, tableKeys, nil) {
 		if PoolID(k) == p.GetId() && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 			keys++

@@ -180,7 +180,7 @@ func (w *entryTxn) checkJoin(p *fsmpb.Pod, pool *fsmpb.Pool) *Refusal {
 		return refusePoolNotShared(cmp.Or(pool.GetName(), DefaultPool))
 	case !AllowsNamespace(pool, p.GetNamespace()):
 		return refusePoolNamespace(pool.GetName(), p.GetNamespace())
-	case countWith(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId()), MaxPoolPods) >= MaxPoolPods:
+	case countWith(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId())) >= MaxPoolPods:
 		return refuseTooManyPoolPods(pool.GetName(), MaxPoolPods)
 	}
 	return cmp.Or(w.checkCustody(keyRequest{Allocate: &fsmpb.Allocate{Pod: p}, remote: true}), w.checkOnePool(p, pool.GetId()))
@@ -221,7 +221,10 @@ func (w *entryTxn) updateSharedKeys(pool uint32) {
 // planShared plans deposits until a shared pool has its configured number of keys, and drops unsigned deposits beyond that number.
 func (w *entryTxn) planShared(pool uint32) {
 	lacks := func() int { return lackingShared(poolByID(w.txn, pool)) }
-	_, planned := unreservedDeposits(w.txn, pool)
+	var planned []*fsmpb.Deposit
+	if lacks() < 0 {
+		_, planned = unreservedDeposits(w.txn, pool)
+	}
 	for ; len(planned) > 0 && lacks() < 0; planned = planned[:len(planned)-1] {
 		w.dropPlanned(planned[len(planned)-1])
 	}

@@ -38,6 +38,8 @@ const (
 	indexUnpaid = "unpaid"
 	// indexDepositing has the unreserved keys whose deposit is not final, by pool, oldest first.
 	indexDepositing = "loose"
+	// indexReservedDepositing has the other keys whose deposit is not final, in the same order.
+	indexReservedDepositing = "reserved_depositing"
 	// indexGenerated has the keys whose state is "generated", oldest first.
 	indexGenerated = "spare"
 	// indexWithoutPod has the keys that are in quarantine without an allocation, oldest first.
@@ -150,6 +152,7 @@ func keyTable() *memdb.TableSchema {
 		partial(indexFree, isUnreservedFree, poolOrdinalKey),
 		partial(indexPaused, isPausedAndFree, poolOrdinalKey),
 		partial(indexDepositing, isUnreservedDepositing, poolOrdinalKey),
+		partial(indexReservedDepositing, isReservedDepositing, poolOrdinalKey),
 		partial(indexDue, quarantineEnds, poolOrdinalKey),
 		partial(indexAwaitsOperator, awaitsOperator, func(k *fsmpb.Key) []byte {
 			return append(inPoolOrder(PoolID(k), k.GetFence()), ordinalKey(k)...)
@@ -180,6 +183,10 @@ func isPausedAndFree(k *fsmpb.Key) bool {
 
 func isUnreservedDepositing(k *fsmpb.Key) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING && k.GetReservedBy() == ""
+}
+
+func isReservedDepositing(k *fsmpb.Key) bool {
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING && k.GetReservedBy() != ""
 }
 
 func isGenerated(k *fsmpb.Key) bool { return k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED }

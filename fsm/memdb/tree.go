@@ -62,6 +62,8 @@ type node struct {
 	children []*node
 	// shared is set while another node uses the same slice of entries (see [node.ownEntries]).
 	shared bool
+	// below is the number of entries in the subtrees of the children.
+	below int
 }
 
 // These constants limit the entries in a node. Only the root can have fewer than the minimum. Small nodes keep copies cheap.
@@ -165,7 +167,7 @@ func (n *node) changeable(own *owner) *node {
 	if n.own == own {
 		return n
 	}
-	c := &node{own: own, entries: n.entries, shared: true}
+	c := &node{own: own, entries: n.entries, shared: true, below: n.below}
 	if len(n.children) > 0 {
 		c.children = make([]*node, len(n.children), maxEntries+1)
 		copy(c.children, n.children)

@@ -32,6 +32,7 @@ func depth(t rapid.TB, n *node, root bool) int {
 	t.Helper()
 	require.LessOrEqual(t, len(n.entries), maxEntries)
 	require.GreaterOrEqual(t, len(n.entries), leastOf(root))
+	require.Equal(t, entriesIn(n.children), n.below)
 	if len(n.children) == 0 {
 		return 0
 	}
@@ -136,6 +137,12 @@ func checkEnds(t *rapid.T, tr *tree, list []int) {
 	})
 	at, _ := slices.BinarySearch(list, from)
 	require.Equal(t, append([]int{}, list[at:min(at+100, len(list))]...), append([]int{}, behind...))
+
+	// Without its last byte, a key is the prefix of 256 numbers.
+	to := rapid.IntRange(0, high.row.(int)+256).Draw(t, "to")
+	end, _ := slices.BinarySearch(list, (to/256+1)*256)
+	require.Equal(t, max(0, end-at), tr.count(numbered(from).key, numbered(to).key[:7]))
+	require.Len(t, list, tr.count("", ""))
 }
 
 // Replacing a row of an inner node must not change the entries that it shares with a clone.

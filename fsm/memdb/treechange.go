@@ -13,6 +13,7 @@ func (t *tree) ReplaceOrInsert(e entry) entry {
 		t.root = &node{
 			own: t.own, entries: append(make([]entry, 0, maxEntries), middle), children: append(make([]*node, 0, maxEntries+1), t.root, right),
 		}
+		t.root.recount()
 	}
 	old, replaced := t.root.insert(e)
 	if !replaced {
@@ -32,6 +33,8 @@ func (n *node) split() (entry, *node) {
 		right.children = append(make([]*node, 0, maxEntries+1), n.children[at+1:]...)
 		clear(n.children[at+1:])
 		n.children = n.children[:at+1]
+		n.recount()
+		right.recount()
 	}
 	return middle, right
 }
@@ -54,10 +57,15 @@ func (n *node) insert(e entry) (old entry, replaced bool) {
 			middle, right := c.split()
 			n.entries = slices.Insert(n.ownEntries().entries, at, middle)
 			n.children = slices.Insert(n.children, at+1, right)
+			n.below--
 			// The split has moved entries, so the node must be searched again.
 			continue
 		}
-		n = n.children[at]
+		old, replaced = n.children[at].insert(e)
+		if !replaced {
+			n.below++
+		}
+		return old, replaced
 	}
 }
 
@@ -107,9 +115,14 @@ func (n *node) remove(e *entry) (entry, bool) {
 			out := n.ownEntries().entries[at]
 			// The entry's predecessor takes its place.
 			n.entries[at], _ = n.child(at).remove(nil)
+			n.below--
 			return out, true
 		default:
-			n = n.child(at)
+			out, removed := n.child(at).remove(e)
+			if removed {
+				n.below--
+			}
+			return out, removed
 		}
 	}
 }
@@ -128,6 +141,8 @@ func (n *node) fill(at int) {
 		if len(left.children) > 0 {
 			c.children = slices.Insert(c.children, 0, left.children[last+1])
 			left.children = slices.Delete(left.children, last+1, last+2)
+			left.recount()
+			c.recount()
 		}
 	case at < len(n.entries) && len(n.children[at+1].entries) > minEntries:
 		c := n.child(at).ownEntries()
@@ -138,6 +153,8 @@ func (n *node) fill(at int) {
 		if len(right.children) > 0 {
 			c.children = append(c.children, right.children[0])
 			right.children = slices.Delete(right.children, 0, 1)
+			c.recount()
+			right.recount()
 		}
 	default:
 		if at == len(n.entries) {
@@ -149,5 +166,7 @@ func (n *node) fill(at int) {
 		c.children = append(c.children, right.children...)
 		n.entries = slices.Delete(n.entries, at, at+1)
 		n.children = slices.Delete(n.children, at+1, at+2)
+		c.recount()
+		n.below++
 	}
 }
