@@ -68,6 +68,15 @@ func entrySum(key, value []byte) uint32 {
 
 // readEntry decodes and copies an entry.
 func readEntry(key, value []byte, l *raft.Log) error {
+	if err := checkEntry(key, value, l); err != nil {
+		return err
+	}
+	l.Data = append([]byte(nil), value[headBytes:]...)
+	return nil
+}
+
+// checkEntry verifies an entry, and decodes all but its data.
+func checkEntry(key, value []byte, l *raft.Log) error {
 	if len(key) != 1+indexBytes {
 		return fmt.Errorf("%w: invalid log key %x", ErrDamaged, key)
 	}
@@ -82,7 +91,6 @@ func readEntry(key, value []byte, l *raft.Log) error {
 	if at := binary.BigEndian.Uint64(value[8:]); at != 0 {
 		l.AppendedAt = time.Unix(0, int64(at)) //nolint:gosec // what was written
 	}
-	l.Data = append([]byte(nil), value[headBytes:]...)
 	return nil
 }
 

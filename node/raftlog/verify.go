@@ -107,7 +107,7 @@ type verifier struct {
 
 func (k *verifier) entry(key, value []byte) error {
 	var l raft.Log
-	err := readEntry(key, value, &l)
+	err := checkEntry(key, value, &l)
 	if err != nil {
 		index, short := indexOf(key)
 		if short != nil || k.want.Covered == nil || index > k.want.SnapshotIndex {

@@ -26,7 +26,7 @@ func (w reportingFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 // ReuseForWrite implements vfs.FS.
 func (w reportingFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := w.FS.ReuseForWrite(old, name, category)
-	return w.file(f, err)
+	return w.file(&reusedFile{File: f, path: name}, err)
 }
 
 // OpenDir implements vfs.FS.

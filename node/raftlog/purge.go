@@ -1,0 +1,63 @@
+package raftlog
+
+import (
+	"context"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Deleted entries can contain secrets that a removed key-encryption key still opens. Pebble would keep their bytes in two places:
+// in its tables until enough new data causes a compaction, and at the end of the write-ahead logs that it reuses.
+
+// purge compacts the tables with deleted entries in the background.
+type purge struct {
+	cancel context.CancelFunc
+	done   chan struct{}
+}
+
+// startPurge covers all entries up to an index, and thus also completes a purge that a crash has interrupted.
+func (s *Store) startPurge(through uint64) {
+	previous := s.purge
+	ctx, cancel := context.WithCancel(context.Background())
+	p := &purge{cancel: cancel, done: make(chan struct{})}
+	s.purge = p
+	go func() {
+		defer close(p.done)
+		previous.stop()
+		err := recovered(func() error { return s.db.Compact(ctx, entryKey(0), entryKey(through+1), false) })
+		if err != nil && ctx.Err() == nil {
+			s.fail(s.writeError(err))
+		}
+	}()
+}
+
+func (p *purge) stop() {
+	if p != nil {
+		p.cancel()
+		<-p.done
+	}
+}
+
+// reusedFile is a write-ahead log that overwrites an earlier one. What is left of the earlier one is cut off at the end.
+type reusedFile struct {
+	vfs.File
+
+	path    string
+	written int64
+}
+
+// Write implements vfs.File.
+func (f *reusedFile) Write(b []byte) (int, error) {
+	n, err := f.File.Write(b)
+	f.written += int64(n)
+	return n, err
+}
+
+// Close implements vfs.File.
+func (f *reusedFile) Close() error {
+	if f.Fd() != vfs.InvalidFd {
+		_ = os.Truncate(f.path, f.written) // Pebble never reads that part, and the next reuse tries again.
+	}
+	return f.File.Close()
+}

@@ -1,0 +1,34 @@
+package raftlog
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A large import is followed by a quiet time, which gives Pebble no reason to compact, and overwrites no write-ahead log.
+func TestDeletedEntriesLeaveTheDisk(t *testing.T) {
+	t.Parallel()
+	const imported, perRound, rounds = 20_000, 10, 8
+	dir := t.TempDir()
+	s := open(t, dir)
+	require.NoError(t, s.SetUint64([]byte(KeyCurrentTerm), 2))
+	for last := uint64(0); last < imported; last += 500 {
+		require.NoError(t, s.StoreLogs(entries(last+1, last+500, 1)))
+	}
+	last := uint64(imported)
+	for range rounds {
+		require.NoError(t, s.StoreLogs(entries(last+1, last+perRound, 2)))
+		require.NoError(t, s.DeleteRange(s.first.Load(), last))
+		<-s.purge.done
+		last += perRound
+	}
+	require.NoError(t, s.Close())
+
+	require.Empty(t, with(t, dir, "-1 entry-"))
+	require.NotEmpty(t, with(t, dir, fmt.Sprintf("entry-%d-2", last)))
+	found, err := Verify(dir, Expected{SnapshotIndex: last - perRound}, quiet)
+	require.NoError(t, err)
+	require.Equal(t, perRound, found.Entries)
+}
