@@ -22,9 +22,10 @@ import (
 const (
 	// maxPatience keeps the default heartbeat timeout below the 2.5 s that a signing request may take.
 	maxPatience = 4
-	// successorWindow and patientFor are in heartbeat timeouts.
-	successorWindow = 10
-	patientFor      = 60
+	// These three are in heartbeat timeouts. A leader has worked well if it still answers after establishedAfter.
+	establishedAfter = 2
+	successorWindow  = 10
+	patientFor       = 60
 	// maxBackoff lets an election succeed while a sync takes about a heartbeat timeout.
 	maxBackoff = 8
 	// UnfitTimeoutFactor multiplies the election timeout of a node that should not lead, so that other nodes tend to win elections.
@@ -63,7 +64,9 @@ func (s *slowTerms) observe(now time.Time, term uint64, isSlow bool) int64 {
 func (w *watch) adjustPatience() {
 	l := w.leader
 	workedFor := w.now() - w.leaderSilence() - l.since
-	silentFromTheStart := l.answered && workedFor < 2*w.timeout && w.leaderSilence() >= w.lateAfter() && l.refusedSince.IsZero()
+	// A node that has just returned has missed the start, so it relies on what the leader said.
+	established := l.health.established || workedFor >= establishedAfter*w.timeout
+	silentFromTheStart := l.answered && !established && w.leaderSilence() >= w.lateAfter() && l.refusedSince.IsZero()
 	isSlow := silentFromTheStart || w.leaderDelays() > 0 || l.health.disk.steady >= w.slowWrite()
 	patience := w.slowTerms.observe(time.Now(), l.term, w.isCurrent() && isSlow)
 	if w.raft.Starved() { // The library's timers cannot tell this node's delays from the leader's.

@@ -19,7 +19,10 @@ var errGaveWay = errors.New("this node has given up leadership because its disk 
 // GiveWayIfDiskHangs returns once this leader has been abandoned while its disk is slow, or when the context ends, which must happen
 // when leadership does.
 func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
-	defer r.watch.leadershipEnded(r.CurrentTerm(), time.Now())
+	began := time.Now()
+	r.leadsSince.Store(&began)
+	defer r.leadsSince.CompareAndSwap(&began, nil)
+	defer r.watch.leadershipEnded(r.CurrentTerm(), began)
 	timeout := r.cfg.HeartbeatTimeout
 	for ctx.Err() == nil {
 		sleep.UnlessCalled(ctx, max(timeout/ticksPerTimeout, timeout/2-r.waits.longest()), r.toldAbandoned)

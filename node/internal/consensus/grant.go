@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -52,7 +53,23 @@ func (w *watch) verdictFor(asker raft.ServerID, term uint64) verdict {
 	if !w.passes(w.leader.voters[asker]) {
 		return well
 	}
+	w.inferRefusal(asker)
 	return w.verdict()
+}
+
+// inferRefusal serves a node that does not know the leader, as just after its start. If all voters but the asker refuse connections,
+// so does the leader.
+func (w *watch) inferRefusal(asker raft.ServerID) {
+	l := w.leader
+	if l.server.ID != "" {
+		return
+	}
+	others, _ := w.raft.otherVoters(asker)
+	l.refusedSince = time.Time{}
+	mayLead := func(s raft.Server) bool { return l.voters[s.ID] == nil || l.voters[s.ID].refusedSince.IsZero() }
+	if len(others) > 0 && !slices.ContainsFunc(others, mayLead) {
+		l.refusedSince = l.voters[others[0].ID].refusedSince
+	}
 }
 
 // prefers reports whether this node would elect the asker, rather than itself or another voter.

@@ -39,19 +39,25 @@ type health struct {
 	disk diskDelay
 	// servesMinority is true unless a majority of the voters says that this member serves them.
 	servesMinority bool
+	// established is true once this member has led for establishedAfter.
+	established bool
 }
 
 // In an encoded answer, the first byte is healthMark, which no term begins with. The second has the flags. Then come the two delays
 // of the disk, in milliseconds and 2 bytes each.
 const (
-	healthMark   = 0x80
-	minorityFlag = 1
+	healthMark      = 0x80
+	minorityFlag    = 1
+	establishedFlag = 2
 )
 
 func (h health) encode() (b [8]byte) {
 	b[0] = healthMark
 	if h.servesMinority {
-		b[1] = minorityFlag
+		b[1] |= minorityFlag
+	}
+	if h.established {
+		b[1] |= establishedFlag
 	}
 	for i, delay := range []time.Duration{h.disk.pending, h.disk.steady} {
 		binary.BigEndian.PutUint16(b[2+2*i:], uint16(min(delay.Milliseconds(), math.MaxUint16))) //nolint:gosec // it is not negative
@@ -64,7 +70,10 @@ func decodeHealth(b [8]byte) health {
 		return health{}
 	}
 	delay := func(at int) time.Duration { return time.Duration(binary.BigEndian.Uint16(b[at:])) * time.Millisecond }
-	return health{disk: diskDelay{pending: delay(2), steady: delay(4)}, servesMinority: b[1]&minorityFlag != 0}
+	return health{
+		disk:           diskDelay{pending: delay(2), steady: delay(4)},
+		servesMinority: b[1]&minorityFlag != 0, established: b[1]&establishedFlag != 0,
+	}
 }
 
 // servedVoters has the time of the last probeServed on each open connection.
@@ -97,7 +106,9 @@ func (s *servedVoters) count(within time.Duration) (n int) {
 func (r *Raft) ownHealth() health {
 	_, quorum := r.otherVoters("")
 	served := 1 + r.served.count(2*r.cfg.HeartbeatTimeout)
-	return health{disk: r.waits.delay(), servesMinority: served < quorum}
+	since := r.leadsSince.Load()
+	established := since != nil && time.Since(*since) >= establishedAfter*r.cfg.HeartbeatTimeout
+	return health{disk: r.waits.delay(), servesMinority: served < quorum, established: established}
 }
 
 // probed is what the probes of one member have shown. The mutex of the [watch] guards all but server.

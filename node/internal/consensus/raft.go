@@ -73,7 +73,7 @@ type Raft struct {
 	cfg   Config
 	log   *slog.Logger
 	trans *transport
-	// The library reaches its log through cache, entries and timedLog, in this order.
+	// The library reaches its log through a steppedLog, cache, entries and timedLog, in this order.
 	cache    *logCache
 	entries  *backgroundLog
 	timedLog timedLog
@@ -91,6 +91,8 @@ type Raft struct {
 
 	watch  *watch
 	served servedVoters
+	// leadsSince is nil unless this node leads.
+	leadsSince atomic.Pointer[time.Time]
 	// abandonedTerm is the last term whose leader another voter has abandoned. toldAbandoned signals such a message.
 	abandonedTerm atomic.Uint64
 	toldAbandoned chan struct{}
@@ -99,7 +101,7 @@ type Raft struct {
 }
 
 const (
-	// snapshotAfter is the number of new log entries after which Raft takes a snapshot.
+	// snapshotAfter is the number of new log entries after which Raft takes a snapshot, if its host has asked for none.
 	snapshotAfter = 65_536
 	// trailingLogs is the number of entries kept after a snapshot, so that a follower can catch up from the log after an
 	// outage.
@@ -122,7 +124,9 @@ func New(cfg Config) (_ *Raft, err error) {
 	r.trans.stalledLately = r.processor.stalledLately
 	r.trans.awaitDisk = r.entries.await
 	r.trans.absences.replicates = r.replicates
-	r.Raft, err = raft.NewRaft(r.raftConfig(), cfg.Machine, r.cache, r.stable, cfg.Snapshots, r.trans)
+	config := r.raftConfig()
+	log := steppedLog{LogStore: r.cache, trailing: config.TrailingLogs}
+	r.Raft, err = raft.NewRaft(config, cfg.Machine, log, r.stable, cfg.Snapshots, r.trans)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start raft: %w", err), r.trans.Close())
 	}

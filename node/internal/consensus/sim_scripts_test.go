@@ -55,6 +55,12 @@ var scripts = map[string]script{
 		replacedWithin(askEvery + 100*ms),
 		edit{"probe.go", "w.noteFailure(p, refused)", ""},
 	},
+	"a voter that has just started needs no timeout either": {
+		3, crash(follower1),
+		[]change{together(repair, crash(theLeader))},
+		replacedWithin(askEvery + 100*ms),
+		edit{"grant.go", "w.inferRefusal(asker)", ""},
+	},
 	"late answers count": {
 		3, repair,
 		[]change{pause(theLeader, rhythm{runs: 120 * ms, paused: 300 * ms})},
@@ -242,6 +248,16 @@ func TestElectionNeedsSealedNodeWithNewestLog(t *testing.T) {
 		{lose(theLeader, follower2|follower3, 1), askEvery},
 		{freeze(theLeader), faultLength},
 	}})
+}
+
+// A member that has just returned has seen the leader work only for a moment.
+func TestElectionsAfterSeveralLostMachinesCostTheSame(t *testing.T) {
+	t.Parallel()
+	h := history{size: 3, want: replacedWithin(1200 * ms), steps: []step{{repair, calmLength}}}
+	for range 8 {
+		h.steps = append(h.steps, step{repair, askEvery}, step{freeze(theLeader), 7 * askEvery})
+		play(t, h)
+	}
 }
 
 func (e edit) source(t *testing.T) string {
