@@ -67,6 +67,7 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	n.leader.renew()
 	n.replica = &replica{machine: fsm.New(), fail: n.fail, metrics: n.metrics, dataDir: cfg.DataDir, advanced: make(chan struct{}, 1)}
 	n.replica.begun = make(chan struct{}, 1)
+	n.replica.cost = newReplayCost()
 	n.close = sync.OnceValue(n.shutDown)
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	defer func() {
@@ -113,6 +114,7 @@ func (n *Node) Start(controllers ...Controller) {
 	n.running.Go(func() { n.raft.Run(n.ctx) })
 	n.running.Go(func() { n.watchSeal(n.ctx) })
 	n.running.Go(func() { n.watchDisk(n.ctx) })
+	n.running.Go(func() { n.snapshotWhenDue(n.ctx) })
 }
 
 func (n *Node) startRaft(logger hclog.Logger) (err error) {

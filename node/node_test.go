@@ -132,7 +132,7 @@ func TestEntryThatCanNotBeApplied(t *testing.T) {
 func TestBrokenSnapshot(t *testing.T) {
 	t.Parallel()
 	failures := 0
-	r := &replica{machine: fsm.New(), fail: func(error) { failures++ }}
+	r := &replica{machine: fsm.New(), cost: newReplayCost(), fail: func(error) { failures++ }}
 	broken := func() io.ReadCloser { return io.NopCloser(strings.NewReader("no snapshot")) }
 	require.ErrorIs(t, r.Restore(broken()), fsm.ErrDamaged)
 	require.Zero(t, failures, "before the node runs Raft tries older ones")

@@ -21,6 +21,7 @@ type replica struct {
 	machine *fsm.StateMachine
 	fail    func(error)
 	metrics *metrics
+	cost    *replayCost
 	dataDir string
 	// live is set once Raft has started. Before that, a snapshot that cannot be restored does not stop the node, because Raft
 	// then tries an older one.
@@ -58,7 +59,9 @@ func (r *replica) Apply(l *raft.Log) any {
 		r.breakDown(err)
 		return err
 	}
-	return appliedEntry{results: results, began: began, ended: time.Now()}
+	ended := time.Now()
+	r.cost.noteEntry(ended.Sub(began))
+	return appliedEntry{results: results, began: began, ended: ended}
 }
 
 // ApplyBatch implements raft.BatchingFSM.
@@ -99,7 +102,9 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	if r.broken.Load() {
 		return nil, errBroken
 	}
-	return snapshot{view: r.machine.View(), metrics: r.metrics, dataDir: r.dataDir}, nil
+	covered := r.cost.soFar()
+	written := func(took time.Duration) { r.cost.noteSnapshot(covered, took) }
+	return snapshot{view: r.machine.View(), metrics: r.metrics, dataDir: r.dataDir, written: written}, nil
 }
 
 // Restore implements raft.FSM.
@@ -108,6 +113,7 @@ func (r *replica) Restore(in io.ReadCloser) error {
 		return errBroken
 	}
 	r.members.Store(0)
+	began := time.Now()
 	if err := r.machine.Restore(in); err != nil {
 		err = fmt.Errorf("this node: %w", err)
 		if r.live.Load() {
@@ -115,6 +121,7 @@ func (r *replica) Restore(in io.ReadCloser) error {
 		}
 		return err
 	}
+	r.cost.noteSnapshot(r.cost.soFar(), time.Since(began))
 	return nil
 }
 
@@ -122,6 +129,8 @@ type snapshot struct {
 	view    *fsm.View
 	metrics *metrics
 	dataDir string
+	// written gets the time that the encoding took. It can be nil.
+	written func(took time.Duration)
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -133,12 +142,16 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 }
 
 func (s snapshot) persist(sink raft.SnapshotSink) error {
-	if _, err := s.view.WriteTo(newPacedWriter(sink, syncSnapshot(s.dataDir, sink.ID))); err != nil {
+	out := newPacedWriter(sink, syncSnapshot(s.dataDir, sink.ID))
+	if _, err := s.view.WriteTo(out); err != nil {
 		_ = sink.Cancel()
 		return err
 	}
 	if err := sink.Close(); err != nil {
 		return fmt.Errorf("close snapshot: %w", err)
+	}
+	if s.written != nil {
+		s.written(out.worked)
 	}
 	return nil
 }

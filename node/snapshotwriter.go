@@ -22,6 +22,8 @@ type pacedWriter struct {
 	sync  func()
 	bytes int
 	begin time.Time
+	// worked is the time for all complete pieces, without syncs and pauses.
+	worked time.Duration
 }
 
 func newPacedWriter(out io.Writer, sync func()) *pacedWriter {
@@ -35,6 +37,7 @@ func (p *pacedWriter) Write(b []byte) (int, error) {
 	if p.bytes < pieceBytes || err != nil {
 		return n, err
 	}
+	p.worked += time.Since(p.begin)
 	p.sync()
 	time.Sleep(min(time.Since(p.begin), maxPause))
 	p.bytes = 0
