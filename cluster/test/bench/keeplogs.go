@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 )
@@ -27,4 +28,16 @@ func keepLogs(dir string) error {
 		}
 		return os.Rename(filepath.Join(dir, path), filepath.Join(kept, strings.ReplaceAll(path, "/", "-")))
 	})
+}
+
+// startLogged starts a process whose output is appended to a file that keepLogs keeps.
+func startLogged(process *exec.Cmd, dir, name string) error {
+	log, err := os.OpenFile(filepath.Join(dir, name+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	process.Stdout = log
+	process.Stderr = log
+	return process.Start()
 }

@@ -85,6 +85,10 @@ func saveLargeState(ctx context.Context, path string, keys, keysPerPod int) (err
 	if err != nil {
 		return err
 	}
+	return saveState(l, path)
+}
+
+func saveState(l *fsmtest.State, path string) error {
 	f, err := os.Create(path + ".new")
 	if err != nil {
 		return fmt.Errorf("%w: %w", errState, err)

@@ -115,6 +115,12 @@ func handle(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse, err
 		return nodeResponse{}, setMembers(ctx, n, o.Servers)
 	case "load":
 		return runNodeLoad(ctx, n, o)
+	case "import":
+		return nodeResponse{}, importAndAllocate(ctx, newKeyCommands(n, o.Keys))
+	case "attest":
+		return nodeResponse{}, attestForever(ctx, newKeyCommands(n, o.Keys))
+	case "snapshot":
+		return nodeResponse{}, n.Snapshot()
 	case "memory":
 		return memory()
 	}

@@ -5,13 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/keysteward/keysteward/cluster/duties"
-	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -22,62 +19,21 @@ const (
 	// overloadBacklog limits the unanswered requests to those of this time. A client that falls behind in reading its answers would
 	// otherwise spend all its time on new connections.
 	overloadBacklog = 1500 * time.Millisecond
-	// A key attests once per epoch. With epochs of two slots of a second, 20,000 keys can ask for 10,000 attestations a second.
-	overloadSlotsPerEpoch = 2
-	overloadEpoch         = overloadSlotsPerEpoch * time.Second
 )
 
-// overloadBench asks for more signatures than the cluster can make.
-type overloadBench struct {
-	*signingBench
-
-	chain duties.Chain
-	// used counts the attestations so far. The keys take turns.
-	used int
-}
-
-func measureOverload(ctx context.Context, b *bench) (err error) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	k, err := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(b.dir, "overload-kubernetes"))
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, k.Close(ctx)) }()
-	flags := append(signingFlags(k), "--seconds-per-slot=1", fmt.Sprint("--slots-per-epoch=", overloadSlotsPerEpoch))
-	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, "overload"), true, flags...)
-	if err != nil {
-		return err
-	}
-	defer c.stop()
-	secrets, err := makeSecrets(b.signingKeys)
-	if err != nil {
-		return err
-	}
-	s := &signingBench{bench: b, cluster: c}
-	s.api, err = c.apiClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.api.Close()
-	if _, err := s.prepare(ctx, k, secrets); err != nil {
-		return err
-	}
-	o := &overloadBench{signingBench: s, chain: s.votes.chain}
-	o.chain.SecondsPerSlot = 1
-	o.chain.SlotsPerEpoch = overloadSlotsPerEpoch
-	if err := o.createHistories(ctx); err != nil {
-		return err
-	}
-	if err := b.add(o.measureApart(ctx)); err != nil {
-		return err
-	}
-	return b.add(o.measure(ctx, "overload, all share the cores: "))
+// measureOverload asks for more signatures than the cluster can make.
+func measureOverload(ctx context.Context, b *bench) error {
+	return withShortEpochs(ctx, b, "overload", func(o *shortEpochs) error {
+		if err := b.add(o.measureApart(ctx)); err != nil {
+			return err
+		}
+		return b.add(o.measure(ctx, "overload, all share the cores: "))
+	})
 }
 
 // measureApart gives the nodes half of the cores, and the pods the other half. On shared cores, the requests that the proxies
 // refuse take processor time from the nodes.
-func (o *overloadBench) measureApart(ctx context.Context) (_ []figure, err error) {
+func (o *shortEpochs) measureApart(ctx context.Context) (_ []figure, err error) {
 	cores, _ := usableCores(ctx)
 	if len(cores) < 2 {
 		o.leftOut = append(o.leftOut, "overload of nodes with cores of their own, which needs taskset and two cores")
@@ -97,7 +53,7 @@ func (o *overloadBench) measureApart(ctx context.Context) (_ []figure, err error
 }
 
 // measure takes the highest rate before and after the overload, because the speed of a virtual machine drifts within a minute.
-func (o *overloadBench) measure(ctx context.Context, name string) ([]figure, error) {
+func (o *shortEpochs) measure(ctx context.Context, name string) ([]figure, error) {
 	logProgress("  " + name + "the highest rate")
 	rateBefore, err := o.highestRate(ctx)
 	if err != nil {
@@ -110,7 +66,7 @@ func (o *overloadBench) measure(ctx context.Context, name string) ([]figure, err
 	logProgress("  twice that rate")
 	var blocks clientResult
 	var proposing sync.WaitGroup
-	proposing.Go(func() { blocks, err = attestInOwnProcess(ctx, o.blocks()) })
+	proposing.Go(func() { blocks, err = attestInOwnProcess(ctx, o.blocks(1)) })
 	asked, signed := o.flood(ctx, 2*rateBefore)
 	proposing.Wait()
 	if err != nil {
@@ -145,23 +101,13 @@ func (o *overloadBench) measure(ctx context.Context, name string) ([]figure, err
 	}, nil
 }
 
-// createHistories lets every key attest for the first time, which must be for the present epoch.
-func (o *overloadBench) createHistories(ctx context.Context) error {
-	for o.used < o.signingKeys {
-		if _, missed, err := o.conns.attest(ctx, o.next(min(slotDuties, o.signingKeys-o.used))); missed > 0 {
-			return err
-		}
-	}
-	return nil
-}
-
 // highestRate lets all keys attest again and again for half of overloadTime, a slot's duties at a time. The waits for another
 // epoch do not count.
-func (o *overloadBench) highestRate(ctx context.Context) (float64, error) {
+func (o *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 	var signed int
 	var took time.Duration
 	for took < overloadTime/2 {
-		if err := sleep.For(ctx, overloadEpoch); err != nil {
+		if err := sleep.For(ctx, shortEpoch); err != nil {
 			return 0, err
 		}
 		list := o.next(o.signingKeys)
@@ -172,35 +118,12 @@ func (o *overloadBench) highestRate(ctx context.Context) (float64, error) {
 		took += time.Since(begin)
 		signed += len(list)
 	}
-	return float64(signed) / took.Seconds(), sleep.For(ctx, overloadEpoch)
-}
-
-// next returns attestations of the present slot for the next keys.
-func (o *overloadBench) next(count int) []duty {
-	message := o.chain.Attestation(o.chain.Slot(time.Now()), 0)
-	list := make([]duty, count)
-	for i := range list {
-		list[i] = duty{validatorKey: o.votes.keys[o.used%len(o.votes.keys)], message: message}
-		o.used++
-	}
-	return list
-}
-
-// blocks returns one block for each slot of the overload. The pods take turns.
-func (o *overloadBench) blocks() []duty {
-	first := o.chain.Slot(time.Now())
-	list := make([]duty, overloadTime/time.Second)
-	for i := range list {
-		list[i] = duty{
-			validatorKey: o.votes.keys[i%len(o.votes.keys)], message: o.chain.Block(first+int64(i), 0), due: time.Duration(i) * time.Second,
-		}
-	}
-	return list
+	return float64(signed) / took.Seconds(), sleep.For(ctx, shortEpoch)
 }
 
 // flood asks for attestations at a rate, without waiting for the answers. It returns the rates that it has reached
 // until its last request.
-func (o *overloadBench) flood(ctx context.Context, perSecond float64) (asked, signed float64) {
+func (o *shortEpochs) flood(ctx context.Context, perSecond float64) (asked, signed float64) {
 	var signatures atomic.Int64
 	defer o.conns.closeIdle()
 	var requests sync.WaitGroup

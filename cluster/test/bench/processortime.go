@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -48,4 +49,11 @@ func costOf(name string, processes []int, load func() (figure, error)) (of, cost
 	took := processorTime(processes...) - before
 	cost = figure{Name: name, Unit: "ms", Value: took.Seconds() * 1000 / float64(max(1, of.Runs)), Runs: of.Runs}
 	return of, cost, err
+}
+
+// ownProcessorTime is what this process has used, more exactly than /proc has it.
+func ownProcessorTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

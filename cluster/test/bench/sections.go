@@ -43,6 +43,9 @@ var sections = []section{
 	{"million", func(o options) string {
 		return fmt.Sprintf("%d keys: memory, snapshot under load, restart", o.keys)
 	}, measureLargeState},
+	{"many-keys", fixedText("every command that takes many keys, with 10,000 and 100,000, while pods wait"), measureManyKeys},
+	{"restarts", fixedText("restarts with 10,000 and 100,000 keys: after their import, and just before a snapshot"), measureRestarts},
+	{"snapshots", fixedText("blocks while the nodes take snapshots"), measureBlocksDuringSnapshots},
 	{"signing", func(o options) string {
 		return fmt.Sprintf("the remote signer with %d keys, beside one that uses PostgreSQL", o.signingKeys)
 	}, measureSigning},

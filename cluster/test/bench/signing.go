@@ -43,7 +43,18 @@ type signingBench struct {
 
 // measureSigning measures the path that users have: TLS, a signer-proxy for each pod, and pod tokens. A signer that uses PostgreSQL
 // gets the same load, directly and without authentication.
-func measureSigning(ctx context.Context, b *bench) (err error) {
+func measureSigning(ctx context.Context, b *bench) error {
+	// With more keys, epochs of short slots need more processors than the loads that they stand for.
+	if b.signingKeys <= slotDuties*slotsPerEpoch {
+		if err := measureDuties(ctx, b); err != nil {
+			return err
+		}
+	}
+	return withShortEpochs(ctx, b, "rates", func(s *shortEpochs) error { return s.compareRates(ctx) })
+}
+
+// measureDuties measures how long the duties of an epoch take, also when nodes are killed.
+func measureDuties(ctx context.Context, b *bench) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	k, err := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(b.dir, "signing-kubernetes"))
@@ -69,33 +80,20 @@ func measureSigning(ctx context.Context, b *bench) (err error) {
 	if err := b.add(s.prepare(ctx, k, secrets)); err != nil {
 		return err
 	}
-	// With more keys, epochs of short slots need more processors than the loads that they stand for.
-	onlyRates := b.signingKeys > slotDuties*slotsPerEpoch
 	logProgress("  an epoch")
-	if !onlyRates {
-		b.figures = append(b.figures, s.votes.measureEpoch(ctx, "Keysteward", &s.conns)...)
-	} else if err := s.attestOnce(ctx); err != nil {
-		return err
-	}
-	peer, err := startPostgresSigner(ctx, b, b.signingKeys)
-	if err != nil {
-		return err
-	}
-	defer peer.stop()
-	direct := &signerConns{only: peer.address}
-	if err := s.compareRates(ctx, peer, direct, secrets); err != nil {
-		return err
-	}
-	if onlyRates {
-		return nil
-	}
+	b.figures = append(b.figures, s.votes.measureEpoch(ctx, "Keysteward", &s.conns)...)
 	for _, measure := range []func(context.Context) ([]figure, error){s.failovers, s.starts} {
 		if err := b.add(measure(ctx)); err != nil {
 			return err
 		}
 	}
 	logProgress("  an epoch with PostgreSQL")
-	return b.add(s.votes.measureEpoch(ctx, "with PostgreSQL", direct), nil)
+	peer, err := startPostgresSigner(ctx, b, b.signingKeys)
+	if err != nil {
+		return err
+	}
+	defer peer.stop()
+	return b.add(s.votes.measureEpoch(ctx, "with PostgreSQL", &signerConns{only: peer.address}), nil)
 }
 
 // signingFlags returns the flags of nodes that sign for the pods of this Kubernetes cluster.
@@ -131,17 +129,6 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 		Name: fmt.Sprintf("memory of a node per key with the remote signer, beyond a free key, %d keys", s.signingKeys), Unit: "B",
 		Value: (after-before)/float64(s.signingKeys) + lockedKeyBytes,
 	}}, err
-}
-
-// attestOnce gives each key a signing history.
-func (s *signingBench) attestOnce(ctx context.Context) error {
-	s.votes.epoch = s.votes.chain.Slot(time.Now())/slotsPerEpoch + 1
-	s.votes.used = 0
-	list, err := s.votes.take(ctx, len(s.votes.keys))
-	if err == nil {
-		_, err = s.conns.attestAll(ctx, list, slotDuties, time.Hour)
-	}
-	return err
 }
 
 var heapAlloc = regexp.MustCompile(`(?m)^# HeapAlloc = ([0-9]+)$`)

@@ -9,8 +9,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
+	"time"
 )
+
+// maxIdle is how long an unused connection is kept, as in Go's HTTP client. A proxy closes it after three minutes.
+const maxIdle = 90 * time.Second
 
 var errSignature = errors.New("no signature")
 
@@ -19,8 +24,9 @@ var errSignature = errors.New("no signature")
 type signerConn struct {
 	net.Conn
 
-	in      *bufio.Reader
-	request []byte
+	in        *bufio.Reader
+	request   []byte
+	idleSince time.Time
 }
 
 func dialSigner(ctx context.Context, address string) (*signerConn, error) {
@@ -59,15 +65,23 @@ type signerConns struct {
 	idle map[string][]*signerConn
 }
 
+// take returns the connection that was used last, or nil if all have been idle for too long.
+func (p *signerConns) take(address string) *signerConn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, c := range slices.Backward(p.idle[address]) {
+		p.idle[address] = p.idle[address][:i]
+		if time.Since(c.idleSince) < maxIdle {
+			return c
+		}
+		_ = c.Close()
+	}
+	return nil
+}
+
 func (p *signerConns) sign(ctx context.Context, d duty) (err error) {
 	address := cmp.Or(p.only, d.proxy)
-	var c *signerConn
-	p.mu.Lock()
-	if list := p.idle[address]; len(list) > 0 {
-		c = list[len(list)-1]
-		p.idle[address] = list[:len(list)-1]
-	}
-	p.mu.Unlock()
+	c := p.take(address)
 	if c == nil {
 		c, err = dialSigner(ctx, address)
 		if err != nil {
@@ -83,6 +97,7 @@ func (p *signerConns) sign(ctx context.Context, d duty) (err error) {
 	if p.idle == nil {
 		p.idle = map[string][]*signerConn{}
 	}
+	c.idleSince = time.Now()
 	p.idle[address] = append(p.idle[address], c)
 	return err
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -105,5 +104,5 @@ func (p *signerConns) attestAll(ctx context.Context, list []duty, workers int, d
 		})
 	}
 	all.Wait()
-	return rate("", "per second", slices.Concat(latencies...), time.Since(begin)), errors.Join(failures...)
+	return rate("", "per second", slices.Concat(latencies...), time.Since(begin)), cmp.Or(failures...)
 }

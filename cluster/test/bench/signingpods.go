@@ -120,11 +120,11 @@ func (v *validatorPods) createPods(ctx context.Context, k *local.Kubernetes, api
 
 // startProxies returns when each proxy has an answer from a node. The proxies end with the context.
 func (v *validatorPods) startProxies(ctx context.Context) error {
-	for _, p := range v.proxies {
+	for i, p := range v.proxies {
 		signers := slices.Concat(v.signers[p.node:], v.signers[:p.node])
 		process := exec.CommandContext(ctx, v.keysteward, "signer-proxy", //nolint:gosec // our own program
 			"--listen", p.address, "--signer", strings.Join(signers, ","), "--token-file", p.tokenFile, "--ca-file", v.caFile)
-		if err := process.Start(); err != nil {
+		if err := startLogged(process, v.tokenDir, "proxy-"+podName(i)); err != nil {
 			return fmt.Errorf("start a proxy: %w", err)
 		}
 		p.process = process

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/sleep"
 )
 
 // contender is a load whose highest rate is compared.
@@ -13,11 +15,18 @@ type contender struct {
 	name string
 	// servers are the processes of the signer, and clients all others besides this one.
 	servers, clients []int
-	load             func(list []duty, atOnce int) (figure, error)
+	// load ends with the list or with the time.
+	load func(list []duty, atOnce int, limit time.Duration) (figure, error)
 }
 
 // compareRates measures the highest rate of attestations beside those of the peers, and of signatures alone.
-func (s *signingBench) compareRates(ctx context.Context, peer *postgresSigner, direct *signerConns, secrets []*validator.SecretKey) error {
+func (s *shortEpochs) compareRates(ctx context.Context) error {
+	peer, err := startPostgresSigner(ctx, s.bench, s.signingKeys)
+	if err != nil {
+		return err
+	}
+	defer peer.stop()
+	direct := &signerConns{only: peer.address}
 	nodes, proxies, err := s.processIDs()
 	if err != nil {
 		return err
@@ -26,11 +35,15 @@ func (s *signingBench) compareRates(ctx context.Context, peer *postgresSigner, d
 	for _, p := range peer.processes {
 		postgres = append(postgres, p.Process.Pid)
 	}
-	through := func(conns *signerConns) func([]duty, int) (figure, error) {
-		return func(list []duty, atOnce int) (figure, error) { return conns.attestAll(ctx, list, atOnce, s.duration) }
+	through := func(conns *signerConns) func([]duty, int, time.Duration) (figure, error) {
+		return func(list []duty, atOnce int, limit time.Duration) (figure, error) {
+			return conns.attestAll(ctx, list, atOnce, limit)
+		}
 	}
-	alone := func(sign func(secret *validator.SecretKey, root [32]byte)) func([]duty, int) (figure, error) {
-		return func([]duty, int) (figure, error) { return signaturesAlone(secrets, s.duration, sign), nil }
+	alone := func(sign func(secret *validator.SecretKey, root [32]byte)) func([]duty, int, time.Duration) (figure, error) {
+		return func(_ []duty, _ int, limit time.Duration) (figure, error) {
+			return signaturesAlone(s.secrets, limit, sign), nil
+		}
 	}
 	hashed := validator.HashRoot([32]byte{})
 	all := []contender{
@@ -42,13 +55,15 @@ func (s *signingBench) compareRates(ctx context.Context, peer *postgresSigner, d
 	if s.dirk == "" {
 		s.leftOut = append(s.leftOut, "the comparison with Dirk, because DIRK names no program")
 	} else {
-		dirk, err := startDirk(ctx, s.bench, secrets, s.votes.keys)
+		dirk, err := startDirk(ctx, s.bench, s.secrets, s.votes.keys)
 		if err != nil {
 			return err
 		}
 		defer dirk.stop()
-		calls := func(batch bool) func([]duty, int) (figure, error) {
-			return func(list []duty, atOnce int) (figure, error) { return dirk.attestAll(list, atOnce, batch, s.duration) }
+		calls := func(batch bool) func([]duty, int, time.Duration) (figure, error) {
+			return func(list []duty, atOnce int, limit time.Duration) (figure, error) {
+				return dirk.attestAll(list, atOnce, batch, limit)
+			}
 		}
 		server := []int{dirk.server.Process.Pid}
 		client := []int{dirk.client.Process.Pid}
@@ -79,24 +94,20 @@ func (s *signingBench) processIDs() (nodes, proxies []int, err error) {
 
 // rates measures the contenders in turns, so that other work on the machine affects all. The figures are the means of all rounds.
 // The first contender is compared with each of the others.
-func (s *signingBench) rates(ctx context.Context, all []contender, atOnce int) ([]figure, error) {
-	const part = 6 // of the keys, in each round: they attest once per epoch
+func (s *shortEpochs) rates(ctx context.Context, all []contender, atOnce int) ([]figure, error) {
 	rates := make([]figure, len(all))
 	costs := make([]figure, len(all))
 	serverCosts := make([]float64, len(all))
 	logProgress(fmt.Sprintf("  %d requests at a time", atOnce))
-	for range s.rounds {
-		list, err := s.votes.take(ctx, s.signingKeys/part)
-		if err != nil {
-			return nil, err
-		}
+	for round := range s.rounds {
 		for i, c := range all {
-			load := func() (figure, error) { return c.load(list, atOnce) }
+			load := func() (figure, error) { return s.steadyRate(ctx, c, atOnce) }
 			before := processorTimeOf(c.servers...)
 			rate, cost, err := costOf(c.name+": processor time of each, with clients", slices.Concat(c.servers, c.clients), load)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", c.name, err)
 			}
+			logProgress(fmt.Sprintf("    round %d, %s: %.0f per second", round+1, c.name, rate.Value))
 			used := processorTimeOf(c.servers...) - before
 			serverCosts[i] += 1000 * used.Seconds() / float64(max(1, rate.Runs)*s.rounds)
 			rates[i] = figure{Name: c.name, Unit: rate.Unit, Value: rates[i].Value + rate.Value/float64(s.rounds), Runs: s.rounds}
@@ -116,4 +127,27 @@ func (s *signingBench) rates(ctx context.Context, all []contender, atOnce int) (
 		figures[i].Name = fmt.Sprintf("%d requests at a time: %s", atOnce, figures[i].Name)
 	}
 	return figures, nil
+}
+
+// steadyRate lets all keys attest again and again, for the whole duration of a load. A wait for the next epoch does not count.
+func (s *shortEpochs) steadyRate(ctx context.Context, c contender, atOnce int) (figure, error) {
+	total := figure{Unit: "per second"}
+	var took time.Duration
+	for took < s.duration*99/100 {
+		nextEpoch := time.Now().Add(shortEpoch)
+		part, err := c.load(s.next(s.signingKeys), atOnce, s.duration-took)
+		if err != nil {
+			return total, err
+		}
+		if part.Runs == 0 {
+			return total, errSignature
+		}
+		total.Runs += part.Runs
+		took += time.Duration(float64(part.Runs) / part.Value * float64(time.Second))
+		if err := sleep.For(ctx, time.Until(nextEpoch)); err != nil {
+			return total, err
+		}
+	}
+	total.Value = float64(total.Runs) / took.Seconds()
+	return total, nil
 }

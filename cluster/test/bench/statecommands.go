@@ -176,13 +176,17 @@ func signPlanned(ctx context.Context, n proposer) (*fsmpb.SignDeposits, error) {
 	sign := &fsmpb.SignDeposits{ChainId: stateChain, Account: stateAccount}
 	nonce := n.View().Account(stateChain, stateAccount).GetNextNonce()
 	for d := range n.View().ToSign() {
-		sign.Deposits = append(sign.Deposits, &fsmpb.SignedDeposit{
-			Pubkey: d.GetPubkey(), AmountGwei: stakeGwei, Credentials: make([]byte, 32), Signature: make([]byte, 96),
-			Attempt: &fsmpb.Attempt{Nonce: nonce, TxHash: pseudorandom(nonce, 32), Raw: make([]byte, 650), FeeCapWei: 2, TipWei: 1},
-		})
+		sign.Deposits = append(sign.Deposits, signedDeposit(d.GetPubkey(), make([]byte, 32), nonce))
 		nonce++
 	}
 	return sign, apply(ctx, n, &fsmpb.Command{Body: &fsmpb.Command_SignDeposits{SignDeposits: sign}})
+}
+
+func signedDeposit(pubkey, credentials []byte, nonce uint64) *fsmpb.SignedDeposit {
+	return &fsmpb.SignedDeposit{
+		Pubkey: pubkey, AmountGwei: stakeGwei, Credentials: credentials, Signature: make([]byte, 96),
+		Attempt: &fsmpb.Attempt{Nonce: nonce, TxHash: pseudorandom(nonce, 32), Raw: make([]byte, 650), FeeCapWei: 2, TipWei: 1},
+	}
 }
 
 // observeDeposits returns the command that records all these deposits as included or finalized.

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+const (
+	benchPool = "main"
+	// keysOfHolder is the number of keys in each pod that has some.
+	keysOfHolder = 100
+	// sealedKeyBytes is the length of an encrypted secret key.
+	sealedKeyBytes = 64
+	quarantineMS   = 768_000
+)
+
+// keyCounts are the sizes of the clusters that are compared.
+var keyCounts = []int{10_000, 100_000}
+
+// keyCommands proposes commands for many keys, divided as the API and the controllers divide them.
+type keyCommands struct {
+	proposer
+
+	keys [][]byte
+}
+
+func newKeyCommands(n proposer, count int) keyCommands {
+	k := keyCommands{proposer: n}
+	for i := range uint64(count) { //nolint:gosec // a count
+		k.keys = append(k.keys, pseudorandom(1<<32+i, fsm.PubkeyLength))
+	}
+	return k
+}
+
+// commandOf returns the command that has this body.
+func commandOf(body proto.Message) *fsmpb.Command {
+	c := &fsmpb.Command{}
+	fields := c.ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
+	for i := range fields.Len() {
+		if f := fields.Get(i); f.Message() == body.ProtoReflect().Descriptor() {
+			c.ProtoReflect().Set(f, protoreflect.ValueOfMessage(body.ProtoReflect()))
+			break
+		}
+	}
+	return c
+}
+
+func (k keyCommands) send(ctx context.Context, bodies ...proto.Message) error {
+	for _, body := range bodies {
+		result, err := propose(ctx, k, commandOf(body))
+		decisions, _ := result.(fsm.SignatureDecisions)
+		if refusal := cmp.Or(decisions...); refusal != nil {
+			err = refusal
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", proto.MessageName(body), err)
+		}
+	}
+	return nil
+}
+
+// inParts returns one command for each part of the keys.
+func (k keyCommands) inParts(size int, body func(part [][]byte) proto.Message) (bodies []proto.Message) {
+	for part := range slices.Chunk(k.keys, size) {
+		bodies = append(bodies, body(part))
+	}
+	return bodies
+}
+
+func each[T any](keys [][]byte, item func(pubkey []byte) T) (list []T) {
+	for _, pubkey := range keys {
+		list = append(list, item(pubkey))
+	}
+	return list
+}
+
+func benchPod(name string) *fsmpb.Pod {
+	return &fsmpb.Pod{Namespace: "bench", Name: name, Uid: name + "-uid"}
+}
+
+func externalPool(name string, copies uint32) *fsmpb.PutPool {
+	return &fsmpb.PutPool{Name: name, Settings: &fsmpb.PoolSettings{
+		Namespaces: []string{"bench"}, External: true, WithdrawalAddress: stateAccount, AmountGwei: stakeGwei, Copies: copies,
+	}}
+}
+
+func (k keyCommands) imports() []proto.Message {
+	sealed := make([]byte, sealedKeyBytes)
+	binary.BigEndian.PutUint32(sealed, 1) // the version of the data key
+	return k.inParts(keysPerCommand, func(part [][]byte) proto.Message {
+		keys := each(part, func(pubkey []byte) *fsmpb.ImportedKey { return &fsmpb.ImportedKey{Pubkey: pubkey, Sealed: sealed} })
+		return &fsmpb.ImportKeys{Keys: keys, Pool: benchPool, ReadsChain: true}
+	})
+}
+
+func (k keyCommands) foundDeposits() []proto.Message {
+	return k.inParts(keysPerCommand, func(part [][]byte) proto.Message { return &fsmpb.ObserveImports{Deposited: part} })
+}
+
+func (k keyCommands) confirmations() []proto.Message {
+	proof := &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "bench"}
+	return each(k.keys, func(pubkey []byte) proto.Message {
+		return &fsmpb.ConfirmStopped{Pubkey: pubkey, Fence: k.View().Key(pubkey).GetFence(), Proof: proof, WaitMs: quarantineMS}
+	})
+}
+
+// endOfQuarantine also lets the time pass in which the signer refuses keys that another client had.
+func endOfQuarantine() []proto.Message {
+	return slices.Repeat([]proto.Message{&fsmpb.Tick{ElapsedMs: 5000}}, 2*quarantineMS/5000)
+}
+
+func (k keyCommands) signerAllocations() (bodies []proto.Message) {
+	for i := range len(k.keys) / keysOfHolder {
+		bodies = append(bodies, &fsmpb.AllocateToSigner{Pod: benchPod(fmt.Sprintf(holderName, i)), Keys: keysOfHolder, Pool: benchPool})
+	}
+	return bodies
+}
+
+// attestations lets every key that a pod has attest in an epoch.
+func (k keyCommands) attestations(epoch uint64, keysPerEntry int) []proto.Message {
+	slot := epoch * slotsPerEpoch
+	vote := &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: pseudorandom(epoch, 32)}
+	return k.inParts(keysPerEntry, func(part [][]byte) proto.Message {
+		request := &fsmpb.SigningRequest{Attestation: vote, AttestationSlot: slot}
+		var ofPod *fsmpb.KeysOfPod
+		for _, pubkey := range part {
+			if holder := k.View().Key(pubkey).GetHolder(); ofPod == nil || holder.GetName() != ofPod.GetPod().GetName() {
+				ofPod = &fsmpb.KeysOfPod{Pod: holder}
+				request.Signers = append(request.Signers, ofPod)
+			}
+			ofPod.Pubkeys = append(ofPod.Pubkeys, pubkey)
+		}
+		return &fsmpb.DecideSignatures{
+			Requests: []*fsmpb.SigningRequest{request}, PresentSlot: slot, SlotsPerEpoch: slotsPerEpoch,
+			SlotMs: 1, // so that the epochs in which another client had the keys are over by the wall clock too
+		}
+	})
+}

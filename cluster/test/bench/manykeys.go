@@ -1,0 +1,226 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
+)
+
+// keyStep is a step in the life of all keys. It returns its commands for the present state.
+type keyStep struct {
+	name     string
+	commands func() []proto.Message
+}
+
+// measureManyKeys measures how the work of one state machine grows with the keys.
+func measureManyKeys(ctx context.Context, b *bench) error {
+	for _, life := range []func(keyCommands) []keyStep{lifeOfImportedKeys, lifeOfOfferedKeys, lifeOfPaidKeys} {
+		few, err := playSteps(ctx, keyCounts[0], life)
+		if err != nil {
+			return err
+		}
+		many, err := playSteps(ctx, keyCounts[1], life)
+		if err != nil {
+			return err
+		}
+		for i := range few {
+			ratio := figure{Name: many[i].Name + ", as a multiple", Unit: "times", Value: many[i].Value / few[i].Value}
+			b.figures = append(b.figures, few[i], many[i], ratio)
+		}
+	}
+	return nil
+}
+
+func playSteps(ctx context.Context, keys int, life func(keyCommands) []keyStep) (figures []figure, err error) {
+	state := fsmtest.New("bench")
+	state.Clock = func() int64 { return time.Now().UnixMilli() }
+	state.RaiseFeatureLevel()
+	k := newKeyCommands(state, keys)
+	if err := errors.Join(initState(ctx, k), k.send(ctx, externalPool(benchPool, 0), externalPool("other", 0))); err != nil {
+		return nil, err
+	}
+	for _, step := range life(k) {
+		commands := step.commands()
+		runtime.GC()
+		before := ownProcessorTime()
+		if err := k.send(ctx, commands...); err != nil {
+			return nil, err
+		}
+		took := ownProcessorTime() - before
+		if step.name != "" {
+			figures = append(figures, figure{Name: fmt.Sprintf("%s, %d keys", step.name, keys), Unit: "s", Value: took.Seconds()})
+		}
+	}
+	return figures, nil
+}
+
+func fixed(name string, commands ...proto.Message) keyStep {
+	return keyStep{name, func() []proto.Message { return commands }}
+}
+
+func (k keyCommands) step(name string, body func(part [][]byte) proto.Message) keyStep {
+	const keysPerPart = 500
+	return keyStep{name, func() []proto.Message { return k.inParts(keysPerPart, body) }}
+}
+
+// podWaits and podLeaves have no name, so they are not measured. The pod waits whenever its pool has no free keys.
+var podWaits = fixed("", &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: keysOfHolder, Pool: benchPool})
+
+func (k keyCommands) podLeaves() keyStep {
+	return keyStep{"", func() []proto.Message {
+		return []proto.Message{releaseOf("waiting", k.View().Allocation("bench", "waiting").GetFence()).GetRelease()}
+	}}
+}
+
+func lifeOfImportedKeys(k keyCommands) []keyStep {
+	pause := func(part [][]byte) proto.Message {
+		return &fsmpb.PauseSigning{Targets: each(part, fsm.KeyTarget), Reason: "bench"}
+	}
+	resume := func(part [][]byte) proto.Message { return &fsmpb.ResumeSigning{Targets: each(part, fsm.KeyTarget)} }
+	return []keyStep{
+		podWaits,
+		{"import", k.imports},
+		k.step("import histories", importHistories),
+		{"waive deposits", k.waivers},
+		{"confirm stopped", k.confirmations},
+		{"find deposits", k.foundDeposits},
+		k.step("observe validators", observeValidators),
+		k.step("re-encrypt", k.reseal),
+		k.step("pause", pause),
+		{"end the quarantine", endOfQuarantine},
+		k.step("resume", resume),
+		k.podLeaves(),
+		{"", endOfQuarantine},
+		{"allocate to signers", k.signerAllocations},
+		podWaits,
+		{"attest", func() []proto.Message { return k.attestations(100, keysOfHolder) }},
+		{"release signers", k.releases},
+		k.podLeaves(),
+		{"allocate keystores", k.keystoreAllocations},
+		podWaits,
+		{"release keystores", k.releases},
+		{"free them", endOfQuarantine},
+		k.podLeaves(),
+		fixed("share the pool", externalPool(benchPool, 2)),
+		fixed("stop sharing it", externalPool(benchPool, 0)),
+		k.step("move", func(part [][]byte) proto.Message { return &fsmpb.MoveKeys{Pubkeys: part, Pool: "other"} }),
+		podWaits,
+		k.step("allow exits", allowExits),
+		k.step("export", func(part [][]byte) proto.Message { return &fsmpb.ExportKeys{Pubkeys: part, ExportId: "bench"} }),
+	}
+}
+
+func lifeOfOfferedKeys(k keyCommands) []keyStep {
+	next := uint64(fsm.FirstOfferedIndex)
+	stake := &fsmpb.Stake{
+		TxHash: make([]byte, 32), BlockNumber: 1, AmountGwei: stakeGwei, Credentials: fsm.CredentialsOf(externalPool("", 0).GetSettings()),
+	}
+	found := func(pubkey []byte) *fsmpb.FoundKey {
+		return &fsmpb.FoundKey{Pubkey: pubkey, Index: k.View().Key(pubkey).GetIndex(), Stake: stake}
+	}
+	return []keyStep{
+		podWaits,
+		k.step("offer", func(part [][]byte) proto.Message {
+			count := uint32(len(part)) //nolint:gosec // a count
+			offer := &fsmpb.OfferKeys{Pool: benchPool, Id: fmt.Sprint("from-", next), Count: count, FirstIndex: next, Pubkeys: part}
+			next += uint64(count)
+			return offer
+		}),
+		k.step("accept deposits", func(part [][]byte) proto.Message { return &fsmpb.ObserveOffers{Found: each(part, found)} }),
+		k.step("retire", func(part [][]byte) proto.Message { return &fsmpb.RetireKeys{Pubkeys: part, Reason: fsm.RetiredExited} }),
+	}
+}
+
+// lifeOfPaidKeys lets the cluster pay for the keys of a shared pool.
+func lifeOfPaidKeys(k keyCommands) []keyStep {
+	pool := externalPool(benchPool, 1)
+	pool.Settings.External = false
+	pool.Settings.SharedKeys = uint32(len(k.keys)) //nolint:gosec // a count
+	var next, nonce uint64
+	var signed []*fsmpb.SignDeposits
+	observe := func() (bodies []proto.Message) {
+		for _, sign := range signed {
+			for _, kind := range []fsmpb.Observation_Kind{fsmpb.Observation_KIND_MINED, fsmpb.Observation_KIND_FINAL} {
+				bodies = append(bodies, observeDeposits(sign, kind).GetObserveDeposits())
+			}
+		}
+		return bodies
+	}
+	return []keyStep{
+		fixed("", pool, &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: 1, Pool: "other"}),
+		k.step("generate", func(part [][]byte) proto.Message {
+			generate := &fsmpb.GenerateKeys{FirstIndex: next, Pubkeys: part}
+			next += uint64(len(part))
+			return generate
+		}),
+		k.step("sign deposits", func(part [][]byte) proto.Message {
+			sign := &fsmpb.SignDeposits{ChainId: stateChain, Account: stateAccount}
+			for _, pubkey := range part {
+				sign.Deposits = append(sign.Deposits, signedDeposit(pubkey, fsm.CredentialsOf(pool.GetSettings()), nonce))
+				nonce++
+			}
+			signed = append(signed, sign)
+			return sign
+		}),
+		{"finalize deposits", observe},
+	}
+}
+
+func importHistories(part [][]byte) proto.Message {
+	return &fsmpb.ImportHistory{Histories: each(part, func(pubkey []byte) *fsmpb.SigningHistory {
+		return &fsmpb.SigningHistory{Pubkey: pubkey, Attestation: &fsmpb.SignedAttestation{Source: 1, Target: 2}}
+	})}
+}
+
+func observeValidators(part [][]byte) proto.Message {
+	return &fsmpb.ObserveValidators{Validators: each(part, func(pubkey []byte) *fsmpb.Validator {
+		return &fsmpb.Validator{Pubkey: pubkey, Status: "active_ongoing", EffectiveBalanceGwei: stakeGwei}
+	})}
+}
+
+func allowExits(part [][]byte) proto.Message {
+	exits := each(part, func(pubkey []byte) *fsmpb.AllowExits_Exit { return &fsmpb.AllowExits_Exit{Pubkey: pubkey} })
+	return &fsmpb.AllowExits{Exits: exits, MaxPerDay: 1 << 20}
+}
+
+func (k keyCommands) reseal(part [][]byte) proto.Message {
+	return &fsmpb.Reseal{Records: each(part, func(pubkey []byte) *fsmpb.Resealed {
+		old := k.View().Key(pubkey).GetSealed()
+		sum := sha256.Sum256(old)
+		return &fsmpb.Resealed{Pubkey: pubkey, OldSha256: sum[:], Sealed: append(slices.Clone(old), 1)}
+	})}
+}
+
+func (k keyCommands) waivers() []proto.Message {
+	return each(k.keys, func(pubkey []byte) proto.Message {
+		return &fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: k.View().Key(pubkey).GetFence()}
+	})
+}
+
+// keystoreAllocations gives few keys to each of many pods.
+func (k keyCommands) keystoreAllocations() (bodies []proto.Message) {
+	const keysPerPod = 4
+	for i := range len(k.keys) / keysPerPod {
+		bodies = append(bodies, &fsmpb.Allocate{Pod: benchPod(fmt.Sprint("keystores-", i)), Keys: keysPerPod, Pool: benchPool})
+	}
+	return bodies
+}
+
+func (k keyCommands) releases() (bodies []proto.Message) {
+	for a := range k.View().Allocations() {
+		release := releaseOf(a.GetPod().GetName(), a.GetFence()).GetRelease()
+		release.WaitMs = quarantineMS
+		bodies = append(bodies, release)
+	}
+	return bodies
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/keysteward/keysteward/cluster/duties"
+	"github.com/keysteward/keysteward/cluster/local"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+// A key attests once per epoch. With epochs of two slots of a second, 20,000 keys can ask for 10,000 attestations a second.
+const (
+	shortEpochSlots = 2
+	shortEpoch      = shortEpochSlots * time.Second
+)
+
+// shortEpochs is a cluster whose pods never run out of attestations, so that a load can last.
+type shortEpochs struct {
+	*signingBench
+
+	chain   duties.Chain
+	secrets []*validator.SecretKey
+	// used counts the attestations so far. The keys take turns.
+	used int
+}
+
+func withShortEpochs(ctx context.Context, b *bench, name string, measure func(*shortEpochs) error) (err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	k, err := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(b.dir, name+"-kubernetes"))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, k.Close(ctx)) }()
+	flags := append(signingFlags(k), "--seconds-per-slot=1", fmt.Sprint("--slots-per-epoch=", shortEpochSlots))
+	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, name), true, flags...)
+	if err != nil {
+		return err
+	}
+	defer c.stop()
+	secrets, err := makeSecrets(b.signingKeys)
+	if err != nil {
+		return err
+	}
+	s := &signingBench{bench: b, cluster: c}
+	s.api, err = c.apiClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.api.Close()
+	if _, err := s.prepare(ctx, k, secrets); err != nil {
+		return err
+	}
+	o := &shortEpochs{signingBench: s, chain: s.votes.chain, secrets: secrets}
+	o.chain.SecondsPerSlot = 1
+	o.chain.SlotsPerEpoch = shortEpochSlots
+	if err := o.createHistories(ctx); err != nil {
+		return err
+	}
+	return measure(o)
+}
+
+// createHistories lets every key attest for the first time, which must be for the present epoch.
+func (o *shortEpochs) createHistories(ctx context.Context) error {
+	for o.used < o.signingKeys {
+		if _, missed, err := o.conns.attest(ctx, o.next(min(slotDuties, o.signingKeys-o.used))); missed > 0 {
+			return err
+		}
+	}
+	return sleep.For(ctx, shortEpoch)
+}
+
+// next returns attestations of the present slot for the next keys.
+func (o *shortEpochs) next(count int) []duty {
+	message := o.chain.Attestation(o.chain.Slot(time.Now()), 0)
+	list := make([]duty, count)
+	for i := range list {
+		list[i] = duty{validatorKey: o.votes.keys[o.used%len(o.votes.keys)], message: message}
+		o.used++
+	}
+	return list
+}
+
+// blocks returns blocks for each slot of overloadTime. The pods take turns.
+func (o *shortEpochs) blocks(perSlot int) []duty {
+	first := o.chain.Slot(time.Now())
+	list := make([]duty, perSlot*int(overloadTime/time.Second))
+	for i := range list {
+		list[i] = duty{
+			validatorKey: o.votes.keys[i%len(o.votes.keys)], message: o.chain.Block(first+int64(i/perSlot), 0),
+			due: time.Duration(i) * time.Second / time.Duration(perSlot),
+		}
+	}
+	return list
+}

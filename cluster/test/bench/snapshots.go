@@ -1,0 +1,55 @@
+package main
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path"
+	"sync"
+	"time"
+
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+const (
+	// steadyAttestations is the rate of 400,000 keys on mainnet, per second. It causes several snapshots in a minute.
+	steadyAttestations = 1000
+	// steadyBlocks is the number of blocks per second. It has no common divisor with the groups of attestations.
+	steadyBlocks = 23
+)
+
+// measureBlocksDuringSnapshots measures blocks under a steady load, and counts the snapshots that the nodes take meanwhile.
+func measureBlocksDuringSnapshots(ctx context.Context, b *bench) error {
+	return withShortEpochs(ctx, b, "steady", func(o *shortEpochs) error {
+		snapshots := map[string]bool{}
+		addSnapshots(snapshots, o.cluster.dir)
+		before := len(snapshots)
+		var running sync.WaitGroup
+		running.Go(func() { o.flood(ctx, steadyAttestations) })
+		running.Go(func() {
+			for begin := time.Now(); time.Since(begin) < overloadTime && sleep.For(ctx, overloadTime/12) == nil; {
+				addSnapshots(snapshots, o.cluster.dir)
+			}
+		})
+		blocks, err := attestInOwnProcess(ctx, o.blocks(steadyBlocks))
+		running.Wait()
+		if err != nil {
+			return err
+		}
+		return b.add([]figure{
+			rate("blocks under a steady load", "per second", blocks.Latencies, overloadTime),
+			{Name: "blocks without a signature meanwhile", Unit: "blocks", Value: float64(blocks.Missed)},
+			{Name: "snapshots of all nodes meanwhile", Unit: "snapshots", Value: float64(len(snapshots) - before)},
+		}, nil)
+	})
+}
+
+// addSnapshots adds the complete snapshots below a folder to a set.
+func addSnapshots(set map[string]bool, dir string) {
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, _ error) error {
+		if path.Base(name) == "meta.sha256" {
+			set[name] = true
+		}
+		return nil
+	})
+}
