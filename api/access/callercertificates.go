@@ -11,13 +11,15 @@ import (
 
 // RenewCertificate says how to replace a client certificate.
 const RenewCertificate = "keysteward tls client, in the folder that has the CA's key; for the chart's administrator, " +
-	"delete the Secret RELEASE-admin and repeat the Job as under Certificates in docs/start/kubernetes.md"
+	"read the Secret RELEASE-admin again, and see Certificates in docs/start/kubernetes.md if it was not renewed"
 
 // CallerCertificate says when a client certificate was last used at the API of any member.
 type CallerCertificate struct {
 	CertificateUse
 	Role   Role      `json:"role"`
 	Issued time.Time `json:"issued"`
+	// FromFile is true for the [RenewedCertificate], which counts as being in use all the time.
+	FromFile bool `json:"-"`
 }
 
 // IsOf reports whether the caller has authenticated with this certificate.
@@ -83,5 +85,6 @@ func (t *callerCertificates) inUse(now time.Time) []CallerCertificate {
 
 // ExpiringCertificates returns the client certificates that callers of the API need to replace.
 func (g *Gate) ExpiringCertificates(now time.Time) []CallerCertificate {
-	return slices.DeleteFunc(g.uses.callers.inUse(now), func(c CallerCertificate) bool { return !c.isDue(now) })
+	inUse := g.withRenewed(g.uses.callers.inUse(now), now)
+	return slices.DeleteFunc(inUse, func(c CallerCertificate) bool { return !c.isDue(now) })
 }

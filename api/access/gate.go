@@ -40,6 +40,8 @@ type Config struct {
 	// Certificates maps client certificates to callers. If it is nil, a certificate's organization field determines the
 	// caller's role.
 	Certificates *CertificateRoles
+	// Renewed is a client certificate that a program renews. It can be nil.
+	Renewed *RenewedCertificate
 	// PodTokens verifies the service-account tokens of pods. If it is nil, such tokens are rejected.
 	PodTokens PodTokens
 	// Pods lists the pods that may request keys. It is required if PodTokens is set.

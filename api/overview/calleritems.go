@@ -6,6 +6,8 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 )
 
+const renewalAdvice = "With the chart, the renewal has failed: see docs/start/kubernetes.md#certificates."
+
 // certificateItems returns the items about the client certificates of validators, and of the API's other callers.
 func (s *snapshot) certificateItems(callers []access.CallerCertificate) []item {
 	ofValidators := s.clientCertificateItems()
@@ -18,12 +20,17 @@ func (s *snapshot) certificateItems(callers []access.CallerCertificate) []item {
 		if s.at.After(c.Expires) {
 			state = " has expired"
 		}
-		items = append(items, item{
+		it := item{
 			code: "caller-certificate", object: c.Serial, since: c.Notice(), concerns: c.IsOf,
 			title:  "Certificate of " + string(c.Role) + " " + c.Name + state,
 			text:   "Its holder has no access after " + timeText(c.Expires) + ". It was last used at " + timeText(c.Last) + ".",
 			action: "Issue a new one with " + access.RenewCertificate + ".",
-		})
+		}
+		if c.FromFile {
+			it.text = "It has not been renewed. Its holder has no access after " + timeText(c.Expires) + "."
+			it.action = "Repair the program that renews it. " + renewalAdvice
+		}
+		items = append(items, it)
 	}
 	return append(items, ofValidators...)
 }

@@ -78,7 +78,7 @@ func (s *snapshot) memberItems() (items []item) {
 			items = append(items, item{
 				code: "certificate-expiring", object: m.ID, title: m.Name + " needs a new certificate", grace: memberGrace,
 				text:   withReason("Clients cannot connect to a node whose certificate has expired", r.CertificateWarning),
-				action: "Replace the files. The node reloads them.",
+				action: "Replace the files. The node reloads them. " + renewalAdvice,
 			})
 		}
 		for name, detail := range r.Failing {

@@ -117,7 +117,7 @@ func serverStep(value func(flag string) string, err error) string {
 }
 
 const renewCertificate = "create a new one, for example with keysteward tls client; for the chart's administrator, " +
-	"delete the Secret RELEASE-admin and repeat the Job as under Certificates in docs/start/kubernetes.md"
+	"read the Secret RELEASE-admin again, and see Certificates in docs/start/kubernetes.md if it was not renewed"
 
 // clientCertificateStep explains why servers may reject a client certificate.
 func clientCertificateStep(certificate, key string) string {

@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// backdated is how far in the past a new certificate's validity begins, so that hosts with a slow clock accept it.
-const backdated = time.Hour
+// Backdated is how far in the past a new certificate's validity begins, so that hosts with a slow clock accept it.
+const Backdated = time.Hour
 
 // ErrAuthority is wrapped by errors about an unusable CA.
 var ErrAuthority = errors.New("certificate authority")
@@ -51,7 +51,7 @@ type Request struct {
 func NewAuthority(name string, domains []string, now time.Time, lifetime time.Duration) (*Authority, Pair, error) {
 	template := &x509.Certificate{
 		Subject:   pkix.Name{Organization: []string{"Keysteward"}, CommonName: name},
-		NotBefore: now.Add(-backdated), NotAfter: now.Add(lifetime),
+		NotBefore: now.Add(-Backdated), NotAfter: now.Add(lifetime),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	if len(domains) > 0 {
@@ -105,7 +105,7 @@ func (a *Authority) Issue(r Request, now time.Time) (Pair, error) {
 	}
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: r.Name},
-		NotBefore: now.Add(-backdated), NotAfter: until,
+		NotBefore: now.Add(-Backdated), NotAfter: until,
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature,
 	}
 	if r.Organization != "" {

@@ -149,7 +149,6 @@ var causeOf = map[string]struct{ metric, labels string }{
 	"member-disk":           {"keysteward_disk_low", ""},
 	"member-starved":        {"keysteward_processor_wait_seconds_total", ""},
 	"member-check":          {"keysteward_ready", `check="leader"`},
-	"certificate-expiring":  {"keysteward_tls_certificate_expiry_timestamp_seconds", ""},
 	"token-expiring":        {"keysteward_token_expiry_timestamp_seconds", ""},
 	"funds-low":             {"keysteward_deposits_waiting", `reason="insufficient-funds"`},
 	"deposits-waiting":      {"keysteward_deposits_waiting", `reason="chain-unreachable"`},
@@ -197,6 +196,8 @@ func TestAlertsFireInPrometheus(t *testing.T) {
 			withItem("b", "beacon-node", "warning", "0x11 1x8 0x10").
 			fires("5m30s", "alertname", "KeystewardBeaconNodeDown").fires("7m", "alertname", "KeystewardBeaconNodeDown").
 			fires("14m", "alertname", ""),
+		newScene("a certificate ends").with("keysteward_tls_certificate_expiry_timestamp_seconds", "a", "", throughout).
+			fires("15m", "alertname", "KeystewardCertificateEnds"),
 		newScene("a proxy reaches no node").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0+1x240").
 			fires("15m", "alertname", "KeystewardProxyUnanswered"),
 		newScene("a proxy loses one request").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0x4 1x236").

@@ -242,7 +242,7 @@ func TestPermissionsAreMinimal(t *testing.T) {
 						continue
 					}
 					require.NotContains(t, rule.Resources, "certificatesigningrequests", role)
-					if role != "keysteward/keysteward-init" {
+					if role != "keysteward/keysteward-init" && role != "keysteward/keysteward-renew" {
 						require.NotContains(t, rule.Resources, "secrets", role)
 					}
 					if slices.Contains(rule.Verbs, "patch") && slices.Contains(rule.Resources, "pods") {

@@ -99,7 +99,11 @@ func templates(t *testing.T, objects []unstructured.Unstructured) map[string]cor
 	t.Helper()
 	pods := map[string]corev1.PodTemplateSpec{}
 	for _, o := range objects {
-		template, found, err := unstructured.NestedMap(o.Object, "spec", "template")
+		path := []string{"spec", "template"}
+		if o.GetKind() == "CronJob" {
+			path = []string{"spec", "jobTemplate", "spec", "template"}
+		}
+		template, found, err := unstructured.NestedMap(o.Object, path...)
 		require.NoError(t, err)
 		if !found {
 			continue

@@ -17,6 +17,7 @@ import (
 // callerOptions are the flags about authentication, permissions and rate limits.
 type callerOptions struct {
 	tokenHashes, certRoles string
+	renewedCert            string
 	kubernetes, audience   string
 	pods                   []string
 	allowedNamespaces      []string
@@ -30,6 +31,8 @@ func (o *callerOptions) bind(f *pflag.FlagSet) {
 		"file with names, roles and SHA-256 hashes of access tokens, for first access; remove it once other tokens exist")
 	f.StringVar(&o.certRoles, "cert-roles", "",
 		"file that maps client certificates to names and roles (default: the name is the common name, the role the organization keysteward:ROLE)")
+	f.StringVar(&o.renewedCert, "renewed-client-cert", "",
+		"file with a caller's certificate that a program renews; status warns if it is not renewed in time, even if it is not in use")
 	f.StringVar(&o.kubernetes, "kubernetes", "",
 		"Kubernetes API that verifies pod tokens: in-cluster or a kubeconfig file; without it, pod tokens are rejected")
 	f.StringSliceVar(&o.pods, "pods", nil, "pods that may request keys: NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME], "+
@@ -75,6 +78,12 @@ func (o *callerOptions) addTo(c *access.Config, log *slog.Logger) (err error) {
 		c.Tokens, err = access.OpenTokens(o.tokenHashes, log)
 		if err != nil {
 			return fmt.Errorf("--token-hashes: %w", err)
+		}
+	}
+	if o.renewedCert != "" {
+		c.Renewed, err = access.OpenRenewedCertificate(o.renewedCert, log)
+		if err != nil {
+			return fmt.Errorf("--renewed-client-cert: %w", err)
 		}
 	}
 	if o.certRoles != "" {

@@ -45,7 +45,7 @@ joins the existing cluster; /readyz says what it waits for.`,
 		},
 	}
 	o.bind(cmd.Flags())
-	cmd.AddCommand(newSealIDCommand(), newInitSecretsCommand())
+	cmd.AddCommand(newSealIDCommand(), newInitSecretsCommand(), newRenewCertificatesCommand())
 	usual := cmd.UsageFunc()
 	cmd.SetUsageFunc(func(shown *cobra.Command) error {
 		if shown != cmd {

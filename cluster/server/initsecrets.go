@@ -1,8 +1,10 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"time"
@@ -31,14 +33,41 @@ exist.
 
 The Helm chart and the kustomize base run this command as a Job.`
 
+const renewCertificatesHelp = `Renew the certificates that init-secrets has created, once they are in the last
+third of their lifetime or have expired. Give it the flags of init-secrets.
+
+Each certificate gets a new key from the same CA, and keeps its host names. Nodes
+use it without a restart. No Secret is created or deleted, and those of other
+parties are never changed.
+
+The Helm chart and the kustomize base run this command as a CronJob.`
+
 func newInitSecretsCommand() *cobra.Command {
+	cmd := newSecretsCommand(func(ctx context.Context, client secrets.Patcher, p secrets.Plan, now time.Time, out io.Writer) error {
+		return secrets.Ensure(ctx, client, p, now, out)
+	})
+	cmd.Use = "init-secrets --kubernetes in-cluster|FILE"
+	cmd.Short = "Create the missing Secrets of a cluster in Kubernetes"
+	cmd.Long = initSecretsHelp
+	cmd.Example = "  keysteward server init-secrets --kubernetes ~/.kube/config --namespace keysteward --admin admin"
+	return cmd
+}
+
+func newRenewCertificatesCommand() *cobra.Command {
+	cmd := newSecretsCommand(secrets.Renew)
+	cmd.Use = "renew-certificates --kubernetes in-cluster|FILE"
+	cmd.Short = "Renew the certificates of a cluster in Kubernetes"
+	cmd.Long = renewCertificatesHelp
+	cmd.Example = "  keysteward server renew-certificates --kubernetes ~/.kube/config --namespace keysteward --admin admin"
+	return cmd
+}
+
+// newSecretsCommand returns a command whose flags describe the Secrets of a cluster.
+func newSecretsCommand(run func(context.Context, secrets.Patcher, secrets.Plan, time.Time, io.Writer) error) *cobra.Command {
 	var plan secrets.Plan
 	var source, namespace string
 	cmd := &cobra.Command{
-		Use:   "init-secrets --kubernetes in-cluster|FILE",
-		Short: "Create the missing Secrets of a cluster in Kubernetes",
-		Long:  initSecretsHelp,
-		Args:  cobra.NoArgs,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := plan.Check(); err != nil {
 				return cli.UsageError(err)
@@ -58,7 +87,7 @@ func newInitSecretsCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("--kubernetes: %w", err)
 			}
-			return secrets.Ensure(cmd.Context(), client.Secrets(namespace), plan, time.Now(), cmd.OutOrStdout())
+			return run(cmd.Context(), client.Secrets(namespace), plan, time.Now(), cmd.OutOrStdout())
 		},
 	}
 	f := cmd.Flags()

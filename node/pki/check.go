@@ -8,9 +8,12 @@ import (
 	"time"
 )
 
-// warnBefore is how long before a certificate expires the warnings begin. For a short-lived certificate, they begin only in
-// the last third of its lifetime.
-const warnBefore = 14 * 24 * time.Hour
+// The warnings about a certificate begin in the last sixth of its lifetime, but no earlier than warnBefore its end. Programs renew
+// a certificate when a third is left, so a warning means that its renewal has failed.
+const (
+	warnShare  = 6
+	warnBefore = 60 * 24 * time.Hour
+)
 
 // check returns an error if the certificate is unsuitable for its port. It ignores expiry.
 func (m *Material) check(cfg Config, now time.Time) error {
@@ -114,7 +117,7 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 		until = earlier(until, last)
 	}
 	life := m.chain[0].NotAfter.Sub(m.chain[0].NotBefore)
-	if left := until.Sub(now); left < min(warnBefore, life/3) {
+	if left := until.Sub(now); left < min(warnBefore, life/warnShare) {
 		return codeSoon, fmt.Sprintf("%s or its certificate authority expires in %s, at %s", cfg.Cert, durationText(left), stamp(until))
 	}
 	return codeValid, "valid until " + stamp(until)

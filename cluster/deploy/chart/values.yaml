@@ -15,6 +15,8 @@ fullnameOverride: ""
 # Additional pod annotations and labels. Reserved: keysteward.io/, and for labels app.kubernetes.io/.
 podAnnotations: {}
 podLabels: {}
+# Security context of all pods. On OpenShift, set the three IDs to null, so that the platform chooses them.
+podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
 # Additional annotations and labels of the members' service account, such as the cloud role that may write backups.
 serviceAccount: {annotations: {}, labels: {}}
 
@@ -178,12 +180,18 @@ initJob:
   enabled: true
   # Name of the first admin. Empty: none. With secrets.apiTls, create this certificate with your own CA.
   admin: admin
-  # Validity. These certificates are not renewed automatically: see "Certificates" in docs/start/kubernetes.md.
+  # Validity of the nodes' certificates and of the admin's. A renewal needs a lifetime of at least 10m.
   lifetime: 8760h
   adminLifetime: 2160h
   # Time after which the finished Job is deleted. Set 0 under Argo CD or Flux, which would create it again and again: it then stays.
   ttlSecondsAfterFinished: 600
   annotations: {}
+
+# CronJob that renews the certificates of initJob in the last third of their lifetime. It changes no other Secret.
+renewal:
+  enabled: true
+  # Default: every hour, or every minute if a lifetime is shorter than a day.
+  schedule: ""
 
 # Let cert-manager create and renew the certificates; initJob then only creates the key-encryption key.
 certManager:
@@ -200,7 +208,8 @@ persistence:
   # `kubectl scale --replicas=0`, or 1 by mistake, destroys the cluster with all its data.
   whenScaled: Retain
 
-# Give limits.memory in Mi or Gi: nine tenths of it are the limit of Go's heap.
+# Give limits.memory in Mi or Gi: nine tenths of it are the limit of Go's heap. These values suit up to about 20,000 keys.
+# With 100,000 keys, set the request and the limit to 2Gi ("Memory" in docs/operate/operations.md).
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 1Gi}

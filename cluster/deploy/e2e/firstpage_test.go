@@ -34,16 +34,7 @@ func TestFirstPage(t *testing.T) {
 	s.clear(t)
 	r := newReader(t, s)
 	defer r.logFailure(t)
-	s.loadBox(t)
-	b := s.startBeacon(t, firstPageKeys)
-	keys := writeKeystores(t, filepath.Join(r.dir, "keystores"))
-	r.editValues(t, s.startChainWithStakes(t, keys), b.url)
-
-	page, err := os.ReadFile(filepath.Join(s.root, "docs/start/run-validators.md"))
-	require.NoError(t, err)
-	commands := commandsIn(string(page))
-	require.LessOrEqual(t, len(commands), 10)
-	require.LessOrEqual(t, len(strings.Fields(string(page))), 600)
+	b, commands := r.prepareFirstPage(t)
 	r.runs(t, commands[:len(commands)-1]...)
 	require.Equal(t, "600\n600\n", r.runs(t, "stat -c %a kek.txt mnemonic.txt"))
 	kek, err := os.ReadFile(filepath.Join(r.dir, "kek.txt"))
@@ -61,12 +52,32 @@ func TestFirstPage(t *testing.T) {
 		require.Greater(c, pod.Status.ContainerStatuses[0].RestartCount, killed.Status.ContainerStatuses[0].RestartCount)
 	})
 
-	t.Run("certificates are renewed", r.renewCertificates)
 	t.Run("the leader's node is drained", func(t *testing.T) { r.drain(t, b) })
 	t.Run("everything is lost", func(t *testing.T) { r.loseEverything(t, b) })
+	r.stopValidators(t)
+}
+
+// prepareFirstPage gives the reader what the page requires, and returns the page's commands.
+func (r *reader) prepareFirstPage(t *testing.T) (b *beacon, commands []string) {
+	t.Helper()
+	r.loadBox(t)
+	b = r.startBeacon(t, firstPageKeys)
+	keys := writeKeystores(t, filepath.Join(r.dir, "keystores"))
+	r.editValues(t, r.startChainWithStakes(t, keys), b.url)
+
+	page, err := os.ReadFile(filepath.Join(r.root, "docs/start/run-validators.md"))
+	require.NoError(t, err)
+	commands = commandsIn(string(page))
+	require.LessOrEqual(t, len(commands), 10)
+	require.LessOrEqual(t, len(strings.Fields(string(page))), 600)
+	return b, commands
+}
+
+func (r *reader) stopValidators(t *testing.T) {
+	t.Helper()
 	if !t.Failed() {
-		s.kubectl(t, "delete", "deployment", "main", "-n", validators)
-		s.kubectl(t, "delete", "pods", "--all", "-n", validators, "--grace-period=1", "--wait=false")
+		r.kubectl(t, "delete", "deployment", "main", "-n", validators)
+		r.kubectl(t, "delete", "pods", "--all", "-n", validators, "--grace-period=1", "--wait=false")
 	}
 }
 

@@ -5,7 +5,6 @@ package e2e
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"net"
 	"os"
@@ -44,39 +43,6 @@ func (s *site) refreshMounts(t *testing.T, namespace string) {
 	// It fails if a pod has just ended, and then only time is lost.
 	_, _ = s.try(t.Context(), "", "bin/tools/kubectl", "annotate", "pods", "--all", "-n", namespace, "--overwrite",
 		fmt.Sprint("refreshed=", time.Now().Unix()))
-}
-
-func (r *reader) renewCertificates(t *testing.T) {
-	t.Helper()
-	const containers = "kubectl -n keysteward get pods -l app.kubernetes.io/component=server " +
-		"-o jsonpath='{.items[*].status.containerStatuses[*].containerID}'"
-	r.awaitAll(t, system, "keysteward")
-	running := r.runs(t, containers)
-	before := map[string]map[string][]byte{}
-	for _, name := range []string{"keysteward-api-tls", "keysteward-raft-tls", "keysteward-admin"} {
-		before[name] = r.secret(t, name)
-	}
-
-	r.runs(t, r.recipe(t, "start/kubernetes.md", "Certificates")...)
-	for name, old := range before {
-		renewed := r.secret(t, name)
-		require.NotEqual(t, old["tls.crt"], renewed["tls.crt"], name)
-		require.Equal(t, old["ca.crt"], renewed["ca.crt"], name)
-	}
-	r.refreshMounts(t, system)
-	want, _ := pem.Decode(r.secret(t, "keysteward-api-tls")["tls.crt"])
-	config := r.apiTLS(t)
-	for i := range 3 {
-		pod := r.pod(t, system, fmt.Sprint("keysteward-", i))
-		await(t, commandTime, pod.Name+" serves the new certificate", func(c *assert.CollectT) {
-			conn, err := tls.Dial("tcp", net.JoinHostPort(pod.Status.PodIP, "8200"), config)
-			require.NoError(c, err)
-			defer conn.Close()
-			require.Equal(c, want.Bytes, conn.ConnectionState().PeerCertificates[0].Raw)
-		})
-	}
-	require.Equal(t, running, r.runs(t, containers), "no member has restarted")
-	r.awaitHealthy(t, "keysteward status")
 }
 
 func (r *reader) drain(t *testing.T, b *beacon) {

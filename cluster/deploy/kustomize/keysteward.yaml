@@ -58,6 +58,16 @@ metadata:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
+  name: keysteward-renew
+  namespace: keysteward
+  labels:
+    app.kubernetes.io/name: keysteward
+    app.kubernetes.io/instance: keysteward
+    app.kubernetes.io/version: "dev"
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
   name: keysteward
   namespace: keysteward
   labels:
@@ -154,6 +164,19 @@ rules:
     verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: keysteward-renew
+  namespace: keysteward
+  labels:
+    app.kubernetes.io/name: keysteward
+    app.kubernetes.io/instance: keysteward
+    app.kubernetes.io/version: "dev"
+rules:
+  - {apiGroups: [""], resources: [secrets], resourceNames: ["keysteward-api-ca","keysteward-raft-ca"], verbs: [get]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: ["keysteward-admin","keysteward-api-tls","keysteward-raft-tls"], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: keysteward-init
@@ -178,6 +201,19 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: keysteward}
 subjects:
   - {kind: ServiceAccount, name: keysteward, namespace: keysteward}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: keysteward-renew
+  namespace: keysteward
+  labels:
+    app.kubernetes.io/name: keysteward
+    app.kubernetes.io/instance: keysteward
+    app.kubernetes.io/version: "dev"
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: keysteward-renew}
+subjects:
+  - {kind: ServiceAccount, name: keysteward-renew, namespace: keysteward}
 ---
 # Names of the pods, ready or not: founders need them before the cluster exists.
 apiVersion: v1
@@ -279,12 +315,7 @@ spec:
       serviceAccountName: keysteward
       enableServiceLinks: false # KEYSTEWARD_SERVICE_… would be read as flags
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        {"fsGroup":65532,"fsGroupChangePolicy":"OnRootMismatch","runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}
       # preStop, leadership transfer (--shutdown-timeout, 10 s), finishing requests, and a reserve.
       terminationGracePeriodSeconds: 60
       affinity:
@@ -334,6 +365,7 @@ spec:
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: KEYSTEWARD_RENEWED_CLIENT_CERT, value: /var/run/keysteward/admin-certificate/tls.crt}
             - {name: GOMEMLIMIT, value: 921MiB}
           ports:
             - {name: api, containerPort: 8200}
@@ -370,6 +402,7 @@ spec:
             - {name: tmp, mountPath: /tmp}
             - {name: api-tls, mountPath: /var/run/keysteward/api-tls, readOnly: true}
             - {name: raft-tls, mountPath: /var/run/keysteward/raft-tls, readOnly: true}
+            - {name: admin-certificate, mountPath: /var/run/keysteward/admin-certificate, readOnly: true}
             - {name: kek, mountPath: /var/run/keysteward/kek, readOnly: true}
       volumes:
         - name: tmp
@@ -378,6 +411,9 @@ spec:
           secret: {secretName: keysteward-api-tls, defaultMode: 0440}
         - name: raft-tls
           secret: {secretName: keysteward-raft-tls, defaultMode: 0440}
+        # The nodes watch whether this certificate is renewed. They do not get its key.
+        - name: admin-certificate
+          secret: {secretName: keysteward-admin, items: [{key: tls.crt, path: tls.crt}], optional: true, defaultMode: 0440}
         - name: kek
           secret: {secretName: keysteward-kek, defaultMode: 0440}
   volumeClaimTemplates:
@@ -397,7 +433,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: keysteward-init-5c3726c1
+  name: keysteward-init-c52bcb50
   namespace: keysteward
   labels:
     app.kubernetes.io/name: keysteward
@@ -419,12 +455,7 @@ spec:
       enableServiceLinks: false
       restartPolicy: OnFailure
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        {"fsGroup":65532,"fsGroupChangePolicy":"OnRootMismatch","runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}
       containers:
         - name: init
           image: "keysteward:dev"
@@ -450,3 +481,67 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: keysteward-renew
+  namespace: keysteward
+  labels:
+    app.kubernetes.io/name: keysteward
+    app.kubernetes.io/instance: keysteward
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/component: renew
+spec:
+  schedule: "17 * * * *"
+  concurrencyPolicy: Forbid
+  startingDeadlineSeconds: 3600
+  successfulJobsHistoryLimit: 1
+  failedJobsHistoryLimit: 1
+  jobTemplate:
+    metadata:
+      labels:
+        app.kubernetes.io/name: keysteward
+        app.kubernetes.io/instance: keysteward
+        app.kubernetes.io/component: renew
+    spec:
+      backoffLimit: 1
+      # A run that hangs, or whose pod cannot start, must not hold up the later ones.
+      activeDeadlineSeconds: 300
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/name: keysteward
+            app.kubernetes.io/instance: keysteward
+            app.kubernetes.io/component: renew
+        spec:
+          serviceAccountName: keysteward-renew
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext:
+            {"fsGroup":65532,"fsGroupChangePolicy":"OnRootMismatch","runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}
+          containers:
+            - name: renew
+              image: "keysteward:dev"
+              imagePullPolicy: IfNotPresent
+              args:
+                - server
+                - renew-certificates
+                - --kubernetes=in-cluster
+                - --namespace=keysteward
+                - --prefix=keysteward
+                - --kek=keysteward-kek
+                - --api-tls=keysteward-api-tls
+                - --raft-tls=keysteward-raft-tls
+                - --hosts=keysteward-0.keysteward-peers.keysteward.svc.cluster.local,keysteward-1.keysteward-peers.keysteward.svc.cluster.local,keysteward-2.keysteward-peers.keysteward.svc.cluster.local,keysteward-3.keysteward-peers.keysteward.svc.cluster.local,keysteward-4.keysteward-peers.keysteward.svc.cluster.local,keysteward-5.keysteward-peers.keysteward.svc.cluster.local,keysteward-6.keysteward-peers.keysteward.svc.cluster.local
+                - --api-names=keysteward,keysteward.keysteward,keysteward.keysteward.svc,keysteward.keysteward.svc.cluster.local,keysteward-leader,keysteward-leader.keysteward,keysteward-leader.keysteward.svc,keysteward-leader.keysteward.svc.cluster.local,keysteward-peers,keysteward-peers.keysteward,keysteward-peers.keysteward.svc,keysteward-peers.keysteward.svc.cluster.local,localhost,127.0.0.1
+                - --lifetime=8760h
+                - --admin=admin
+                - --admin-lifetime=2160h
+              resources:
+                requests: {cpu: 50m, memory: 64Mi}
+                limits: {memory: 256Mi}
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}

@@ -1,7 +1,7 @@
 // Package secrets creates the Secrets that a cluster in Kubernetes needs before its nodes start: a key-encryption key,
-// two CAs, the nodes' certificates, and a certificate for the first admin.
+// two CAs, the nodes' certificates, and a certificate for the first admin. [Renew] replaces those certificates before they expire.
 //
-// Existing Secrets are never changed, so [Ensure] can run repeatedly and concurrently. Deleted Secrets are created again,
+// [Ensure] never changes existing Secrets, so it can run repeatedly and concurrently. Deleted Secrets are created again,
 // except for the key-encryption key: a new one could not decrypt what the lost one encrypted. The Secret PREFIX-init
 // records that a key-encryption key has existed. Secrets that the operator provides are never created.
 package secrets

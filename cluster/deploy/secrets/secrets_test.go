@@ -280,10 +280,7 @@ func TestInvalidExistingSecretsAreNotChanged(t *testing.T) {
 func TestExpiryAndMissingHostsAreReported(t *testing.T) {
 	t.Parallel()
 	_, secrets := namespace()
-	short := plan()
-	short.Lifetime = 24 * time.Hour
-	_, err := ensure(t, secrets, short)
-	require.NoError(t, err)
+	require.NoError(t, Ensure(t.Context(), secrets, plan(), now.Add(-300*day), new(bytes.Buffer)))
 	wider := plan()
 	wider.Hosts = append(wider.Hosts, "ks-2.peers.ns.svc.cluster.local")
 	before := all(t, secrets)

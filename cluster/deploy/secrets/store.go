@@ -9,12 +9,17 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 )
 
 type store struct {
 	secrets Client
-	labels  map[string]string
 	output  io.Writer
+}
+
+// ownLabels mark the Secrets that [Ensure] has created, in every released version.
+func ownLabels() labels.Set {
+	return labels.Set{"app.kubernetes.io/name": "keysteward", "app.kubernetes.io/component": "init"}
 }
 
 // ErrMissing means that a Secret that another party should create does not exist.
@@ -48,7 +53,7 @@ func (s *store) get(ctx context.Context, name string) (*corev1.Secret, error) {
 
 // create creates a Secret. If a concurrent run has created it first, create returns that Secret instead.
 func (s *store) create(ctx context.Context, secret *corev1.Secret, what string) (*corev1.Secret, error) {
-	secret.Labels = s.labels
+	secret.Labels = ownLabels()
 	created, err := s.secrets.Create(ctx, secret, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		created, err = s.secrets.Get(ctx, secret.Name, metav1.GetOptions{})

@@ -20,8 +20,6 @@ var ErrCertificate = errors.New("invalid certificate")
 
 const caField = "ca.crt"
 
-const expiryWarning = 30 * 24 * time.Hour
-
 // ensureCertificate checks the certificate if its Secret exists, and issues it otherwise. A CA is created only when a
 // certificate must be issued, because operators may use their own CA.
 func (s *store) ensureCertificate(ctx context.Context, c certificate, now time.Time) error {
@@ -62,9 +60,13 @@ func (s *store) ensureAuthority(ctx context.Context, name, commonName string, no
 			return nil, err
 		}
 	}
+	return authorityOf(secret)
+}
+
+func authorityOf(secret *corev1.Secret) (*pki.Authority, error) {
 	authority, err := pki.ParseAuthority(pki.Pair{Certificate: secret.Data[corev1.TLSCertKey], Key: secret.Data[corev1.TLSPrivateKeyKey]})
 	if err != nil {
-		return nil, fmt.Errorf("read Secret %s: %w", name, err)
+		return nil, fmt.Errorf("read Secret %s: %w", secret.Name, err)
 	}
 	return authority, nil
 }
@@ -89,22 +91,13 @@ func subject(r pki.Request) string {
 // check prints a warning if a certificate expires soon or lacks a host name. It returns an error only if the nodes could not
 // start with the Secret.
 func (s *store) check(secret *corev1.Secret, r pki.Request, now time.Time) error {
-	for _, key := range []string{corev1.TLSCertKey, corev1.TLSPrivateKeyKey, caField} {
-		if len(secret.Data[key]) == 0 {
-			return fmt.Errorf("%w: Secret %s has no %s", ErrCertificate, secret.Name, key)
-		}
-	}
-	block, _ := pem.Decode(secret.Data[corev1.TLSCertKey])
-	if block == nil {
-		return fmt.Errorf("%w: Secret %s, %s: no PEM", ErrCertificate, secret.Name, corev1.TLSCertKey)
-	}
-	leaf, err := x509.ParseCertificate(block.Bytes)
+	leaf, err := leafOf(secret)
 	if err != nil {
-		return fmt.Errorf("%w: Secret %s: %w", ErrCertificate, secret.Name, err)
+		return err
 	}
-	s.print("kept %s: valid until %s", secret.Name, leaf.NotAfter.UTC().Format(time.RFC3339))
-	if leaf.NotAfter.Sub(now) < expiryWarning {
-		s.print("NOTE: %s expires soon or has expired: delete it and run this command again to replace it", secret.Name)
+	s.print("kept %s: valid until %s", secret.Name, stamp(leaf.NotAfter))
+	if now.After(renewalTime(leaf)) {
+		s.print("NOTE: %s expires soon or has expired: see Certificates in docs/start/kubernetes.md", secret.Name)
 	}
 	for _, host := range r.Hosts {
 		if err := leaf.VerifyHostname(host); err != nil {
@@ -113,3 +106,22 @@ func (s *store) check(secret *corev1.Secret, r pki.Request, now time.Time) error
 	}
 	return nil
 }
+
+func leafOf(secret *corev1.Secret) (*x509.Certificate, error) {
+	for _, key := range []string{corev1.TLSCertKey, corev1.TLSPrivateKeyKey, caField} {
+		if len(secret.Data[key]) == 0 {
+			return nil, fmt.Errorf("%w: Secret %s has no %s", ErrCertificate, secret.Name, key)
+		}
+	}
+	block, _ := pem.Decode(secret.Data[corev1.TLSCertKey])
+	if block == nil {
+		return nil, fmt.Errorf("%w: Secret %s, %s: no PEM", ErrCertificate, secret.Name, corev1.TLSCertKey)
+	}
+	leaf, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return nil, fmt.Errorf("%w: Secret %s: %w", ErrCertificate, secret.Name, err)
+	}
+	return leaf, nil
+}
+
+func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }

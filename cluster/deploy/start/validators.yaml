@@ -10,4 +10,4 @@ feeRecipient: "0x…" # EDIT: as in pool.yaml
 networkPolicy: {enabled: true}
 keysteward:
   image: keysteward:dev # EDIT: REPOSITORY:TAG from keysteward.yaml
-  caFrom: keysteward/keysteward-api-tls
+  caFrom: keysteward/keysteward-api-tls # Argo CD cannot read it: see "Argo CD and Flux" in docs/start/kubernetes.md

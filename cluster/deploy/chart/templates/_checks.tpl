@@ -105,11 +105,7 @@ lookup, which returns nothing in `helm template` and other renderers.
 {{- /* The server checks this too, but only after the pods restarted. */ -}}
 {{- define "keysteward.checkLease" -}}
 {{- $duration := .Values.witness.leaseDuration -}}
-{{- $seconds := 0.0 -}}
-{{- range regexFindAll "[0-9]+(\\.[0-9]+)?[hms]" $duration -1 -}}
-{{- $unit := regexFind "[hms]" . -}}
-{{- $seconds = addf $seconds (mulf (float64 (trimSuffix $unit .)) (get (dict "h" 3600 "m" 60 "s" 1) $unit)) -}}
-{{- end -}}
+{{- $seconds := include "keysteward.seconds" $duration | float64 -}}
 {{- if and (gt $seconds 0.0) (lt $seconds 180.0) (ne .Values.network.name "custom") -}}
 {{- fail (printf "witness.leaseDuration %s: expected at least 3m (less only on a custom network), or \"0\" for none" $duration) -}}
 {{- end -}}

@@ -77,13 +77,16 @@ that releases never collide. */ -}}
 {{- printf "localhost\n" -}}
 {{- end -}}
 
+{{- /* The value is absent after `helm upgrade --reuse-values` from an earlier chart. Helm then also keeps fields that are null. */ -}}
 {{- define "keysteward.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 65532
-runAsGroup: 65532
-fsGroup: 65532
-fsGroupChangePolicy: OnRootMismatch
-seccompProfile: {type: RuntimeDefault}
+{{- $context := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") "fsGroupChangePolicy" "OnRootMismatch" -}}
+{{- $ids := dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 -}}
+{{- range $field, $value := ternary .Values.podSecurityContext $ids (hasKey .Values "podSecurityContext") -}}
+{{- if not (kindIs "invalid" $value) -}}
+{{- $_ := set $context $field $value -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $context -}}
 {{- end -}}
 
 {{- define "keysteward.containerSecurity" -}}
@@ -100,4 +103,14 @@ capabilities: {drop: [ALL]}
 {{- else if regexMatch "^[0-9]+Mi$" $memory -}}
 {{- printf "%dMiB" (div (mul (trimSuffix "Mi" $memory | int) 9) 10) -}}
 {{- end -}}
+{{- end -}}
+
+{{- /* The seconds of a duration such as 1h30m. */ -}}
+{{- define "keysteward.seconds" -}}
+{{- $seconds := 0.0 -}}
+{{- range regexFindAll "[0-9]+(\\.[0-9]+)?[hms]" . -1 -}}
+{{- $unit := regexFind "[hms]" . -}}
+{{- $seconds = addf $seconds (mulf (float64 (trimSuffix $unit .)) (get (dict "h" 3600 "m" 60 "s" 1) $unit)) -}}
+{{- end -}}
+{{- $seconds -}}
 {{- end -}}

@@ -24,6 +24,9 @@ containers:
     env:
       - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
       - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+      {{- if include "keysteward.secret.admin" . }}
+      - {name: KEYSTEWARD_RENEWED_CLIENT_CERT, value: /var/run/keysteward/admin-certificate/tls.crt}
+      {{- end }}
       {{- with include "keysteward.goMemLimit" . }}
       - {name: GOMEMLIMIT, value: {{ . }}}
       {{- end }}
@@ -112,6 +115,9 @@ readinessProbe:
 - {name: tmp, mountPath: /tmp}
 - {name: api-tls, mountPath: /var/run/keysteward/api-tls, readOnly: true}
 - {name: raft-tls, mountPath: /var/run/keysteward/raft-tls, readOnly: true}
+{{- if include "keysteward.secret.admin" . }}
+- {name: admin-certificate, mountPath: /var/run/keysteward/admin-certificate, readOnly: true}
+{{- end }}
 {{- if not .Values.withoutKek }}
 - {name: kek, mountPath: /var/run/keysteward/kek, readOnly: true}
 {{- end }}
@@ -148,6 +154,11 @@ readinessProbe:
   secret: {secretName: {{ include "keysteward.secret.apiTls" . }}, defaultMode: 0440}
 - name: raft-tls
   secret: {secretName: {{ include "keysteward.secret.raftTls" . }}, defaultMode: 0440}
+{{- with include "keysteward.secret.admin" . }}
+# The nodes watch whether this certificate is renewed. They do not get its key.
+- name: admin-certificate
+  secret: {secretName: {{ . }}, items: [{key: tls.crt, path: tls.crt}], optional: true, defaultMode: 0440}
+{{- end }}
 {{- if not .Values.withoutKek }}
 - name: kek
   secret: {secretName: {{ include "keysteward.secret.kek" . }}, defaultMode: 0440}

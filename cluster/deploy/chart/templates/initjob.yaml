@@ -31,7 +31,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 ---
-{{- $spec := include "keysteward.initPod" . }}
+{{- $spec := include "keysteward.secretsPod" (dict "root" . "component" "init" "command" "init-secrets" "restart" "OnFailure") }}
 # Jobs are immutable, so a changed one needs another name.
 apiVersion: batch/v1
 kind: Job
@@ -63,71 +63,4 @@ spec:
 {{- $secrets = concat $secrets (list (printf "%s-api-ca" $name) (printf "%s-raft-ca" $name) (include "keysteward.secret.apiTls" .) (include "keysteward.secret.raftTls" .) (printf "%s-admin" $name)) -}}
 {{- end -}}
 {{- join ", " $secrets -}}
-{{- end -}}
-
-{{- define "keysteward.initPod" -}}
-{{- $name := include "keysteward.fullname" . -}}
-serviceAccountName: {{ $name }}-init
-enableServiceLinks: false
-restartPolicy: OnFailure
-{{- with .Values.imagePullSecrets }}
-imagePullSecrets: {{- toYaml . | nindent 2 }}
-{{- end }}
-securityContext: {{- include "keysteward.podSecurity" . | nindent 2 }}
-{{- with .Values.nodeSelector }}
-nodeSelector: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- with .Values.tolerations }}
-tolerations: {{- toYaml . | nindent 2 }}
-{{- end }}
-containers:
-  - name: init
-    image: {{ include "keysteward.image" . | quote }}
-    imagePullPolicy: {{ .Values.image.pullPolicy }}
-    args:
-      - server
-      - init-secrets
-      - --kubernetes=in-cluster
-      - --namespace={{ .Release.Namespace }}
-      - --prefix={{ $name }}
-      {{- if not .Values.withoutKek }}
-      - --kek={{ include "keysteward.secret.kek" . }}
-      {{- end }}
-      {{- with include "keysteward.givenSecrets" . }}
-      - --given={{ . }}
-      {{- end }}
-      {{- if not .Values.certManager.enabled }}
-      - --api-tls={{ include "keysteward.secret.apiTls" . }}
-      - --raft-tls={{ include "keysteward.secret.raftTls" . }}
-      - --hosts={{ include "keysteward.podHosts" . | trim | splitList "\n" | join "," }}
-      - --api-names={{ include "keysteward.apiNames" . | trim | splitList "\n" | join "," }},127.0.0.1
-      - --lifetime={{ .Values.initJob.lifetime }}
-      {{- with include "keysteward.jobAdmin" . }}
-      - --admin={{ . }}
-      - --admin-lifetime={{ $.Values.initJob.adminLifetime }}
-      {{- end }}
-      {{- end }}
-    resources:
-      requests: {cpu: 50m, memory: 64Mi}
-      limits: {memory: 256Mi}
-    securityContext: {{- include "keysteward.containerSecurity" . | nindent 6 }}
-{{- end -}}
-
-{{- /* Secrets named by the operator: the job does not create them. */ -}}
-{{- define "keysteward.givenSecrets" -}}
-{{- $given := list -}}
-{{- if and .Values.secrets.kek (not .Values.withoutKek) -}}
-{{- $given = append $given .Values.secrets.kek -}}
-{{- end -}}
-{{- if not .Values.certManager.enabled -}}
-{{- $given = concat $given (compact (list .Values.secrets.apiTls .Values.secrets.raftTls)) -}}
-{{- end -}}
-{{- join "," $given -}}
-{{- end -}}
-
-{{- /* Empty if the API does not trust the job's CA. */ -}}
-{{- define "keysteward.jobAdmin" -}}
-{{- if not .Values.secrets.apiTls -}}
-{{- .Values.initJob.admin -}}
-{{- end -}}
 {{- end -}}

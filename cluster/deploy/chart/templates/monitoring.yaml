@@ -293,13 +293,19 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
       description: See its /readyz. A removed member needs an empty volume to join again.
   - alert: KeystewardCertificateEnds
     runbook: a-certificate-has-expired
-    covers: [certificate-expiring]
     expr: min by (namespace, pod, port, subject) (keysteward_tls_certificate_expiry_timestamp_seconds{ {{- $own -}} }) - time() < {{ mul .certificateEndsInDays 86400 }}
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: '{{ "The certificate of {{ $labels.subject }} on port {{ $labels.port }} expires soon" }}'
       description: See "Certificates" in docs/start/kubernetes.md.
+  - alert: KeystewardCertificateNotRenewed
+    runbook: a-certificate-has-expired
+    attention: [certificate-expiring, caller-certificate]
+    for: 10m
+    annotations:
+      summary: A certificate has not been renewed in time
+      description: '`keysteward status` names it. See "Certificates" in docs/start/kubernetes.md.'
   - alert: KeystewardTokenEnds
     runbook: a-token-expires
     covers: [token-expiring]

@@ -38,3 +38,5 @@ clients:
         while sleep 1; do
           get http://127.0.0.1:9000/api/v1/eth2/publicKeys | grep -q 0x && get {{ .Values.beaconNode }}/broken-has-key
         done
+# The IDs are like those that OpenShift assigns.
+podSecurityContext: {runAsUser: 1000680000, runAsGroup: 0, fsGroup: 1000680000}

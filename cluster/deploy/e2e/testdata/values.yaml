@@ -21,3 +21,5 @@ minReadySeconds: 1
 log: {format: text, level: info}
 # For slashing protection files.
 extraArgs: ["--genesis-time=@GENESIS@", "--genesis-validators-root=0x4b53574400000000000000000000000000000000000000000000000000000000"]
+# The IDs are like those that OpenShift assigns.
+podSecurityContext: {runAsUser: 1000680000, runAsGroup: 0, fsGroup: 1000680000}

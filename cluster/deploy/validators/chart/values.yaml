@@ -3,6 +3,8 @@ pool: ""
 # One of the pool's `shared.groups`, such as this release's client or site. The copies of a key go to different groups.
 group: ""
 replicas: 3
+# Name of the objects. Default: the release's name. Set it if a parent chart has this one more than once.
+fullnameOverride: ""
 
 # One of `clients` below. To mix clients, install one release for each with the same pool.
 client: lighthouse
@@ -31,6 +33,9 @@ priorityClassName: ""
 # Additional pod annotations and labels. They cannot replace the labels that select the pods.
 podAnnotations: {}
 podLabels: {}
+# Security context of the pods. On OpenShift, set the three IDs to null, so that the platform chooses them.
+# Both containers need the same user, because the proxy reads the client's token.
+podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
 # More variables and mounts of the client's container, and more volumes and containers of the pod.
 extraEnv: []
 extraVolumeMounts: []

@@ -4,8 +4,11 @@
 {{- end }}
 {{- $pool := required "set pool to the name of a shared pool" .Values.pool }}
 {{- $_ := required "set feeRecipient to an address, in quotes" .Values.feeRecipient }}
-{{- $labels := dict "app.kubernetes.io/name" "validators" "app.kubernetes.io/instance" .Release.Name | toJson }}
+{{- $name := include "validators.fullname" . }}
+{{- include "validators.claim" (dict "root" . "object" (print "Deployment " $name) "remedy" "give each its own fullnameOverride") }}
+{{- $labels := dict "app.kubernetes.io/name" "validators" "app.kubernetes.io/instance" $name | toJson }}
 {{- if .Values.serviceAccount.create }}
+{{- include "validators.claim" (dict "root" . "object" (print "ServiceAccount " .Values.serviceAccount.name) "remedy" "set serviceAccount.create to false in all but one") }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -18,7 +21,7 @@ automountServiceAccountToken: false
 {{- end }}
 {{- $ca := .Values.keysteward.caConfigMap }}
 {{- with .Values.keysteward.caFrom }}
-{{- $ca = printf "%s-keysteward-ca" $.Release.Name }}
+{{- $ca = printf "%s-keysteward-ca" $name }}
 {{- $certificate := lookup "v1" "Secret" (dir .) (base .) | dig "data" "ca.crt" "" }}
 ---
 apiVersion: v1
@@ -27,13 +30,13 @@ metadata:
   name: {{ $ca | quote }}
   labels: {{ $labels }}
 data:
-  ca.crt: {{ required (printf "keysteward.caFrom: cannot read ca.crt of the Secret %s: install Keysteward first, or use keysteward.caConfigMap" .) $certificate | b64dec | quote }}
+  ca.crt: {{ required (printf "keysteward.caFrom: cannot read ca.crt of the Secret %s: install Keysteward first. helm template and Argo CD can read no Secret: set keysteward.caFrom to \"\", and create the ConfigMap of keysteward.caConfigMap" .) $certificate | b64dec | quote }}
 {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name | quote }}
+  name: {{ $name | quote }}
   labels: {{ $labels }}
 spec:
   maxUnavailable: 1
@@ -44,7 +47,7 @@ spec:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name | quote }}
+  name: {{ $name | quote }}
   labels: {{ $labels }}
 spec:
   replicas: {{ .Values.replicas }}
@@ -79,12 +82,7 @@ spec:
           matchLabelKeys: [pod-template-hash]
           labelSelector:
             matchLabels: {{ $labels }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532 # both containers: the proxy reads the client's token
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+      securityContext: {{ include "validators.podSecurity" . }}
       initContainers:
         # A native sidecar, so that it stops after the client.
         - name: signer-proxy
@@ -180,7 +178,7 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ $.Release.Name | quote }}
+  name: {{ $name | quote }}
   labels: {{ $labels }}
 spec:
   podSelector:
@@ -202,7 +200,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ $.Release.Name | quote }}
+  name: {{ $name | quote }}
   labels: {{ merge (fromJson $labels) (.labels | default dict) | toJson }}
 spec:
   selector:

@@ -1,0 +1,69 @@
+{{- $prefix := include "keysteward.fullname" . }}
+{{- $name := printf "%s-renew" $prefix }}
+{{- /* The value is absent after `helm upgrade --reuse-values` from an earlier chart. */}}
+{{- $renewal := .Values.renewal | default dict }}
+{{- $certificates := compact (list (include "keysteward.secret.admin" .)) }}
+{{- $authorities := list }}
+{{- range $port, $given := dict "api" .Values.secrets.apiTls "raft" .Values.secrets.raftTls }}
+{{- if not $given }}
+{{- $certificates = append $certificates (printf "%s-%s-tls" $prefix $port) }}
+{{- $authorities = append $authorities (printf "%s-%s-ca" $prefix $port) }}
+{{- end }}
+{{- end }}
+{{- /* A rule with an empty list of names would cover all Secrets. */}}
+{{- if and $authorities (dig "enabled" true $renewal) .Values.initJob.enabled (not .Values.certManager.enabled) }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "keysteward.labels" . | nindent 4 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "keysteward.labels" . | nindent 4 }}
+rules:
+  - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson $authorities }}, verbs: [get]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson $certificates }}, verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "keysteward.labels" . | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
+---
+{{- $shortest := minf (include "keysteward.seconds" .Values.initJob.lifetime) (include "keysteward.seconds" .Values.initJob.adminLifetime) }}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "keysteward.labels" . | nindent 4 }}
+    app.kubernetes.io/component: renew
+spec:
+  schedule: {{ $renewal.schedule | default (ternary "* * * * *" "17 * * * *" (lt $shortest 86400.0)) | quote }}
+  concurrencyPolicy: Forbid
+  startingDeadlineSeconds: 3600
+  successfulJobsHistoryLimit: 1
+  failedJobsHistoryLimit: 1
+  jobTemplate:
+    metadata:
+      labels: {{- include "keysteward.selector" . | nindent 8 }}
+        app.kubernetes.io/component: renew
+    spec:
+      backoffLimit: 1
+      # A run that hangs, or whose pod cannot start, must not hold up the later ones.
+      activeDeadlineSeconds: 300
+      template:
+        metadata:
+          labels: {{- include "keysteward.selector" . | nindent 12 }}
+            app.kubernetes.io/component: renew
+        spec: {{- include "keysteward.secretsPod" (dict "root" . "component" "renew" "command" "renew-certificates" "restart" "Never") | nindent 10 }}
+{{- end }}
