@@ -28,7 +28,7 @@ dependencies:
 const parentValues = `
 red: &any
   enabled: true
-  podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
+  podSecurityContext: {runAsUser: auto, runAsGroup: auto, fsGroup: auto}
 blue: *any
 east: &validators
   <<: *any

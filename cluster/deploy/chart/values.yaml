@@ -15,7 +15,7 @@ fullnameOverride: ""
 # Additional pod annotations and labels. Reserved: keysteward.io/, and for labels app.kubernetes.io/.
 podAnnotations: {}
 podLabels: {}
-# Security context of all pods. On OpenShift, set the three IDs to null, so that the platform chooses them.
+# Security context of all pods. On OpenShift, set the three IDs to auto, so that the platform chooses them.
 podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
 # Additional annotations and labels of the members' service account, such as the cloud role that may write backups.
 serviceAccount: {annotations: {}, labels: {}}

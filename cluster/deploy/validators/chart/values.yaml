@@ -33,7 +33,7 @@ priorityClassName: ""
 # Additional pod annotations and labels. They cannot replace the labels that select the pods.
 podAnnotations: {}
 podLabels: {}
-# Security context of the pods. On OpenShift, set the three IDs to null, so that the platform chooses them.
+# Security context of the pods. On OpenShift, set the three IDs to auto, so that the platform chooses them.
 # Both containers need the same user, because the proxy reads the client's token.
 podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
 # More variables and mounts of the client's container, and more volumes and containers of the pod.
