@@ -175,6 +175,7 @@ func TestTokenThatExpiredFirstMakesRoom(t *testing.T) {
 	r := newReplicaAt(t, HoldLevel-1)
 	tokens := r.fillTokens(200, 100, 301)
 	create := func(token *fsmpb.Token) error {
+		token.ExpiresWallMs = 0
 		return r.apply(command(r.term, 300, &fsmpb.CreateToken{Token: token}))[0].Err()
 	}
 	require.Error(t, create(testToken(1)), "older entries are decided as ever")
