@@ -76,6 +76,7 @@ func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 		Plan: old.GetPlan(), Key: old.GetKey(), Actions: old.GetActions(), SinceMs: old.GetSinceMs(),
 		Users: old.GetUsers(), Groups: old.GetGroups(), ClusterRoles: old.GetClusterRoles(), Admin: old.GetAdmin(),
 		DefaultRequests: old.GetDefaultRequests(), DefaultLimits: old.GetDefaultLimits(),
+		Annotations: old.GetAnnotations(), KeepNamespace: old.GetKeepNamespace(),
 	}
 	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: c}, CreatedWith: o.GetCreatedWith(), CreatedWallMs: o.GetCreatedWallMs()}, c
 }
@@ -129,6 +130,9 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	w.updateCloudState(a.GetProject(), a.GetCloud())
 	w.record("cloud."+actionTexts[a.GetAction()], objectPath(o),
 		fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))
+	if a.GetKeepNamespace() || c.GetKeepNamespace() {
+		w.keepNamespace(c)
+	}
 	if k := a.GetKey(); k != nil && k.GetProject() == a.GetProject() && k.GetCloud() == a.GetCloud() {
 		// The command carries a new private key for the cloud. If that key is refused, the action still succeeds, because the
 		// leader's controller then generates another key.
@@ -138,7 +142,12 @@ func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 }
 
 func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
-	switch from, known := statesForAction[a.GetAction()]; {
+	from, known := statesForAction[a.GetAction()]
+	if a.GetAction() == fsmpb.ActOnCloud_ACTION_TERMINATE && a.GetKeepNamespace() {
+		// An operator can still save the namespace in the clusters that a termination has not reached.
+		from = append(slices.Clone(from), fsmpb.CloudState_CLOUD_STATE_TERMINATING)
+	}
+	switch {
 	case !known:
 		return refuseCloudActionUnknown(a.GetAction())
 	case o == nil:
@@ -277,7 +286,7 @@ func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 
 // checkNamespace refuses a namespace if a cloud of another project uses it in the same Kubernetes cluster, or still has
 // objects in it. The users of both clouds would otherwise have each other's rights.
-func (w *entryTxn) checkNamespace(c *fsmpb.LogicalCloud, r *fsmpb.ClusterReference) *Refusal {
+func (w *entryTxn) checkNamespace(c *fsmpb.LogicalCloud, r location) *Refusal {
 	for _, k := range w.sameKubernetes(r.GetProvider(), r.GetCluster()) {
 		for other := range certificatesOn(w.txn, indexOn, k.GetProvider(), k.GetMetadata().GetName()) {
 			if other.GetProject() == c.GetProject() || other.GetRemoved() {
@@ -304,6 +313,7 @@ func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	s := &fsmpb.CloudSettings{
 		Labels: c.GetLabels(), ExpirationSeconds: c.GetExpirationSeconds(), Groups: c.GetGroups(), ClusterRoles: c.GetClusterRoles(),
 		Users: []*fsmpb.CloudUser{{Name: c.GetUser()}}, DefaultRequests: c.GetDefaultRequests(), DefaultLimits: c.GetDefaultLimits(),
+		Annotations: c.GetAnnotations(),
 	}
 	for _, name := range c.GetUsers() {
 		s.Users = append(s.Users, &fsmpb.CloudUser{Name: name})

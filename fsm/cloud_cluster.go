@@ -9,7 +9,7 @@ import (
 )
 
 // identifyCluster records the UID of a registered Kubernetes cluster. The UID cannot change while logical clouds are applied
-// to that cluster.
+// to that cluster, unless the command moves them.
 func (w *entryTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	switch was := o.GetCluster().GetUid(); {
@@ -19,6 +19,8 @@ func (w *entryTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 		return Result{Refusal: refuseUIDInvalid(len(c.GetUid()))}
 	case was == c.GetUid():
 		return Result{}
+	case c.GetMoveClouds():
+		return w.moveClouds(o, c)
 	case was != "" && w.hasClouds(c.GetProvider(), c.GetCluster()):
 		return Result{Refusal: refuseClusterDiffers(objectText(o), was, c.GetUid())}
 	}
@@ -102,6 +104,8 @@ func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	k.Uid = was.GetUid()
 	k.UserCredential = was.GetUserCredential()
 	k.MovedWallMs = was.GetMovedWallMs()
+	k.KeptNamespaces = was.GetKeptNamespaces()
+	k.KeptUnknownUpTo = was.GetKeptUnknownUpTo()
 	if LiveChanges(w.meta) && (k.GetAuthority() != was.GetAuthority() || UserEndpoint(k) != UserEndpoint(was)) {
 		k.MovedWallMs = w.cmd.GetWallMs()
 	}

@@ -62,3 +62,40 @@ func TestANamespaceUnderTwoNames(t *testing.T) {
 	r.see(fsmpb.CertificateObservation_KIND_REMOVED, "p", "c", "r")
 	r.ok(act)
 }
+
+func TestMovedCloudBeginsAgainInOneClusterOnly(t *testing.T) {
+	t.Parallel()
+	r := inTwoClusters(t)
+	r.ok(&fsmpb.IdentifyCluster{Provider: "cp", Cluster: "lost", Uid: "old"})
+	r.put(testQuota("p", "c", "pending"))
+	elsewhere := r.View().Certificate("p", "c", "r")
+	late := r.seen(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "s")
+	move := &fsmpb.IdentifyCluster{Provider: "cp", Cluster: "lost", Uid: "new", MoveClouds: true}
+
+	require.Equal(t, MovedClouds{"p/c"}, r.ok(move))
+
+	r.refused(StaleGeneration, observations(late))
+	require.Equal(t, "Instantiating", r.state("p", "c"))
+	require.Empty(t, r.View().Certificate("p", "c", "s").GetPem())
+	require.Zero(t, r.View().Certificate("p", "c", "s").GetApplied())
+	require.Same(t, elsewhere, r.View().Certificate("p", "c", "r"))
+	require.Empty(t, r.View().Cloud("p", "c").GetPlan().GetQuotas())
+	r.issue("p", "c", "s")
+	require.Nil(t, r.ok(move))
+	require.Equal(t, "Instantiated", r.state("p", "c"))
+}
+
+func TestNoCloudMovesIntoTheNamespaceOfAnotherProject(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.describe("p", "c", "r")
+	r.describe("q", "c")
+	r.put(testCluster("cp", "other"))
+	reference := testReference("q", "c", "r")
+	reference.GetReference().Cluster = "other"
+	r.put(reference)
+	r.act(instantiate, "p", "c")
+	r.act(instantiate, "q", "c")
+	r.ok(&fsmpb.IdentifyCluster{Provider: "cp", Cluster: "k", Uid: "1"})
+	r.refused(InUse, &fsmpb.IdentifyCluster{Provider: "cp", Cluster: "other", Uid: "1", MoveClouds: true})
+}

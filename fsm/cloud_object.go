@@ -54,6 +54,10 @@ func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 		cloud.State = fsmpb.CloudState_CLOUD_STATE_CREATED
 		cloud.SinceMs = w.meta.GetClusterTimeMs()
 	}
+	if cluster := asked.GetCluster(); cluster != nil && w.follows(namespacesCanBeKept) {
+		// A deleted registration of the same Kubernetes cluster may have kept namespaces.
+		cluster.KeptUnknownUpTo = w.meta.GetGeneration()
+	}
 	w.putObject(asked)
 	w.recordObject(asked, "create")
 	return Result{Value: asked}
@@ -71,6 +75,8 @@ func operatorFields(o *fsmpb.Object) *fsmpb.Object {
 		c.Health = nil
 		c.UserCredential = 0
 		c.MovedWallMs = 0
+		c.KeptNamespaces = nil
+		c.KeptUnknownUpTo = 0
 	}
 	if c := o.GetCloud(); c != nil {
 		c.State = 0
@@ -131,6 +137,9 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 	}
 	w.putObject(asked)
 	w.recordObject(asked, "change")
+	if asked.GetCloud().GetKeepNamespace() {
+		w.keepNamespace(asked.GetCloud())
+	}
 	return Result{Value: asked}
 }
 

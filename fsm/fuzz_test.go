@@ -97,7 +97,7 @@ func drawMessage(t *rapid.T, m protoreflect.Message, depth int) {
 			labels := m.Mutable(f).Map()
 			for range rapid.IntRange(0, 2).Draw(t, "len") {
 				key := rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "key")
-				labels.Set(protoreflect.ValueOfString(key).MapKey(), protoreflect.ValueOfString(key))
+				labels.Set(protoreflect.ValueOfString(key).MapKey(), drawValue(t, f.MapValue(), labels.NewValue(), depth))
 			}
 		case f.IsList():
 			list := m.Mutable(f).List()

@@ -66,6 +66,7 @@ func (l *cloudLedger) check(t rapid.TB, before *View, c *fsmpb.Command, res Resu
 	if res.Refusal == nil {
 		l.accepted(t, before, c)
 		checkStop(t, before, c.GetActOnCloud(), after)
+		checkKept(t, before, c.GetActOnCloud(), after)
 	}
 	for cloud := range after.AllClouds() {
 		name := cloud.GetProject() + "/" + cloud.GetMetadata().GetName()
@@ -106,6 +107,23 @@ func checkCloudLevel(t rapid.TB, before *View, cloud *fsmpb.LogicalCloud, after 
 		require.Empty(t, gather(after.Certificates(project, name)))
 		require.Empty(t, gather(after.ClusterQuotas(project, name)))
 		require.Contains(t, []string{"Created", "Instantiated", "Terminated"}, stateText(cloud))
+	}
+}
+
+// checkKept checks that every removal that should keep a namespace has protected it, and that no command ends a protection.
+func checkKept(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
+	t.Helper()
+	for k := range after.AllKubernetesClusters() {
+		for name, generation := range before.KubernetesCluster(k.GetProvider(), k.GetMetadata().GetName()).GetKeptNamespaces() {
+			require.True(t, IsKept(k, name, generation))
+		}
+		for row := range after.OpenCertificates(k.GetProvider(), k.GetMetadata().GetName()) {
+			cloud := after.Cloud(row.GetProject(), row.GetCloud())
+			asked := a.GetKeepNamespace() && a.GetProject() == row.GetProject() && a.GetCloud() == row.GetCloud()
+			if row.GetRemoving() && (asked || cloud.GetKeepNamespace()) {
+				require.True(t, IsKept(k, cloud.GetNamespace(), row.GetGeneration()))
+			}
+		}
 	}
 }
 
@@ -221,7 +239,7 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 	row := v.CertificateFor(project, cloud, reference, generation)
 	switch rapid.SampledFrom([]string{
 		"act", "users", "cluster", "put", "put", "delete", "act", "act", "key", "key", "request", "request", "see", "see",
-		"see", "see", "disclose",
+		"see", "see", "disclose", "move",
 	}).Draw(t, "what") {
 	case "users":
 		users := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"u", "v", "w"}), 1, 3, rapid.ID).Draw(t, "users")
@@ -231,6 +249,12 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 			Provider: "cp", Cluster: "k", UserCredential: fsmpb.UserCredential(rapid.Int32Range(0, 2).Draw(t, "credential")),
 			Health: &fsmpb.ClusterHealth{Code: rapid.SampledFrom([]string{"", "lost"}).Draw(t, "health")},
 		}
+	case "move":
+		return &fsmpb.IdentifyCluster{
+			Provider: "cp", Cluster: rapid.SampledFrom([]string{"k", "l"}).Draw(t, "cluster"),
+			Uid: rapid.SampledFrom([]string{"1", "2"}).Draw(t, "uid"), MoveClouds: rapid.Bool().Draw(t, "move"),
+			UserCredential: fsmpb.UserCredential(rapid.Int32Range(0, 2).Draw(t, "credential")),
+		}
 	case "put":
 		return &fsmpb.PutObject{Object: drawCloudObject(t, project, cloud, reference), Replace: oneIn(t, 4, "replace")}
 	case "delete":
@@ -238,6 +262,7 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 	case "act":
 		return &fsmpb.ActOnCloud{
 			Project: project, Cloud: cloud, Action: fsmpb.ActOnCloud_Action(rapid.SampledFrom([]int32{1, 2, 1, 2, 3, 5, 4, 0}).Draw(t, "action")),
+			KeepNamespace: oneIn(t, 4, "keep"),
 		}
 	case "key":
 		g := generation - uint64(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "late"))
@@ -297,6 +322,7 @@ func drawCloudObject(t *rapid.T, project, cloud, reference string) *fsmpb.Object
 	}
 	if c := o.GetCloud(); c != nil && oneIn(t, 3, "other") {
 		c.Metadata.Description = "other"
+		c.KeepNamespace = rapid.Bool().Draw(t, "keep")
 	}
 	return o
 }

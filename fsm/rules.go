@@ -126,4 +126,6 @@ const (
 	restoresRememberKeystores rule = HoldLevel
 	// At the limit of tokens, those that expired first make room for a new one.
 	expiredTokensMakeRoom rule = HoldLevel
+	// The registration of a Kubernetes cluster records which namespaces must outlive their clouds.
+	namespacesCanBeKept rule = HoldLevel
 )

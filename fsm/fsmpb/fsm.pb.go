@@ -13210,9 +13210,14 @@ type KubernetesCluster struct {
 	Health         *ClusterHealth `protobuf:"bytes,9,opt,name=health,proto3" json:"health,omitempty"`
 	UserCredential UserCredential `protobuf:"varint,10,opt,name=user_credential,json=userCredential,proto3,enum=keysteward.fsm.v1.UserCredential" json:"user_credential,omitempty"`
 	// When the CA or the address in users' kubeconfigs last changed.
-	MovedWallMs   int64 `protobuf:"varint,11,opt,name=moved_wall_ms,json=movedWallMs,proto3" json:"moved_wall_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MovedWallMs int64 `protobuf:"varint,11,opt,name=moved_wall_ms,json=movedWallMs,proto3" json:"moved_wall_ms,omitempty"`
+	// The namespaces that a removal had to keep, each with Meta.generation at that time. A namespace
+	// of that name that was created in a later generation is another one.
+	KeptNamespaces map[string]uint64 `protobuf:"bytes,12,rep,name=kept_namespaces,json=keptNamespaces,proto3" json:"kept_namespaces,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// kept_namespaces may lack namespaces that were created up to this generation.
+	KeptUnknownUpTo uint64 `protobuf:"varint,13,opt,name=kept_unknown_up_to,json=keptUnknownUpTo,proto3" json:"kept_unknown_up_to,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *KubernetesCluster) Reset() {
@@ -13325,6 +13330,20 @@ func (x *KubernetesCluster) GetUserCredential() UserCredential {
 func (x *KubernetesCluster) GetMovedWallMs() int64 {
 	if x != nil {
 		return x.MovedWallMs
+	}
+	return 0
+}
+
+func (x *KubernetesCluster) GetKeptNamespaces() map[string]uint64 {
+	if x != nil {
+		return x.KeptNamespaces
+	}
+	return nil
+}
+
+func (x *KubernetesCluster) GetKeptUnknownUpTo() uint64 {
+	if x != nil {
+		return x.KeptUnknownUpTo
 	}
 	return 0
 }
@@ -13482,7 +13501,7 @@ type LogicalCloud struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Project  string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
 	Metadata *Metadata              `protobuf:"bytes,2,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// The operator sets the fields from here to default_limits.
+	// The operator sets the fields from here to keep_namespace.
 	Namespace string            `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Labels    map[string]string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	User      string            `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
@@ -13499,6 +13518,9 @@ type LogicalCloud struct {
 	// The default requests and limits for containers that state none, as in a LimitRange.
 	DefaultRequests map[string]string `protobuf:"bytes,12,rep,name=default_requests,json=defaultRequests,proto3" json:"default_requests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	DefaultLimits   map[string]string `protobuf:"bytes,13,rep,name=default_limits,json=defaultLimits,proto3" json:"default_limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Annotations     map[string]string `protobuf:"bytes,14,rep,name=annotations,proto3" json:"annotations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// No removal of the cloud deletes its namespace. This is no part of the plan, so it holds at once.
+	KeepNamespace bool `protobuf:"varint,15,opt,name=keep_namespace,json=keepNamespace,proto3" json:"keep_namespace,omitempty"`
 	// The state machine sets the remaining fields.
 	State CloudState `protobuf:"varint,20,opt,name=state,proto3,enum=keysteward.fsm.v1.CloudState" json:"state,omitempty"`
 	// The generation grows with instantiate and rotate-key, and is unique among all clouds. It is 0
@@ -13636,6 +13658,20 @@ func (x *LogicalCloud) GetDefaultLimits() map[string]string {
 	return nil
 }
 
+func (x *LogicalCloud) GetAnnotations() map[string]string {
+	if x != nil {
+		return x.Annotations
+	}
+	return nil
+}
+
+func (x *LogicalCloud) GetKeepNamespace() bool {
+	if x != nil {
+		return x.KeepNamespace
+	}
+	return false
+}
+
 func (x *LogicalCloud) GetState() CloudState {
 	if x != nil {
 		return x.State
@@ -13767,6 +13803,7 @@ type CloudSettings struct {
 	ClusterRoles    []*ClusterRoleGrant `protobuf:"bytes,5,rep,name=cluster_roles,json=clusterRoles,proto3" json:"cluster_roles,omitempty"`
 	DefaultRequests map[string]string   `protobuf:"bytes,6,rep,name=default_requests,json=defaultRequests,proto3" json:"default_requests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	DefaultLimits   map[string]string   `protobuf:"bytes,7,rep,name=default_limits,json=defaultLimits,proto3" json:"default_limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Annotations     map[string]string   `protobuf:"bytes,8,rep,name=annotations,proto3" json:"annotations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -13846,6 +13883,13 @@ func (x *CloudSettings) GetDefaultRequests() map[string]string {
 func (x *CloudSettings) GetDefaultLimits() map[string]string {
 	if x != nil {
 		return x.DefaultLimits
+	}
+	return nil
+}
+
+func (x *CloudSettings) GetAnnotations() map[string]string {
+	if x != nil {
+		return x.Annotations
 	}
 	return nil
 }
@@ -15117,7 +15161,9 @@ type ActOnCloud struct {
 	Action  ActOnCloud_Action      `protobuf:"varint,3,opt,name=action,proto3,enum=keysteward.fsm.v1.ActOnCloud_Action" json:"action,omitempty"`
 	// A key for the generation that the action begins. The proposer created it before that number was
 	// certain, so it is discarded if its generation is wrong.
-	Key           *InstallCloudKey `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	Key *InstallCloudKey `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	// The namespace stays in every Kubernetes cluster that the cloud is leaving after this action.
+	KeepNamespace bool `protobuf:"varint,5,opt,name=keep_namespace,json=keepNamespace,proto3" json:"keep_namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15178,6 +15224,13 @@ func (x *ActOnCloud) GetKey() *InstallCloudKey {
 		return x.Key
 	}
 	return nil
+}
+
+func (x *ActOnCloud) GetKeepNamespace() bool {
+	if x != nil {
+		return x.KeepNamespace
+	}
+	return false
 }
 
 // InstallCloudKey stores the key of a cloud's generation, and the first certificate
@@ -15604,12 +15657,16 @@ func (x *CertificateObservation) GetRemarks() []string {
 
 // IdentifyCluster reports the UID of a registered Kubernetes cluster.
 type IdentifyCluster struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Provider      string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
-	Cluster       string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Uid           string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Provider string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
+	Cluster  string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Uid      string                 `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`
+	// The UID may change although logical clouds use the cluster. They are then applied again, and
+	// their users get new credentials of the kind user_credential.
+	MoveClouds     bool           `protobuf:"varint,4,opt,name=move_clouds,json=moveClouds,proto3" json:"move_clouds,omitempty"`
+	UserCredential UserCredential `protobuf:"varint,5,opt,name=user_credential,json=userCredential,proto3,enum=keysteward.fsm.v1.UserCredential" json:"user_credential,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *IdentifyCluster) Reset() {
@@ -15661,6 +15718,20 @@ func (x *IdentifyCluster) GetUid() string {
 		return x.Uid
 	}
 	return ""
+}
+
+func (x *IdentifyCluster) GetMoveClouds() bool {
+	if x != nil {
+		return x.MoveClouds
+	}
+	return false
+}
+
+func (x *IdentifyCluster) GetUserCredential() UserCredential {
+	if x != nil {
+		return x.UserCredential
+	}
+	return UserCredential_USER_CREDENTIAL_UNSPECIFIED
 }
 
 // DiscloseKubeconfig records that the caller is about to get the key of a cloud.
@@ -16956,7 +17027,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05Rsync\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12%\n" +
 	"\x0eetcd_endpoints\x18\x02 \x03(\tR\retcdEndpoints\x12\x16\n" +
-	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xe5\x03\n" +
+	"\x06sealed\x18\x03 \x01(\fR\x06sealed\"\xc4\x05\n" +
 	"\x11KubernetesCluster\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x127\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x16\n" +
@@ -16970,7 +17041,12 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06health\x18\t \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
 	"\x0fuser_credential\x18\n" +
 	" \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\x12\"\n" +
-	"\rmoved_wall_ms\x18\v \x01(\x03R\vmovedWallMs\"\xa1\x01\n" +
+	"\rmoved_wall_ms\x18\v \x01(\x03R\vmovedWallMs\x12g\n" +
+	"\x0fkept_namespaces\x18\f \x03(\v28.keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntryB\x04\x80\xb5\x18\bR\x0ekeptNamespaces\x121\n" +
+	"\x12kept_unknown_up_to\x18\r \x01(\x04B\x04\x80\xb5\x18\bR\x0fkeptUnknownUpTo\x1aA\n" +
+	"\x13KeptNamespacesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa1\x01\n" +
 	"\rClusterHealth\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\"\n" +
@@ -16981,7 +17057,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x128\n" +
 	"\x06health\x18\x03 \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
-	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xdf\b\n" +
+	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xa6\n" +
+	"\n" +
 	"\fLogicalCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x127\n" +
 	"\bmetadata\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.MetadataR\bmetadata\x12\x1c\n" +
@@ -16996,7 +17073,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	" \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantB\x04\x80\xb5\x18\x04R\fclusterRoles\x12\x1a\n" +
 	"\x05admin\x18\v \x01(\bB\x04\x80\xb5\x18\x04R\x05admin\x12e\n" +
 	"\x10default_requests\x18\f \x03(\v24.keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntryB\x04\x80\xb5\x18\x05R\x0fdefaultRequests\x12_\n" +
-	"\x0edefault_limits\x18\r \x03(\v22.keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntryB\x04\x80\xb5\x18\x05R\rdefaultLimits\x123\n" +
+	"\x0edefault_limits\x18\r \x03(\v22.keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntryB\x04\x80\xb5\x18\x05R\rdefaultLimits\x12X\n" +
+	"\vannotations\x18\x0e \x03(\v20.keysteward.fsm.v1.LogicalCloud.AnnotationsEntryB\x04\x80\xb5\x18\bR\vannotations\x12+\n" +
+	"\x0ekeep_namespace\x18\x0f \x01(\bB\x04\x80\xb5\x18\bR\rkeepNamespace\x123\n" +
 	"\x05state\x18\x14 \x01(\x0e2\x1d.keysteward.fsm.v1.CloudStateR\x05state\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x15 \x01(\x04R\n" +
@@ -17013,6 +17092,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
 	"\x12DefaultLimitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10AnnotationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x02\n" +
 	"\tCloudPlan\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1e\n" +
@@ -17021,7 +17103,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"references\x12C\n" +
 	"\vpermissions\x18\x03 \x03(\v2!.keysteward.fsm.v1.UserPermissionR\vpermissions\x127\n" +
 	"\x06quotas\x18\x04 \x03(\v2\x1f.keysteward.fsm.v1.ClusterQuotaR\x06quotas\x12<\n" +
-	"\bsettings\x18\x05 \x01(\v2 .keysteward.fsm.v1.CloudSettingsR\bsettings\"\x99\x05\n" +
+	"\bsettings\x18\x05 \x01(\v2 .keysteward.fsm.v1.CloudSettingsR\bsettings\"\xb4\x06\n" +
 	"\rCloudSettings\x12D\n" +
 	"\x06labels\x18\x01 \x03(\v2,.keysteward.fsm.v1.CloudSettings.LabelsEntryR\x06labels\x12-\n" +
 	"\x12expiration_seconds\x18\x02 \x01(\rR\x11expirationSeconds\x122\n" +
@@ -17029,7 +17111,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12H\n" +
 	"\rcluster_roles\x18\x05 \x03(\v2#.keysteward.fsm.v1.ClusterRoleGrantR\fclusterRoles\x12`\n" +
 	"\x10default_requests\x18\x06 \x03(\v25.keysteward.fsm.v1.CloudSettings.DefaultRequestsEntryR\x0fdefaultRequests\x12Z\n" +
-	"\x0edefault_limits\x18\a \x03(\v23.keysteward.fsm.v1.CloudSettings.DefaultLimitsEntryR\rdefaultLimits\x1a9\n" +
+	"\x0edefault_limits\x18\a \x03(\v23.keysteward.fsm.v1.CloudSettings.DefaultLimitsEntryR\rdefaultLimits\x12Y\n" +
+	"\vannotations\x18\b \x03(\v21.keysteward.fsm.v1.CloudSettings.AnnotationsEntryB\x04\x80\xb5\x18\bR\vannotations\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aB\n" +
@@ -17037,6 +17120,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
 	"\x12DefaultLimitsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10AnnotationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"?\n" +
 	"\tCloudUser\x12\x12\n" +
@@ -17158,13 +17244,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\"A\n" +
 	"\fDeleteObject\x121\n" +
-	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xc2\x02\n" +
+	"\x06object\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.ObjectR\x06object\"\xef\x02\n" +
 	"\n" +
 	"ActOnCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12<\n" +
 	"\x06action\x18\x03 \x01(\x0e2$.keysteward.fsm.v1.ActOnCloud.ActionR\x06action\x124\n" +
-	"\x03key\x18\x04 \x01(\v2\".keysteward.fsm.v1.InstallCloudKeyR\x03key\"\x8f\x01\n" +
+	"\x03key\x18\x04 \x01(\v2\".keysteward.fsm.v1.InstallCloudKeyR\x03key\x12+\n" +
+	"\x0ekeep_namespace\x18\x05 \x01(\bB\x04\x80\xb5\x18\bR\rkeepNamespace\"\x8f\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12ACTION_INSTANTIATE\x10\x01\x12\x11\n" +
@@ -17228,11 +17315,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"KIND_STUCK\x10\n" +
 	"\x12\x17\n" +
-	"\rKIND_REJECTED\x10\v\x1a\x04\x80\xb5\x18\x04\"Y\n" +
+	"\rKIND_REJECTED\x10\v\x1a\x04\x80\xb5\x18\x04\"\xd2\x01\n" +
 	"\x0fIdentifyCluster\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x10\n" +
-	"\x03uid\x18\x03 \x01(\tR\x03uid\"\x84\x01\n" +
+	"\x03uid\x18\x03 \x01(\tR\x03uid\x12%\n" +
+	"\vmove_clouds\x18\x04 \x01(\bB\x04\x80\xb5\x18\bR\n" +
+	"moveClouds\x12P\n" +
+	"\x0fuser_credential\x18\x05 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialB\x04\x80\xb5\x18\bR\x0euserCredential\"\x84\x01\n" +
 	"\x12DiscloseKubeconfig\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1e\n" +
@@ -17314,7 +17404,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 168)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 171)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                         // 0: keysteward.fsm.v1.KeyState
 	(DepositCheck)(0),                     // 1: keysteward.fsm.v1.DepositCheck
@@ -17499,15 +17589,18 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*DiscloseKubeconfig)(nil),            // 180: keysteward.fsm.v1.DiscloseKubeconfig
 	(*AllowExits_Exit)(nil),               // 181: keysteward.fsm.v1.AllowExits.Exit
 	(*ObserveActivity_Finding)(nil),       // 182: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 183: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 184: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 185: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 186: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 187: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 188: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 189: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 190: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 191: google.protobuf.EnumValueOptions
+	nil,                                   // 183: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 184: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 185: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 186: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 187: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 188: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 189: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 190: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 191: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 192: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 193: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 194: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	23,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -17726,51 +17819,55 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	147, // 213: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
 	153, // 214: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
 	5,   // 215: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	153, // 216: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 217: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	147, // 218: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	183, // 219: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	160, // 220: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	184, // 221: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	185, // 222: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	6,   // 223: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	156, // 224: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	161, // 225: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	162, // 226: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	164, // 227: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	165, // 228: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	157, // 229: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	186, // 230: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	158, // 231: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	160, // 232: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	187, // 233: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	188, // 234: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	161, // 235: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	147, // 236: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 237: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 238: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	189, // 239: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	147, // 240: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 241: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 242: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 243: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 244: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	148, // 245: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	148, // 246: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	20,  // 247: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	174, // 248: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	161, // 249: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	176, // 250: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	176, // 251: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	178, // 252: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	21,  // 253: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	190, // 254: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	191, // 255: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	256, // [256:256] is the sub-list for method output_type
-	256, // [256:256] is the sub-list for method input_type
-	256, // [256:256] is the sub-list for extension type_name
-	254, // [254:256] is the sub-list for extension extendee
-	0,   // [0:254] is the sub-list for field type_name
+	183, // 216: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	153, // 217: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 218: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	147, // 219: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	184, // 220: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	160, // 221: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	185, // 222: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	186, // 223: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	187, // 224: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	6,   // 225: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	156, // 226: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	161, // 227: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	162, // 228: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	164, // 229: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	165, // 230: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	157, // 231: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	188, // 232: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	158, // 233: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	160, // 234: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	189, // 235: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	190, // 236: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	191, // 237: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	161, // 238: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	147, // 239: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 240: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 241: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	192, // 242: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	147, // 243: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 244: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 245: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 246: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 247: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	148, // 248: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	148, // 249: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	20,  // 250: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	174, // 251: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	161, // 252: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	176, // 253: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	176, // 254: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	178, // 255: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	21,  // 256: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	5,   // 257: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	193, // 258: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	194, // 259: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	260, // [260:260] is the sub-list for method output_type
+	260, // [260:260] is the sub-list for method input_type
+	260, // [260:260] is the sub-list for extension type_name
+	258, // [258:260] is the sub-list for extension extendee
+	0,   // [0:258] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -17901,7 +17998,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      22,
-			NumMessages:   168,
+			NumMessages:   171,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

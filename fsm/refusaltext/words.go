@@ -52,7 +52,7 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"ciphertext-version-outdated":    "data encrypted with data key version {version}: expected {oldest} to {current}",
 	"cloud-action-not-possible":      "cannot {action} {object}, which is {state}: it must be {states}",
 	"cloud-action-unknown":           "unknown action {action} of a logical cloud",
-	"cloud-field-fixed":              "{object} is {state}: terminate it before you change its namespace or key algorithm",
+	"cloud-field-fixed":              "{object} is {state}: to change its namespace or key algorithm, " + TerminateFirst,
 	"cloud-full":                     "logical cloud {project}/{cloud} already has {most} objects of this kind, the maximum",
 	"cloud-incomplete":               "{object} needs a namespace and a user",
 	"cloud-key-exists":               "{object} already has its key of generation {generation}",
@@ -61,8 +61,8 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"cloud-key-outdated":             "key of generation {generation} for {object}, which is {state} in generation {current}",
 	"cloud-level-0":                  "logical cloud {project}/{cloud} has level 0 and thus no {what}: use a cloud of level 1",
 	"cloud-level-fixed":              "the level of {object} cannot be changed: delete it and create it again",
-	"cloud-live":                     "{object} is {state}: terminate it before you change more than its metadata",
-	"cloud-not-terminated":           "{object} is {state}: terminate it first",
+	"cloud-live":                     "{object} is {state}: to change more than its metadata, upgrade all members, or " + TerminateFirst,
+	"cloud-not-terminated":           "{object} is {state}: " + TerminateFirst,
 	"cloud-request-count-invalid":    "{requests} certificate requests: expected at most {most}",
 	"cloud-stopped":                  "logical cloud {project}/{cloud} is already stopped",
 	"cloud-terminating":              "{object} is {state}: wait until it is Terminated or TerminateFailed",
@@ -154,8 +154,8 @@ var words = map[string]string{ //nolint:gosec // no credentials
 		"delete them before you connect it to rsync",
 	"pubkey-invalid":            "public key {position} has {bytes} bytes",
 	"quarantine-reason-missing": "a quarantine of the keys of pod {pod} needs a reason",
-	"references-in-use": "logical cloud {project}/{cloud} is {state}: terminate it before you change or delete its cluster " +
-		"references",
+	"references-in-use": "logical cloud {project}/{cloud} is {state}: its cluster references cannot change before it is Terminated; " +
+		"a termination deletes its namespace with all volumes, unless it has --keep-namespace",
 	"replaced-too-often": "the deposit transaction for key {key} was already replaced {times} times",
 	"replacement-fee-low": "the replacement transaction for key {key} needs a higher fee than a cap of {cap} and a tip of " +
 		"{tip} wei per gas",
@@ -270,3 +270,6 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"too-many-pools":      "the cluster has had {most} pools, the maximum: use the name of a deleted one",
 	"too-many-terms":      "the cluster has recorded {most} combinations of withdrawal credentials and amount, the maximum: use one of them",
 }
+
+// TerminateFirst is the advice to terminate a logical cloud. Every message with that advice uses it, because it names the loss.
+const TerminateFirst = "terminate it first, which deletes its namespace with all volumes unless you give --keep-namespace"

@@ -1,0 +1,65 @@
+package fsm
+
+import (
+	"maps"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// maxKeptNamespaces is the length at which a Kubernetes cluster's list of kept namespaces is shortened.
+const maxKeptNamespaces = 1024
+
+// keepNamespace protects a cloud's namespace in every Kubernetes cluster that the cloud is leaving. The fact is stored with the
+// Kubernetes cluster, because the cloud can be deleted before the leader has reached that cluster.
+func (w *entryTxn) keepNamespace(c *fsmpb.LogicalCloud) {
+	for _, row := range w.rowsOf(c) {
+		if !row.GetRemoving() || row.GetRemoved() {
+			continue
+		}
+		next := proto.CloneOf(w.object(kindCluster, row.GetProvider(), row.GetCluster()))
+		cluster := next.GetCluster()
+		if len(cluster.GetKeptNamespaces()) >= maxKeptNamespaces {
+			w.forgetUnusedKeptNamespaces(cluster)
+		}
+		if cluster.GetKeptNamespaces() == nil {
+			cluster.KeptNamespaces = make(map[string]uint64)
+		}
+		cluster.KeptNamespaces[c.GetNamespace()] = w.meta.GetGeneration()
+		w.putObject(next)
+		w.record("cloud.keep-namespace", certificatePath(row), c.GetNamespace())
+	}
+}
+
+// forgetUnusedKeptNamespaces drops the names that no cloud uses. [View.MayHaveKept] protects these namespaces from then on.
+func (w *entryTxn) forgetUnusedKeptNamespaces(k *fsmpb.KubernetesCluster) {
+	used := make(map[string]bool)
+	for row := range certificatesOn(w.txn, indexOn, k.GetProvider(), k.GetMetadata().GetName()) {
+		if !row.GetRemoved() {
+			used[w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetNamespace()] = true
+		}
+	}
+	maps.DeleteFunc(k.KeptNamespaces, func(name string, _ uint64) bool { return !used[name] })
+	k.KeptUnknownUpTo = w.meta.GetGeneration()
+}
+
+// IsKept reports whether a namespace that was created in this generation must never be deleted.
+func IsKept(k *fsmpb.KubernetesCluster, namespace string, generation uint64) bool {
+	keptAt, listed := k.GetKeptNamespaces()[namespace]
+	return listed && generation <= keptAt
+}
+
+// MayHaveKept reports whether the state can have forgotten that a namespace of this generation must be kept. That is so if the
+// namespace is older than the registration of its Kubernetes cluster, or than the last restore. Only the removal of a cloud may
+// delete such a namespace.
+func (v *View) MayHaveKept(k *fsmpb.KubernetesCluster, generation uint64) bool {
+	return generation <= k.GetKeptUnknownUpTo() || generation < v.Meta().GetRestore().GetNextGeneration()
+}
+
+// IsAfterBackup reports whether a generation belongs to a history that this state does not have.
+func (v *View) IsAfterBackup(generation uint64) bool {
+	restore := v.Meta().GetRestore()
+	skipped := generation >= restore.GetFirstGeneration() && generation < restore.GetNextGeneration()
+	return skipped || generation > v.Meta().GetGeneration()
+}
