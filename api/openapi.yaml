@@ -1935,9 +1935,33 @@ paths:
       summary: Test a Kubernetes cluster
       description: |
         The leader connects, checks its permissions, and logs in with a certificate of ten
-        minutes for a user without permissions. If the cluster issues none, clouds use
-        service-account tokens there from their next `instantiate` or `update`. Takes up to
-        20 seconds. Not for limited callers. Roles: admin, operator.
+        minutes for a user without permissions. If that fails, it logs in with a
+        service-account token, and clouds use tokens there from their next `instantiate` or
+        `update`. If both fail, the problem is `login-refused`. Takes up to 20 seconds. Not
+        for limited callers. Roles: admin, operator.
+      responses:
+        "200":
+          description: The result, also if the cluster is not usable.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterCheck"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/cluster-providers/{provider}/clusters/{cluster}/move-clouds:
+    parameters:
+      - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/ClusterName"}
+    post:
+      operationId: moveLogicalClouds
+      tags: [clouds]
+      summary: Move logical clouds to a Kubernetes cluster that was rebuilt
+      description: |
+        Tests the cluster as `check` does. If it is usable, and is another one than the
+        logical clouds were applied to (`other-cluster`), they are applied to it, and their
+        users get new credentials. Workloads and volumes are not moved, and nothing is removed
+        from the former cluster. A repeated request moves nothing. A move needs feature
+        level 8. Not for limited callers. Roles: admin, operator.
       responses:
         "200":
           description: The result, also if the cluster is not usable.
@@ -2588,8 +2612,11 @@ paths:
       description: |
         Applies the `pendingChanges` of the status. Key and certificates stay; denied
         and failed certificates are requested again. Does nothing if the cloud is Created or
-        Terminated; 409 `wrong-state` during a termination.
+        Terminated; 409 `wrong-state` during a termination. Where a cluster reference was
+        deleted or changed, it deletes the namespace as `terminate` does.
         Roles: admin, operator.
+      parameters:
+        - {$ref: "#/components/parameters/KeepNamespace"}
       responses:
         "202":
           description: Accepted; the present status.
@@ -2598,6 +2625,28 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/LogicalCloudStatus"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v2/projects/{project}/logical-clouds/{cloud}/termination:
+    parameters:
+      - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/CloudName"}
+    get:
+      operationId: previewTermination
+      tags: [clouds]
+      summary: Show what a termination would delete
+      description: |
+        The leader reads the namespace in each cluster, for up to three seconds, and changes
+        nothing. Roles: admin, operator.
+      parameters:
+        - {$ref: "#/components/parameters/KeepNamespace"}
+      responses:
+        "200":
+          description: What `terminate` with the same parameter would do now.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TerminationPreview"}
         default: {$ref: "#/components/responses/Problem"}
   /v2/projects/{project}/logical-clouds/{cloud}/terminate:
     parameters:
@@ -2608,10 +2657,13 @@ paths:
       tags: [clouds]
       summary: Remove a logical cloud from its clusters
       description: |
-        Key and certificates are deleted at once, then the objects in the clusters. Also
+        Key and certificates are deleted at once, then the objects in the clusters. A namespace
+        that Keysteward created is deleted with all its volumes, unless it is kept. Also
         retries after TerminateFailed. Does nothing if the cloud is Created; 409
         `wrong-state` if it is Terminating or Terminated. A DELETE of the cloud or a reference
         waits up to 45 seconds for a termination in healthy clusters. Roles: admin, operator.
+      parameters:
+        - {$ref: "#/components/parameters/KeepNamespace"}
       responses:
         "202":
           description: Accepted; the present status.
@@ -2655,7 +2707,8 @@ paths:
         with a stored certificate that has not expired, even if the Kubernetes cluster is
         unreachable. 202 with the pending step while there is a reference without
         certificate; repeat the request. 404 if the cloud does not exist. 409 `wrong-state`
-        if the cloud was never instantiated or is terminated. 409 `certificate-refused` if
+        if the cloud was never instantiated or is terminated, or if a cluster's state is
+        `other-cluster` or `login-refused`. 409 `certificate-refused` if
         the request was denied or its signer failed. Each disclosure is recorded before the
         answer; HEAD discloses nothing. With `exec=true` the kubeconfig has no key: kubectl
         runs `keysteward credential`, which gets the current certificate when needed. Roles:
@@ -2668,6 +2721,7 @@ paths:
         "200":
           description: The kubeconfig.
           headers:
+            X-Keysteward-Warning: {$ref: "#/components/headers/KubeconfigWarning"}
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
           content:
             application/yaml:
@@ -2797,7 +2851,8 @@ paths:
         unreachable. 202 with the pending step while there is none; repeat the request. 404
         if the cloud or the reference does not exist. 409 `wrong-state` if the cloud was
         never instantiated or is terminated, or the reference is newer than the last
-        `instantiate` or `update`. 409 `certificate-refused` if the request was denied or
+        `instantiate` or `update`, or the cluster's state is `other-cluster` or
+        `login-refused`. 409 `certificate-refused` if the request was denied or
         its signer failed. Each disclosure is recorded before the answer; HEAD discloses
         nothing. With `exec=true` the kubeconfig has no key: kubectl runs `keysteward
         credential`, which gets the current certificate when needed. Roles: admin, operator.
@@ -2809,6 +2864,7 @@ paths:
         "200":
           description: The kubeconfig.
           headers:
+            X-Keysteward-Warning: {$ref: "#/components/headers/KubeconfigWarning"}
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
           content:
             application/yaml:
@@ -3349,6 +3405,9 @@ components:
     RetryAfter:
       description: Seconds to wait before repeating the request.
       schema: {type: integer}
+    KubeconfigWarning:
+      description: Why the kubeconfig may not work in one cluster, for example because its role bindings were refused. One header for each such cluster, and at most four.
+      schema: {type: string}
     AppliedIndex:
       description: Raft index of the state that was read.
       schema: {type: integer, format: int64}
@@ -3445,6 +3504,11 @@ components:
         A user of the cloud; `spec.user` by default. In a cluster that does not sign client
         certificates, each answer has a new service-account token instead.
       schema: {type: string}
+    KeepNamespace:
+      name: keepNamespace
+      in: query
+      description: Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
+      schema: {type: boolean, default: false}
     KubeconfigExec:
       name: exec
       in: query
@@ -4985,6 +5049,32 @@ components:
           description: "What keeps logical clouds from working, such as each missing permission."
           items: {$ref: "#/components/schemas/WaitReason"}
         notes: {type: array, items: {type: string}}
+        movedClouds: {type: array, items: {type: string}, description: "The clouds that `move-clouds` has moved, as PROJECT/CLOUD."}
+    TerminationPreview:
+      type: object
+      additionalProperties: false
+      required: [project, cloud, namespace, users, clusters]
+      properties:
+        project: {type: string}
+        cloud: {type: string}
+        namespace: {type: string}
+        users: {type: array, items: {type: string}, description: The users whose keys and certificates are deleted.}
+        clusters:
+          type: array
+          description: The clusters from which the cloud has yet to be removed.
+          items: {$ref: "#/components/schemas/ClusterTermination"}
+    ClusterTermination:
+      type: object
+      additionalProperties: false
+      required: [reference, clusterProvider, cluster, objects, deletesNamespace]
+      properties:
+        reference: {type: string}
+        clusterProvider: {type: string}
+        cluster: {type: string}
+        objects: {type: array, items: {type: string}, description: "The roles, bindings, quotas and accounts that are deleted, as KIND/NAME."}
+        deletesNamespace: {type: boolean, description: "Whether the namespace is deleted with its content; also true if that cannot be ruled out."}
+        reason: {type: string, description: "Why the namespace stays, or what could not be read."}
+        volumeClaims: {type: array, items: {type: string}, description: The PersistentVolumeClaims that are deleted with the namespace.}
     LogicalCloud:
       type: object
       additionalProperties: false
@@ -5004,6 +5094,11 @@ components:
           type: object
           description: "Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`, except those of `pod-security.kubernetes.io`."
           additionalProperties: {type: string}
+        annotations:
+          type: object
+          description: "Annotations of the namespace: at most 64, of 64 KiB together, and not in `keysteward.io`. A limited caller cannot change them. Needs feature level 8."
+          additionalProperties: {type: string}
+        keepNamespace: {type: boolean, description: "No removal of the cloud deletes its namespace. It holds at once, without `update`. Needs feature level 8."}
         user: {$ref: "#/components/schemas/CloudUser"}
         users: {type: array, maxItems: 64, items: {type: string}, description: "Names of further users. Each has its own key and certificates."}
         groups: {type: array, maxItems: 64, items: {type: string}, description: "Groups that the clusters authenticate themselves, for example by OIDC. They get permissions, but no kubeconfig."}
@@ -5148,7 +5243,7 @@ components:
       additionalProperties: false
       required: [kind, change]
       properties:
-        kind: {type: string, description: "`reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `default-request`, `default-limit`, `expiration` or `default-user`."}
+        kind: {type: string, description: "`reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `annotation`, `default-request`, `default-limit`, `expiration` or `default-user`."}
         name: {type: string}
         change: {type: string, description: "`added`, `changed` or `removed`."}
     CloudAction:
@@ -5156,7 +5251,7 @@ components:
       additionalProperties: false
       required: [action, time, revision, generation, by]
       properties:
-        action: {type: string, description: "instantiate, update, terminate, rotate-key or stop."}
+        action: {type: string, description: "instantiate, update, terminate, rotate-key, stop, restore or move."}
         time: {type: string, format: date-time}
         revision: {type: integer, format: int64}
         generation: {type: integer, format: int64}
@@ -5222,7 +5317,7 @@ components:
             `csr-gone`, `certificate-refused`, `clock`, `namespace-terminating`,
             `namespace-missing`, `apply-failed`, `stuck`, `kubeconfig-invalid`, `denied`,
             `failed`, `expired`, `other-cluster`, `label-taken`, `internal`,
-            `certificate-rejected`, `rsync-unavailable`, `monitor-silent`.
+            `certificate-rejected`, `rsync-unavailable`, `monitor-silent`, `login-refused`.
         message: {type: string, description: Description of the reason.}
         since: {type: string, format: date-time}
     CertificateStatus:

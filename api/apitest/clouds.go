@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	controller "github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/clouds/apiresources"
@@ -111,4 +112,14 @@ func (NoClusters) Catalog(context.Context, string, string, bool) *apiresources.C
 // Token always fails, because the cluster is unreachable.
 func (NoClusters) Token(context.Context, *fsmpb.Certificate) (string, error) {
 	return "", errUnreachable
+}
+
+// MoveClouds reports the cluster as unreachable.
+func (n NoClusters) MoveClouds(ctx context.Context, provider, cluster string, _ *fsmpb.Caller) controller.Report {
+	return n.Check(ctx, provider, cluster)
+}
+
+// NamespaceFate cannot rule out a deletion, unless keep is set.
+func (NoClusters) NamespaceFate(_ context.Context, _ *fsm.View, _ *fsmpb.Certificate, keep bool) controller.NamespaceFate {
+	return controller.NamespaceFate{Deleted: !keep, Reason: errUnreachable.Detail}
 }

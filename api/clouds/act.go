@@ -9,6 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+const keepNamespaceParam = "keepNamespace"
+
 // act returns the handler of an action on a logical cloud. The leader's controller applies the action to the clusters.
 func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
@@ -16,10 +18,14 @@ func (s *Service) act(action fsmpb.ActOnCloud_Action) handler {
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
+		keep, err := c.Flag(keepNamespaceParam)
+		if err != nil {
+			return httpserver.Answer{}, err
+		}
 		idle, err := cloudIf(c, func(k *fsmpb.LogicalCloud) bool { return slices.Contains(nothingToDo[action], cloudState(k)) })
 		if err == nil && idle == nil {
 			_, err = c.Propose(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: &fsmpb.ActOnCloud{
-				Project: names[0], Cloud: names[1], Action: action, Key: s.secrets.NextKey(names[0], names[1], action),
+				Project: names[0], Cloud: names[1], Action: action, KeepNamespace: keep, Key: s.secrets.NextKey(names[0], names[1], action),
 			}}})
 		}
 		if err != nil {

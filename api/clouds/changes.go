@@ -55,6 +55,7 @@ func changedSettings(planned, wanted *fsmpb.CloudSettings) []wire.CloudChange {
 		compare("group", groups(planned), groups(wanted), equal),
 		compare("cluster-role", roles(planned), roles(wanted), equalMessages),
 		compare("label", planned.GetLabels(), wanted.GetLabels(), equal),
+		compare("annotation", planned.GetAnnotations(), wanted.GetAnnotations(), equal),
 		compare("default-request", planned.GetDefaultRequests(), wanted.GetDefaultRequests(), equal),
 		compare("default-limit", planned.GetDefaultLimits(), wanted.GetDefaultLimits(), equal),
 	)

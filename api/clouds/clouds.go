@@ -47,6 +47,22 @@ type Clusters interface {
 	Token(ctx context.Context, row *fsmpb.Certificate) (string, error)
 }
 
+// liveClusters has the methods that came after [Clusters] was released. Their routes answer 404 if an implementation lacks them.
+type liveClusters interface {
+	MoveClouds(ctx context.Context, provider, cluster string, caller *fsmpb.Caller) controller.Report
+	NamespaceFate(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool) controller.NamespaceFate
+}
+
+var _ liveClusters = (*controller.Controller)(nil)
+
+func (s *Service) live() (liveClusters, error) {
+	live, ok := s.clusters.(liveClusters)
+	if !ok {
+		return nil, problem.New(problem.NotFound, "this server does not support the operation")
+	}
+	return live, nil
+}
+
 // minExpiration and maxExpiration bound the lifetime of a certificate, in seconds. Kubernetes requires at least 600 seconds,
 // and the maximum is ten years. maxLabels is the maximum number of labels on a cloud's namespace.
 const (
@@ -77,7 +93,7 @@ func cloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
 		return adminCloudOf(k)
 	}
 	return wire.LogicalCloud{Metadata: metadataOf(k.GetMetadata()), Spec: wire.LogicalCloudSpec{
-		Namespace: k.GetNamespace(), Level: "1", Labels: k.GetLabels(),
+		Namespace: k.GetNamespace(), Level: "1", Labels: k.GetLabels(), Annotations: k.GetAnnotations(), KeepNamespace: k.GetKeepNamespace(),
 		User:         wire.CloudUser{UserName: k.GetUser(), Type: "certificate"},
 		KeyAlgorithm: wire.KeyAlgorithm(k.GetAlgorithm()), ExpirationSeconds: int64(k.GetExpirationSeconds()),
 		Users: k.GetUsers(), Groups: k.GetGroups(), ClusterRoles: clusterRolesOf(k),
@@ -113,6 +129,8 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	_ = user.Finish(true)
 	readMembers(spec, k)
 	k.Labels = labels(spec)
+	k.Annotations = annotations(spec)
+	k.KeepNamespace = spec.Flag("keepNamespace")
 	readDefaults(spec, k)
 	algorithm, err := certificate.ParseAlgorithm(spec.Text("keyAlgorithm"))
 	if err != nil {
@@ -129,6 +147,9 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 		return err
 	}
 	if err := mayHaveNamespace(c, k); err != nil {
+		return err
+	}
+	if err := mayAnnotate(c, k); err != nil {
 		return err
 	}
 	return maySetPodSecurity(c, k)

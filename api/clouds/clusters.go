@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	controller "github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
@@ -102,6 +103,21 @@ func checkGitOps(o *jsonbody.Object) {
 }
 
 func (s *Service) checkCluster(c *httpserver.Call) (httpserver.Answer, error) {
+	return answerCheck(c, s.clusters.Check)
+}
+
+func (s *Service) moveClouds(c *httpserver.Call) (httpserver.Answer, error) {
+	live, err := s.live()
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	return answerCheck(c, func(ctx context.Context, provider, cluster string) controller.Report {
+		return live.MoveClouds(ctx, provider, cluster, c.Caller.Proto())
+	})
+}
+
+// answerCheck runs a check of the Kubernetes cluster in the path, and answers with its report.
+func answerCheck(c *httpserver.Call, check func(context.Context, string, string) controller.Report) (httpserver.Answer, error) {
 	above, name, err := kubernetesClusters.names(c, true)
 	if err == nil {
 		err = c.Barrier()
@@ -112,10 +128,10 @@ func (s *Service) checkCluster(c *httpserver.Call) (httpserver.Answer, error) {
 	if c.Node().View().KubernetesCluster(above[0], name) == nil {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "Kubernetes cluster %s does not exist", name)
 	}
-	r := s.clusters.Check(c.Context(), above[0], name)
+	r := check(c.Context(), above[0], name)
 	w := wire.ClusterCheck{
 		Usable: len(r.Problems) == 0, Version: r.Version, UserCredential: fsm.UserCredentialText(r.Credential),
-		Problems: []wire.WaitReason{}, Notes: append([]string{}, r.Notes...),
+		Problems: []wire.WaitReason{}, Notes: append([]string{}, r.Notes...), MovedClouds: r.Moved,
 	}
 	for _, p := range r.Problems {
 		w.Problems = append(w.Problems, wire.WaitReason{Code: p.Code, Message: p.Detail})

@@ -71,7 +71,7 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 	if p := (*pendingTokenError)(nil); errors.As(err, &p) {
 		return stillPending(&p.PendingKubeconfig), nil
 	}
-	return yamlAnswer(text), err
+	return now.withWarnings(yamlAnswer(text)), err
 }
 
 // recordKubeconfig records the disclosure in the Raft log. It then looks the kubeconfig up again and returns the new result,
@@ -176,7 +176,7 @@ func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 // withoutKey answers the requests that disclose no key: HEAD requests, and requests for a kubeconfig with the exec plugin.
 func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
 	if !want.exec {
-		a := yamlAnswer(nil)
+		a := got.withWarnings(yamlAnswer(nil))
 		// The exec plugin uses the ETag to validate its cache.
 		if len(got.rows) == 1 && got.rows[0].GetSerial() != "" {
 			a.Header.Set("ETag", `W/"`+got.rows[0].GetSerial()+`"`)
@@ -191,7 +191,7 @@ func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState)
 	if err != nil {
 		return httpserver.Answer{}, fmt.Errorf("kubeconfig of logical cloud %s/%s: %w", want.project, want.cloud, err)
 	}
-	return yamlAnswer(text), nil
+	return got.withWarnings(yamlAnswer(text)), nil
 }
 
 // yamlAnswer returns an answer that sends the text and then zeroes it in memory.

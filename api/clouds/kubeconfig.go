@@ -1,6 +1,7 @@
 package clouds
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	controller "github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
@@ -36,6 +38,8 @@ type kubeconfigState struct {
 	rows     []*fsmpb.Certificate
 	clusters []*fsmpb.KubernetesCluster
 	pending  *wire.PendingKubeconfig
+	// warnings say why the kubeconfig may not work in some clusters.
+	warnings []string
 }
 
 // getKubeconfig returns the handler for a kubeconfig route. params lists the route's path parameters: the project, the cloud
@@ -161,7 +165,18 @@ func (got *kubeconfigState) add(v *fsm.View, want kubeconfigRequest, reference s
 	got.rows = append(got.rows, row)
 	got.clusters = append(got.clusters, cluster)
 	switch {
+	case controller.RefusesUsers(cluster):
+		reason := healthReason(cluster)
+		return problem.New(problem.WrongState, "no kubeconfig works for cluster reference %s: %s (%s)", reference, reason.Message, reason.Code)
+	case controller.IsUntried(cluster):
+		got.pending = cmp.Or(got.pending, &wire.PendingKubeconfig{
+			Reference: reference, Step: wire.CloudStepApply, Reason: string(wire.CloudStepApply),
+			Message: "the leader is trying the cluster's new kubeconfig",
+		})
 	case want.exec, isValid(row, now), hasAccount(v, row):
+		if warning := kubeconfigWarning(v, row, now); warning != "" {
+			got.warnings = append(got.warnings, warning)
+		}
 		return nil
 	case isRefused(row):
 		reason := reasonOf(row, now)

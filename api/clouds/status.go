@@ -108,8 +108,11 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 		w.Step = users[waiting].Step
 		w.Reason = cmp.Or(users[waiting].Reason, w.Reason)
 	}
-	w.Ready = waiting < 0 && main.GetApplied() >= main.GetWanted() && !slices.Contains(locksOutUsers, cluster.GetHealth().GetCode())
+	w.Ready = controller.IsReady(v, main, now)
 	w.Reason = cmp.Or(w.Reason, healthReason(cluster))
+	if controller.RefusesUsers(cluster) {
+		w.Reason = healthReason(cluster)
+	}
 	w.Certificate = users[0].Certificate
 	w.Users = &users
 	remarks = append(remarks, defaultsRemarks(k)...)
@@ -119,22 +122,20 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 	return w
 }
 
-// locksOutUsers lists the cluster problems that also prevent the cloud's users from using the cluster. Other problems affect
-// only Keysteward's own access.
-var locksOutUsers = []string{controller.CodeUnreachable, controller.CodeAuthority, controller.CodeOtherCluster}
-
 func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUserStatus {
 	k := v.CloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
+	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())
 	if row.GetAccountRevision() != 0 {
 		main := v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference())
-		health := healthReason(v.KubernetesCluster(row.GetProvider(), row.GetCluster()))
+		health := healthReason(cluster)
 		return wire.CloudUserStatus{
 			UserName: k.GetUser(), Credential: "token", Ready: hasAccount(v, row) && health.Code == "",
 			Step: nextStep(k, main), Reason: cmp.Or(reasonOf(main, now), health),
 		}
 	}
 	return wire.CloudUserStatus{
-		UserName: k.GetUser(), Credential: "certificate", Ready: isValid(row, now), Step: nextStep(k, row), Reason: reasonOf(row, now),
+		UserName: k.GetUser(), Credential: "certificate", Ready: isValid(row, now) && !controller.RefusesUsers(cluster),
+		Step: nextStep(k, row), Reason: reasonOf(row, now),
 		Certificate: wire.CertificateStatus{
 			State: certificateState(row.GetState()), RequestName: row.GetRequestName(), Serial: row.GetSerial(),
 			NotBefore: httpserver.Time(row.GetNotBeforeWallMs()), NotAfter: httpserver.Time(row.GetNotAfterWallMs()),

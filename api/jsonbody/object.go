@@ -150,6 +150,16 @@ func (o *Object) Number(name string) int64 {
 	return n
 }
 
+// Flag reads a boolean member. It returns false if the member is absent.
+func (o *Object) Flag(name string) bool {
+	_, raw := o.Take(name)
+	var set bool
+	if raw != nil && json.Unmarshal(raw, &set) != nil {
+		o.Fail(name, "expected true or false")
+	}
+	return set
+}
+
 // Object reads a nested object. It returns an empty object if the member is absent.
 func (o *Object) Object(name string) *Object {
 	_, raw := o.Take(name)

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -189,8 +190,7 @@ func (c *census) countClouds(view *fsm.View) {
 				continue
 			}
 			p.Kubeconfigs++
-			tokens := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED
-			if row.GetApplied() >= row.GetWanted() && (tokens || !c.lasted(row.GetNotAfterWallMs(), 0)) {
+			if clouds.IsReady(view, row, c.taken) {
 				p.Ready++
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds"
 )
 
 const (
@@ -69,6 +70,8 @@ func (c *census) checkKubernetesClusters(view *fsm.View) {
 		name := provider + "/" + cluster
 		expires := httpserver.Time(h.GetExpiresWallMs())
 		switch {
+		case clouds.RefusesUsers(k):
+			c.found = append(c.found, refusesUsersItem(k))
 		case h.GetCode() != "" && c.lasted(h.GetSinceWallMs(), cloudGrace):
 			c.found = append(c.found, item{
 				code: "kubernetes-cluster", object: name, title: "Kubernetes cluster " + name + " is not usable",
@@ -84,4 +87,22 @@ func (c *census) checkKubernetesClusters(view *fsm.View) {
 			})
 		}
 	}
+}
+
+// refusesUsersItem is listed without a grace period, because its cause does not pass.
+func refusesUsersItem(k *fsmpb.KubernetesCluster) item {
+	h := k.GetHealth()
+	name := k.GetProvider() + "/" + k.GetMetadata().GetName()
+	arguments := shell(k.GetProvider(), k.GetMetadata().GetName())
+	it := item{
+		code: "kubernetes-cluster", object: name, title: "Users cannot log in to " + name, since: httpserver.Time(h.GetSinceWallMs()),
+		text:   withReason("No kubeconfigs are served for it", h.GetDetail()),
+		action: "Register the API server's own address.", command: "keysteward clouds clusters update " + arguments + " --kubeconfig FILE",
+	}
+	if h.GetCode() == clouds.CodeOtherCluster {
+		it.text = "It is another Kubernetes cluster than its clouds were applied to, so no kubeconfigs are served for it."
+		it.action = "If it was rebuilt, move the clouds to it. Otherwise register the previous kubeconfig again."
+		it.command = "keysteward clouds clusters move-clouds " + arguments
+	}
+	return it
 }

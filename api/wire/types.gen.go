@@ -1854,7 +1854,7 @@ type ChainHour struct {
 
 // CloudAction defines model for CloudAction.
 type CloudAction struct {
-	// Action instantiate, update, terminate, rotate-key or stop.
+	// Action instantiate, update, terminate, rotate-key, stop, restore or move.
 	Action string `json:"action"`
 
 	// By The caller's name.
@@ -1869,7 +1869,7 @@ type CloudChange struct {
 	// Change `added`, `changed` or `removed`.
 	Change string `json:"change"`
 
-	// Kind `reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `default-request`, `default-limit`, `expiration` or `default-user`.
+	// Kind `reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `annotation`, `default-request`, `default-limit`, `expiration` or `default-user`.
 	Kind string `json:"kind"`
 	Name string `json:"name,omitempty,omitzero"`
 }
@@ -2023,7 +2023,9 @@ type Cluster struct {
 
 // ClusterCheck defines model for ClusterCheck.
 type ClusterCheck struct {
-	Notes []string `json:"notes"`
+	// MovedClouds The clouds that `move-clouds` has moved, as PROJECT/CLOUD.
+	MovedClouds []string `json:"movedClouds,omitempty,omitzero"`
+	Notes       []string `json:"notes"`
 
 	// Problems What keeps logical clouds from working, such as each missing permission.
 	Problems []WaitReason `json:"problems"`
@@ -2117,6 +2119,25 @@ type ClusterReferenceSpec struct {
 
 	// LoadBalancerIP An IP address; stored without other effect.
 	LoadBalancerIP string `json:"loadBalancerIP,omitempty,omitzero"`
+}
+
+// ClusterTermination defines model for ClusterTermination.
+type ClusterTermination struct {
+	Cluster         string `json:"cluster"`
+	ClusterProvider string `json:"clusterProvider"`
+
+	// DeletesNamespace Whether the namespace is deleted with its content; also true if that cannot be ruled out.
+	DeletesNamespace bool `json:"deletesNamespace"`
+
+	// Objects The roles, bindings, quotas and accounts that are deleted, as KIND/NAME.
+	Objects []string `json:"objects"`
+
+	// Reason Why the namespace stays, or what could not be read.
+	Reason    string `json:"reason,omitempty,omitzero"`
+	Reference string `json:"reference"`
+
+	// VolumeClaims The PersistentVolumeClaims that are deleted with the namespace.
+	VolumeClaims []string `json:"volumeClaims,omitempty,omitzero"`
 }
 
 // CommitMinute Time from writing a log entry to its commit, within 10 %.
@@ -2845,6 +2866,8 @@ type LogicalCloud struct {
 
 // LogicalCloudSpec defines model for LogicalCloudSpec.
 type LogicalCloudSpec struct {
+	// Annotations Annotations of the namespace: at most 64, of 64 KiB together, and not in `keysteward.io`. A limited caller cannot change them. Needs feature level 8.
+	Annotations  map[string]string  `json:"annotations,omitempty,omitzero"`
 	ClusterRoles []CloudClusterRole `json:"clusterRoles,omitempty,omitzero"`
 
 	// DefaultLimits Limits of containers that state none, by the same names. Both become a LimitRange in the namespace. Needs feature level 5.
@@ -2858,6 +2881,9 @@ type LogicalCloudSpec struct {
 
 	// Groups Groups that the clusters authenticate themselves, for example by OIDC. They get permissions, but no kubeconfig.
 	Groups []string `json:"groups,omitempty,omitzero"`
+
+	// KeepNamespace No removal of the cloud deletes its namespace. It holds at once, without `update`. Needs feature level 8.
+	KeepNamespace bool `json:"keepNamespace,omitempty,omitzero"`
 
 	// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share.
 	KeyAlgorithm KeyAlgorithm `json:"keyAlgorithm,omitempty,omitzero"`
@@ -4128,6 +4154,19 @@ type StoppedKey struct {
 	WithoutDeposit bool `json:"withoutDeposit,omitempty,omitzero"`
 }
 
+// TerminationPreview defines model for TerminationPreview.
+type TerminationPreview struct {
+	Cloud string `json:"cloud"`
+
+	// Clusters The clusters from which the cloud has yet to be removed.
+	Clusters  []ClusterTermination `json:"clusters"`
+	Namespace string               `json:"namespace"`
+	Project   string               `json:"project"`
+
+	// Users The users whose keys and certificates are deleted.
+	Users []string `json:"users"`
+}
+
 // Token defines model for Token.
 type Token struct {
 	// Cloud Of the role user.
@@ -4237,7 +4276,7 @@ type WaitReason struct {
 	// `csr-gone`, `certificate-refused`, `clock`, `namespace-terminating`,
 	// `namespace-missing`, `apply-failed`, `stuck`, `kubeconfig-invalid`, `denied`,
 	// `failed`, `expired`, `other-cluster`, `label-taken`, `internal`,
-	// `certificate-rejected`, `rsync-unavailable`, `monitor-silent`.
+	// `certificate-rejected`, `rsync-unavailable`, `monitor-silent`, `login-refused`.
 	Code string `json:"code"`
 
 	// Message Description of the reason.
@@ -4274,6 +4313,9 @@ type Cursor = string
 
 // IdempotencyKey defines model for IdempotencyKey.
 type IdempotencyKey = string
+
+// KeepNamespace defines model for KeepNamespace.
+type KeepNamespace = bool
 
 // KeyValuesName defines model for KeyValuesName.
 type KeyValuesName = ObjectName
@@ -5042,6 +5084,18 @@ type GetLogicalCloudStatusParams struct {
 // GetLogicalCloudStatusParamsConsistency defines parameters for GetLogicalCloudStatus.
 type GetLogicalCloudStatusParamsConsistency string
 
+// TerminateLogicalCloudParams defines parameters for TerminateLogicalCloud.
+type TerminateLogicalCloudParams struct {
+	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
+	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
+}
+
+// PreviewTerminationParams defines parameters for PreviewTermination.
+type PreviewTerminationParams struct {
+	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
+	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
+}
+
 // ListCloudTokensParams defines parameters for ListCloudTokens.
 type ListCloudTokensParams struct {
 	Consistency ListCloudTokensParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
@@ -5049,6 +5103,12 @@ type ListCloudTokensParams struct {
 
 // ListCloudTokensParamsConsistency defines parameters for ListCloudTokens.
 type ListCloudTokensParamsConsistency string
+
+// UpdateLogicalCloudParams defines parameters for UpdateLogicalCloud.
+type UpdateLogicalCloudParams struct {
+	// KeepNamespace Keep the namespace with its content in every cluster that the cloud leaves. With it, `terminate` is also accepted while the cloud is Terminating. Needs feature level 8.
+	KeepNamespace KeepNamespace `form:"keepNamespace,omitempty" json:"keepNamespace,omitempty,omitzero"`
+}
 
 // ListUserPermissionsParams defines parameters for ListUserPermissions.
 type ListUserPermissionsParams struct {

@@ -6,7 +6,6 @@ import (
 
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -27,12 +26,16 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 	if !ok || !fsm.IsUp(cloud) || row.GetRemoving() || upToDate {
 		return nil
 	}
-	list, err := policyObjects(owner(view, row), cloud, tokenUsers(view, row, cloud)...)
+	withTokens := tokenUsers(view, row, cloud)
+	list, err := policyObjects(owner(view, row), cloud, withTokens...)
 	if err != nil {
 		return err
 	}
 	applying, span := t.startSpan(ctx, "objects applied")
 	err = t.applyAll(applying, c, list, cloud)
+	if err == nil && len(withTokens) > 0 && !c.hasAccepted(tokenIssuer) {
+		err = c.tryToken(applying)
+	}
 	tracing.End(span, err, "not applied")
 	if err != nil {
 		return err
@@ -80,12 +83,12 @@ func (t *task) grant(ctx context.Context, c *connection, list []policyObject, cl
 	}
 	defer release()
 	t.namespace, err = t.worker.prepareNamespace(ctx, c, cloud)
-	if err != nil {
+	if t.namespace == nil {
 		return err
 	}
 	// Errors are collected, so that a permission whose namespace is missing does not keep the other objects from being
 	// applied.
-	var errs []error
+	errs := []error{err}
 	for i := range list {
 		errs = append(errs, t.worker.applyObject(ctx, c, &list[i], cloud))
 	}
@@ -114,12 +117,8 @@ func (t *task) waitForCertificates(ctx context.Context) {
 // applyObject applies one object and explains common errors.
 func (w *worker) applyObject(ctx context.Context, c *connection, p *policyObject, cloud *fsmpb.LogicalCloud) error {
 	err := p.apply(ctx, c)
-	// The role of a binding is immutable, so a binding that is rejected as invalid is deleted and created again.
-	if apierrors.IsInvalid(err) && p.role.Name != "" {
-		err = c.metadata.Resource(p.resource).Namespace(p.namespace).Delete(ctx, p.name, metav1.DeleteOptions{})
-		if err == nil || apierrors.IsNotFound(err) {
-			err = p.apply(ctx, c)
-		}
+	if err != nil && !isConnectionError(err) {
+		err = c.settleFailedApply(ctx, p, err)
 	}
 	switch {
 	case err == nil:

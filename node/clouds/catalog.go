@@ -3,7 +3,6 @@ package clouds
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -101,7 +100,7 @@ func (w *worker) remarks(ctx context.Context, c *connection, view *fsm.View, row
 func (c *connection) mismatches(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
 	catalog := c.catalog(ctx, false)
 	if catalog == nil {
-		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), func(r string) bool { return strings.HasPrefix(r, labelRemark) })
+		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), isNamespaceRemark)
 	}
 	var list []string
 	add := func(what string, found []apiresources.Mismatch) {

@@ -22,7 +22,12 @@ type Report struct {
 	// Problems prevent logical clouds from working. Notes are only information.
 	Problems []*Problem
 	Notes    []string
+	// Moved names the logical clouds that [Controller.MoveClouds] has moved, as PROJECT/CLOUD.
+	Moved []string
 }
+
+// checkUser is the name of the user without permissions as whom the leader tests logins.
+const checkUser = "keysteward-check"
 
 // checkTimeout limits how long Controller.Check may take, not counting the wait for the signer (Config.SilentAfter).
 const checkTimeout = 10 * time.Second
@@ -30,12 +35,22 @@ const checkTimeout = 10 * time.Second
 // Check tests whether logical clouds can use a registered cluster. It records the cluster's health in the replicated state,
 // and also whether users log in with certificates or with tokens.
 func (c *Controller) Check(ctx context.Context, provider, cluster string) Report {
+	return c.check(ctx, clusterKey{provider, cluster}, nil)
+}
+
+// MoveClouds is like [Controller.Check], but accepts that the registration leads to another Kubernetes cluster than before. If that
+// cluster passes the check, the logical clouds are moved to it on behalf of the caller.
+func (c *Controller) MoveClouds(ctx context.Context, provider, cluster string, caller *fsmpb.Caller) Report {
+	return c.check(ctx, clusterKey{provider, cluster}, caller)
+}
+
+func (c *Controller) check(ctx context.Context, key clusterKey, mover *fsmpb.Caller) Report {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout+c.cfg.SilentAfter)
 	defer cancel()
 	var r Report
-	w, err := c.worker(ctx, clusterKey{provider, cluster})
+	w, err := c.worker(ctx, key)
 	if err == nil {
-		err = w.route.check(ctx, &r)
+		err = w.route.check(ctx, &r, mover)
 	}
 	if err != nil {
 		r.Problems = append(r.Problems, problemOf(err))
@@ -43,7 +58,7 @@ func (c *Controller) Check(ctx context.Context, provider, cluster string) Report
 	return r
 }
 
-func (w directRoute) check(ctx context.Context, r *Report) error {
+func (w directRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) error {
 	// The check opens a connection of its own, because the worker may be backing off after a failure.
 	c, err := w.open(ctx, w.registered())
 	if err != nil {
@@ -51,14 +66,36 @@ func (w directRoute) check(ctx context.Context, r *Report) error {
 	}
 	defer c.close()
 	err = w.identify(ctx, c)
+	if mover != nil && explain(err).code == CodeOtherCluster {
+		return w.moveClouds(ctx, c, r, mover)
+	}
 	if err == nil {
 		r.Version, err = c.probe(ctx)
 	}
-	w.recordHealth(ctx, r.Version, explain(err))
+	if err != nil {
+		w.recordHealth(ctx, r.Version, explain(err))
+	}
 	if err != nil && !apierrors.IsForbidden(err) {
 		return err
 	}
 	w.reconnectIfUnreachable()
+	err = w.checkUsable(ctx, c, r, w.registered().GetUserCredential())
+	if why := explain(err); why.code == CodeLoginRefused {
+		w.recordHealth(ctx, r.Version, why)
+	}
+	if err != nil || len(r.Problems) > 0 {
+		return err
+	}
+	if err := w.observeCluster(ctx, &fsmpb.ObserveCluster{UserCredential: r.Credential}); err != nil {
+		return err
+	}
+	err = w.checkLogins(ctx, c)
+	w.recordHealth(ctx, r.Version, reason{})
+	return err
+}
+
+// checkUsable tests our permissions and the logins of users, and records nothing. before is what users have got in this cluster.
+func (w *worker) checkUsable(ctx context.Context, c *connection, r *Report, before fsmpb.UserCredential) (err error) {
 	r.Problems, err = c.missingRights(ctx, c.neededRights())
 	if err != nil || len(r.Problems) > 0 {
 		return err
@@ -70,20 +107,18 @@ func (w directRoute) check(ctx context.Context, r *Report) error {
 	for _, p := range optional {
 		r.Notes = append(r.Notes, "for clouds with default requests or limits, "+p.Detail)
 	}
-	if err := w.checkCredential(ctx, c, r); err != nil || len(r.Problems) > 0 {
-		return err
+	err = w.checkCredential(ctx, c, r, before)
+	if why := c.logins.endpointProblem.Load(); why != nil {
+		r.Notes = append(r.Notes, "no login was tested at "+c.userEndpoint+", so try a user's kubeconfig: "+*why)
 	}
-	if err := w.observeCluster(ctx, &fsmpb.ObserveCluster{UserCredential: r.Credential}); err != nil {
-		return err
-	}
-	return w.checkLogins(ctx, c)
+	return err
 }
 
 // errNotSigned means that an approved CSR got no certificate.
 var errNotSigned = errors.New("the cluster does not sign client certificates")
 
 // checkCredential finds out whether users can log in to the cluster with certificates, or need service-account tokens.
-func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report) error {
+func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report, before fsmpb.UserCredential) error {
 	err := w.tryCertificate(ctx, c)
 	switch {
 	case err == nil:
@@ -91,17 +126,22 @@ func (w *worker) checkCredential(ctx context.Context, c *connection, r *Report) 
 		return nil
 	case !errors.Is(err, errNotSigned) && !errors.Is(err, errNotAuthenticated):
 		return err
-	case errors.Is(err, errNotSigned) && w.registered().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_CERTIFICATE:
+	case errors.Is(err, errNotSigned) && before == fsmpb.UserCredential_USER_CREDENTIAL_CERTIFICATE:
 		return reasonErrorf(CodeSignerSilent, "%v, although it did before: check kube-controller-manager", err)
 	case !fsm.LiveChanges(w.session.View().Meta()):
 		return reasonErrorf(CodeSignerSilent, "%v: upgrade all members to use tokens instead", err)
 	}
-	r.Notes = append(r.Notes, err.Error()+"; its users need service-account tokens, which kubeconfig get --exec renews")
+	r.Notes = append(r.Notes, "certificates do not work: "+err.Error())
 	r.Problems, err = c.missingRights(ctx, tokenRights)
-	if err == nil && len(r.Problems) == 0 {
-		r.Credential = fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
+	if err != nil || len(r.Problems) > 0 {
+		return err
 	}
-	return err
+	if err := c.tryToken(ctx); err != nil {
+		return err
+	}
+	r.Credential = fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
+	r.Notes = append(r.Notes, "users need service-account tokens, which kubeconfig get --exec renews")
+	return nil
 }
 
 // tryCertificate obtains a certificate for a test user who has no permissions, and logs in with it. If the leader stops in
@@ -115,7 +155,7 @@ func (w *worker) tryCertificate(ctx context.Context, c *connection) error {
 	view := w.session.View()
 	who := owner(view, nil)
 	wanted := certificate.Wanted{
-		Name: nextRequest(view, nil).GetName(), Owner: who, CommonName: who.CommonName("keysteward-check"),
+		Name: nextRequest(view, nil).GetName(), Owner: who, CommonName: who.CommonName(checkUser),
 		SPKI: key.SPKI(), ExpirationSeconds: certificate.MinExpirationSeconds,
 	}
 	wanted.Request, err = certificate.Request(key, wanted.CommonName)
@@ -130,7 +170,7 @@ func (w *worker) tryCertificate(ctx context.Context, c *connection) error {
 	if err != nil {
 		return err
 	}
-	return c.authenticate(ctx, wanted.CommonName, key, chain)
+	return c.logInWithCertificate(ctx, wanted.CommonName, key, chain)
 }
 
 // awaitSigner creates and approves a CSR, and returns its certificate.

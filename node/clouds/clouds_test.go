@@ -20,7 +20,7 @@ import (
 
 // TestOnKubernetes runs the controller on two real clusters, shared by concurrent subtests, and on
 // one without a signer.
-func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtest needs the clusters exclusively
+func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtests need the clusters exclusively
 	t.Parallel()
 	kube := kubetest.StartMany(t, 2, kubetest.WithSigner())
 	mute := kubetest.Start(t)
@@ -45,7 +45,10 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtest nee
 			"cluster behind rsync": testOtherClusterBehindRsync,
 			"check":                testCheck, "remarks": testRemarks, "catalog": testCatalog, "certificate rejected": testCertificateRejected,
 			"traced": testTraced, "result is logged": testResultIsLogged, "leader dies": testLeaderDies, "response lost": testAnswerLost,
-			"leader paused": testLeaderPaused, "kubeconfig": testKubeconfigWorks,
+			"leader paused": testLeaderPaused, "kubeconfig": testKubeconfigWorks, "judge": testJudge,
+			"policy on namespaces": testPolicyOnNamespaces, "policy comes later": testPolicyComesLater, "policy on bindings": testPolicyOnBindings,
+			"gateway": testGateway, "user endpoint": testUserEndpoint, "clouds moved": testCloudsMoved,
+			"namespace kept": testNamespaceKept, "kept without its cloud": testKeptWithoutItsCloud, "kept and shared": testKeptAndShared,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -64,6 +67,7 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtest nee
 		}
 	})
 	t.Run("unreachable", func(t *testing.T) { testUnreachableCluster(t, newScene(t, kube...)) }) //nolint:paralleltest // it stops a cluster
+	t.Run("rebuilt", func(t *testing.T) { testRebuiltInPlace(t, newScene(t, mute)) })            //nolint:paralleltest // it empties a cluster
 }
 
 func testLifecycle(t *testing.T, s *scene) {

@@ -49,6 +49,10 @@ type connection struct {
 	lifetime  context.Context
 	cluster   kubeconfig.Cluster
 	offered   catalogCache
+
+	// userEndpoint is the address in users' kubeconfigs, if that is not the registered one.
+	userEndpoint string
+	logins       loginResults
 }
 
 // connect creates the clients for a kubeconfig, without sending a request. The kubeconfig contains secrets, so the caller

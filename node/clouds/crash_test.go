@@ -150,6 +150,25 @@ var changesUnderTest = []struct {
 		s.awaitTerminated("c")
 		s.requireNothing(0)
 	}},
+	{"create the namespace", 2, func(s *scene) {
+		s.cloud("c", []int{0}, withLabels(map[string]string{"old": "x"}))
+		s.instantiate("c")
+	}, func(s *scene) {
+		s.awaitUp("c")
+		require.NotContains(s.t, s.relabel(nil), "old")
+		require.Equal(s.t, s.id(), s.requireNamespace().Annotations[annotationCreatedBy])
+	}},
+	{"keep the namespace", 2, func(s *scene) {
+		_, stop := s.lead()
+		s.cloud("c", []int{0})
+		s.instantiate("c")
+		s.awaitUp("c")
+		stop()
+		s.terminateKeeping("c")
+	}, func(s *scene) {
+		s.awaitTerminated("c")
+		s.requireKept()
+	}},
 }
 
 // requireApplied checks everything about the cloud of crashScene.

@@ -148,7 +148,7 @@ func (s *driftCheck) wasApplied(row *fsmpb.Certificate) bool {
 	return row.GetWanted() != 0 && s.worker.rowIn(s.before, keyOf(row)).GetApplied() == row.GetWanted()
 }
 
-// checkClouds schedules a cloud's plan to be applied again in two cases: the labels of the cloud's namespace have drifted,
+// checkClouds schedules a cloud's plan to be applied again in two cases: its namespace's labels or annotations have drifted,
 // or the recorded notes for the operator (see worker.remarks) are out of date.
 func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inventory) {
 	have := make(map[string]*core.Namespace)
@@ -161,12 +161,12 @@ func (s *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inv
 		}
 		cloud := cloudOf(view, row)
 		n := have[cloud.GetNamespace()]
-		labeled := n != nil && len(differing(cloud.GetLabels(), n.Labels)) == 0
+		labeled := n != nil && plannedMeta(cloud).isSetOn(n)
 		// A differing label is not always drift: another cloud in the same namespace may set the label to another value. So
 		// compare again with the merged labels of all clouds in the namespace.
 		if n != nil && !labeled {
-			merged, _ := s.worker.namespaceLabels(view, cloud.GetNamespace())
-			labeled = len(differing(merged, n.Labels)) == 0
+			merged, _ := s.worker.namespaceUse(view, cloud.GetNamespace())
+			labeled = merged.isSetOn(n)
 		}
 		if !labeled || !slices.Equal(s.worker.remarks(ctx, s.c, view, row, n), row.GetRemarks()) {
 			s.worker.scheduleReapply(row)
@@ -257,7 +257,7 @@ func (s *driftCheck) deleteRequests(ctx context.Context, found *inventory) error
 func (s *driftCheck) releaseNamespaces(ctx context.Context, found *inventory) error {
 	var errs []error
 	for _, n := range found.namespaces {
-		if s.usedNamespaces[n.Name] || n.DeletionTimestamp != nil {
+		if s.usedNamespaces[n.Name] || n.DeletionTimestamp != nil || s.mayHaveBeenKept(n) {
 			continue
 		}
 		if _, err := s.worker.releaseNamespace(ctx, s.c, n.Name); err != nil && explain(err).code != CodeNamespaceTerminating {
@@ -265,4 +265,12 @@ func (s *driftCheck) releaseNamespaces(ctx context.Context, found *inventory) er
 		}
 	}
 	return mainError(errs)
+}
+
+// mayHaveBeenKept reports whether we created a namespace, and the state cannot tell whether anybody wanted it deleted.
+func (s *driftCheck) mayHaveBeenKept(n *core.Namespace) bool {
+	view := s.worker.session.View()
+	cluster := view.KubernetesCluster(s.worker.key.provider, s.worker.key.name)
+	ours := n.Annotations[annotationCreatedBy] == view.Meta().GetClusterId()
+	return ours && (cluster == nil || view.MayHaveKept(cluster, generationOf(n)))
 }

@@ -1,6 +1,7 @@
 package clouds
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -26,13 +27,14 @@ const (
 // reportHealth probes the cluster and records its health when that changes. The watch of CSRs cannot replace the probe,
 // because a watch stays open after its credentials were revoked.
 func (w directRoute) reportHealth(ctx context.Context) {
-	// tested is the connection on which checkLogins last tested the users' certificates. A failed probe resets it, so that
-	// they are tested again after an outage.
+	// tested is the connection on which testUsers last ran. A failed probe resets it, so that
+	// it runs again after an outage.
 	var tested *connection
 	var testedAt time.Time
 	for ctx.Err() == nil {
 		wake := w.linkChanged()
 		pause := healthEvery
+		sealed := w.registered().GetSealed()
 		c, why := w.connection()
 		version := ""
 		if c != nil {
@@ -40,21 +42,54 @@ func (w directRoute) reportHealth(ctx context.Context) {
 			version, err = c.probe(ctx)
 			why = explain(err)
 		}
-		if !w.recordHealth(ctx, version, why) {
-			pause = reportEvery
-		}
 		switch {
 		case c == nil || why.code != "":
 			tested = nil
 		case c != tested || time.Since(testedAt) > loginsEvery:
 			tested = c
 			testedAt = time.Now()
-			if err := w.checkLogins(ctx, c); err != nil && ctx.Err() == nil {
-				w.log.Warn("cannot test certificates", "error", err)
-			}
+			why = w.testUsers(ctx, c)
+		default:
+			why = w.loginRefusal()
+		}
+		// The result says nothing about a kubeconfig that was registered meanwhile.
+		current := bytes.Equal(sealed, w.registered().GetSealed())
+		if !current || !w.recordHealth(ctx, version, why) {
+			pause = reportEvery
+			tested = nil
 		}
 		sleep.UnlessCalled(ctx, pause, wake)
 	}
+}
+
+// testUsers returns why no user's kubeconfig works in a cluster that answers. It also replaces the certificates that are rejected.
+func (w *worker) testUsers(ctx context.Context, c *connection) reason {
+	// A cluster that is rebuilt with the same address and CA does not break the connection.
+	if why := explain(w.identify(ctx, c)); why.code == CodeOtherCluster {
+		w.reconnect()
+		return why
+	}
+	if err := w.checkLogins(ctx, c); err != nil && ctx.Err() == nil {
+		w.log.Warn("cannot test certificates", "error", err)
+	}
+	usesTokens := w.registered().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
+	if !usesTokens && w.loginRefusal().code == "" {
+		return reason{}
+	}
+	why := explain(c.tryToken(ctx))
+	if why.code == "" || why.code == CodeLoginRefused {
+		return why
+	}
+	w.log.Warn("cannot test tokens", "code", why.code, "reason", why.detail)
+	return w.loginRefusal()
+}
+
+// loginRefusal returns the recorded health if that is CodeLoginRefused. Only a login ends this state, and a probe does not.
+func (w *worker) loginRefusal() reason {
+	if h := w.registered().GetHealth(); h.GetCode() == CodeLoginRefused {
+		return reason{h.GetCode(), h.GetDetail()}
+	}
+	return reason{}
 }
 
 // probe returns the version of the API server. It returns an error if the server is unreachable or rejects the credentials.

@@ -39,13 +39,41 @@ func (w *worker) identify(ctx context.Context, c *connection) error {
 	}})
 	if errors.Is(err, fsm.Refused(fsm.WrongState)) {
 		return reasonErrorf(CodeOtherCluster,
-			"the registered address belongs to another Kubernetes cluster than the one with the logical clouds of %s"+
-				" (UID of namespace %s: %s, not %s): register the new cluster under another name, and restore the kubeconfig of the previous one",
-			w.key, metav1.NamespaceSystem, found.UID, w.registered().GetUid())
+			"%s was rebuilt, or is another Kubernetes cluster than its logical clouds were applied to (UID of namespace %s: %s, not %s): "+
+				"move them to the new cluster with keysteward clouds clusters move-clouds %s %s, or restore the kubeconfig of the previous one",
+			w.key, metav1.NamespaceSystem, found.UID, w.registered().GetUid(), w.key.provider, w.key.name)
 	}
 	if err != nil {
 		return fmt.Errorf("record the identity of Kubernetes cluster %s: %w", w.key, err)
 	}
+	return nil
+}
+
+// moveClouds moves the registration's logical clouds to the Kubernetes cluster that the connection leads to, if they can work there.
+func (w *worker) moveClouds(ctx context.Context, c *connection, r *Report, mover *fsmpb.Caller) error {
+	found, err := c.core.Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
+	if err != nil {
+		return fmt.Errorf("get namespace %s: %w", metav1.NamespaceSystem, err)
+	}
+	err = w.checkUsable(ctx, c, r, fsmpb.UserCredential_USER_CREDENTIAL_UNSPECIFIED)
+	if err != nil || len(r.Problems) > 0 {
+		return err
+	}
+	r.Version, err = c.probe(ctx)
+	if err != nil {
+		return err
+	}
+	move := &fsmpb.IdentifyCluster{
+		Provider: w.key.provider, Cluster: w.key.name, Uid: string(found.UID), MoveClouds: true, UserCredential: r.Credential,
+	}
+	result, err := w.session.Propose(ctx, &fsmpb.Command{Caller: mover, Body: &fsmpb.Command_IdentifyCluster{IdentifyCluster: move}})
+	if err != nil {
+		return fmt.Errorf("move the logical clouds of %s: %w", w.key, err)
+	}
+	r.Moved, _ = result.(fsm.MovedClouds)
+	w.log.Info("logical clouds moved", "clouds", len(r.Moved), "uid", found.UID)
+	w.reconnectIfUnreachable()
+	w.recordHealth(ctx, r.Version, reason{})
 	return nil
 }
 

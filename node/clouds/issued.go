@@ -22,7 +22,7 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 		PEM: got.Status.Certificate, SPKI: r.wanted.SPKI, CommonName: r.wanted.CommonName,
 		Authority: authority, Now: r.worker.cfg.Now(),
 	})
-	if r.c != nil && r.needsLogin(err, authority) {
+	if r.c != nil && r.needsLogin(err, leaf) {
 		err = r.worker.logIn(ctx, r.c, r.cloud, leaf.PEM)
 	}
 	switch {
@@ -33,7 +33,10 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 		return r.fail(ctx, reason{
 			CodeRefused, err.Error() + ": if the cluster has a separate CA for clients, add it to the CA in the registered kubeconfig",
 		})
-	case errors.Is(err, errNotAuthenticated), err != nil && isCheckError(err):
+	case errors.Is(err, errNotAuthenticated):
+		return r.fail(ctx, reason{CodeRefused, fmt.Sprintf("the certificate does not log in (%v): run keysteward clouds clusters check %s %s",
+			err, r.worker.key.provider, r.worker.key.name)})
+	case err != nil && isCheckError(err):
 		return r.fail(ctx, reason{CodeRefused, err.Error()})
 	case err != nil:
 		return err
@@ -45,10 +48,12 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 }
 
 // needsLogin reports whether a new client certificate must be tested by logging in to the API server. The argument checked is
-// the result of certificate.Check, which verifies the certificate offline against authority. That result can be inconclusive:
-// authority is the CA of the API server's own certificate, and Kubernetes may use a different CA for clients.
-func (r *csrTask) needsLogin(checked error, authority []byte) bool {
-	validButUnproven := checked == nil && (len(authority) == 0 || r.row.GetRejectedSerial() != "")
+// the result of certificate.Check, which verifies the certificate offline against the CA of the API server's own certificate.
+// That proves little: Kubernetes may use a different CA for clients, and a gateway may drop all client certificates. So the first
+// certificate of each issuer is tested.
+func (r *csrTask) needsLogin(checked error, leaf certificate.Leaf) bool {
+	proven := r.c.hasAccepted(issuerOf(string(leaf.PEM))) && r.row.GetRejectedSerial() == ""
+	validButUnproven := checked == nil && !proven
 	return errors.Is(checked, certificate.ErrOtherAuthority) || validButUnproven
 }
 

@@ -141,13 +141,16 @@ func (s *scene) register(name, file string, replace bool) {
 	s.registerText(name, text, replace)
 }
 
-func (s *scene) registerText(name string, text []byte, replace bool) {
+func (s *scene) registerText(name string, text []byte, replace bool, changes ...func(*fsmpb.KubernetesCluster)) {
 	s.t.Helper()
 	c, err := kubeconfig.Parse(text)
 	require.NoError(s.t, err)
 	put := &fsmpb.PutObject{Replace: replace, Object: &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{
 		Provider: provider, Metadata: named(name), Server: c.Server, Authority: string(c.CA), TlsServerName: c.TLSServerName,
 	}}}}
+	for _, change := range changes {
+		change(put.GetObject().GetCluster())
+	}
 	_, err = s.secrets.PutCluster(s.t.Context(), put, c.Canonical(), &fsmpb.Caller{Name: "operator"}, "request")
 	require.NoError(s.t, err)
 }
@@ -220,6 +223,7 @@ func (s *scene) awaitUp(clouds ...string) {
 	s.t.Helper()
 	for _, c := range clouds {
 		s.await(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATED)
+		s.judge(c)
 	}
 	require.NoError(s.t, s.View().Check())
 }

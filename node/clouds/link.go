@@ -115,10 +115,16 @@ func (w *worker) open(ctx context.Context, cluster *fsmpb.KubernetesCluster) (*c
 	}
 	defer clear(canonical)
 	c, err := connect(canonical, w.session.View().Meta().GetClusterId(), w.cfg.wrap)
-	if err == nil && cluster.GetMonitor() {
+	if err != nil {
+		return nil, err
+	}
+	if cluster.GetMonitor() {
 		c.monitor = &monitor.Client{REST: c.core.REST()}
 	}
-	return c, err
+	if cluster.GetUserEndpoint() != cluster.GetServer() {
+		c.userEndpoint = cluster.GetUserEndpoint()
+	}
+	return c, nil
 }
 
 // noteWatch records the result of an attempt to list or watch.
@@ -165,6 +171,9 @@ func (w *worker) setUnreachable(c *connection, why reason) {
 	if w.link.unreachable.code != why.code {
 		w.log.Warn("cluster unreachable", "code", why.code, "reason", why.detail)
 	}
+	if w.link.unreachable.code != why.code || !bytes.Equal(w.link.tried, w.link.sealed) {
+		w.link.wakeAll()
+	}
 	w.link.ready = false
 	w.link.unreachable = why
 	w.link.tried = w.link.sealed
@@ -172,13 +181,22 @@ func (w *worker) setUnreachable(c *connection, why reason) {
 	w.controller.metrics.reach(w.key, false)
 }
 
-// reconnectIfUnreachable makes the worker reconnect at once if the cluster is marked as unreachable.
+// reconnectIfUnreachable makes the worker reconnect at once if the cluster is marked as unreachable. The old reason is no longer
+// reported as the cluster's health.
 func (w *worker) reconnectIfUnreachable() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.link.unreachable.code != "" {
+		w.link.tried = nil
 		w.link.reopen()
 	}
+}
+
+// reconnect ends the present connection, and the attempts of all tasks that use it.
+func (w *worker) reconnect() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.link.reopen()
 }
 
 // connected waits until the cluster is reachable.

@@ -7,21 +7,12 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
-	"strings"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	utilnet "k8s.io/apimachinery/pkg/util/net"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
-	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
-
-// errNotAuthenticated means that the API server does not know the user of a certificate.
-var errNotAuthenticated = errors.New("the API server does not authenticate the certificate's user")
 
 // checkLogins finds the certificates that the cluster no longer accepts, for example because its CA was replaced, and
 // requests new ones. It logs in with each certificate, oldest first. Once a login succeeds, it skips the remaining
@@ -82,41 +73,11 @@ func (w *worker) logIn(ctx context.Context, c *connection, cloud *fsmpb.LogicalC
 		return fmt.Errorf("key of %s: %w", cloud.GetKey().GetCommonName(), err)
 	}
 	defer key.Zero()
-	return c.authenticate(ctx, cloud.GetKey().GetCommonName(), key, chain)
+	return c.logInWithCertificate(ctx, cloud.GetKey().GetCommonName(), key, chain)
 }
 
-// authenticate logs in to the API server with a certificate, and returns an error unless the server recognizes the expected
-// user.
-func (c *connection) authenticate(ctx context.Context, user string, key certificate.Key, chain []byte) error {
-	config, err := c.cluster.Config()
-	if err != nil {
-		return fmt.Errorf("test certificate: %w", err)
-	}
-	setClientOptions(config)
-	config.Timeout = requestTimeout
-	config.BearerToken = ""
-	config.KeyData = key.PEM()
-	config.CertData = chain
-	defer clear(config.KeyData)
-	var transport http.RoundTripper
-	config.Wrap(func(t http.RoundTripper) http.RoundTripper { transport = t; return t })
-	client, err := kubeclient.NewReviews(config)
-	if err != nil {
-		return fmt.Errorf("test certificate: %w", err)
-	}
-	defer utilnet.CloseIdleConnectionsFor(transport)
-	self, err := client.Self(ctx)
-	switch {
-	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), user):
-		return nil // The request was forbidden, but its error shows that the right user was authenticated.
-	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), "system:anonymous"):
-		return fmt.Errorf("%w: it does not see client certificates", errNotAuthenticated)
-	case apierrors.IsUnauthorized(err):
-		return fmt.Errorf("%w: 401", errNotAuthenticated)
-	case err != nil:
-		return fmt.Errorf("test certificate: %w", err)
-	case self.Username != user:
-		return fmt.Errorf("%w: authenticated as %.80q", errNotAuthenticated, self.Username)
-	}
-	return nil
+func (c *connection) logInWithCertificate(ctx context.Context, user string, key certificate.Key, chain []byte) error {
+	text := key.PEM()
+	defer clear(text)
+	return c.authenticate(ctx, credential{user: user, chain: chain, key: text})
 }

@@ -2,17 +2,21 @@ package clouds
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/refusaltext"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
@@ -34,83 +38,135 @@ func (w *worker) lockNamespace(name string) (unlock func()) {
 	return lock.Unlock
 }
 
-// namespaceLabels merges the labels that the clouds in this Kubernetes cluster want for a namespace. usedBy is a sentence
-// for operators that says which cloud uses, or may use, the namespace. usedBy is empty if there is no such cloud.
-func (w *worker) namespaceLabels(view *fsm.View, namespace string) (labels map[string]string, usedBy string) {
-	labels = make(map[string]string)
+// namespaceMeta is what logical clouds set on a namespace.
+type namespaceMeta struct{ labels, annotations map[string]string }
+
+func newNamespaceMeta() namespaceMeta {
+	return namespaceMeta{make(map[string]string), make(map[string]string)}
+}
+
+func plannedMeta(cloud *fsmpb.LogicalCloud) namespaceMeta {
+	settings := fsm.PlannedSettings(cloud)
+	return namespaceMeta{settings.GetLabels(), settings.GetAnnotations()}
+}
+
+func (m namespaceMeta) add(other namespaceMeta) {
+	maps.Copy(m.labels, other.labels)
+	maps.Copy(m.annotations, other.annotations)
+}
+
+func (m namespaceMeta) isSetOn(n *core.Namespace) bool {
+	return len(differing(m.labels, n.Labels)) == 0 && len(differing(m.annotations, n.Annotations)) == 0
+}
+
+// namespaceUse merges what the clouds in this Kubernetes cluster set on a namespace, leaving out the ignored clouds. usedBy is
+// a sentence for operators that says which cloud uses, or may use, the namespace. It is empty if there is no such cloud.
+func (w *worker) namespaceUse(view *fsm.View, namespace string, ignored ...cloudName) (wanted namespaceMeta, usedBy string) {
+	wanted = newNamespaceMeta()
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, k clusterMatch) {
 		cloud := view.Cloud(row.GetProject(), row.GetCloud())
 		switch {
 		case row.GetRemoving() || cloud.GetNamespace() != namespace || !fsm.IsUp(cloud):
+		case slices.Contains(ignored, cloudName{row.GetProject(), row.GetCloud()}):
 		case k == same:
 			usedBy = "another logical cloud uses it"
-			maps.Copy(labels, fsm.PlannedSettings(cloud).GetLabels())
+			wanted.add(plannedMeta(cloud))
 		case usedBy == "":
 			usedBy = "a logical cloud uses it in " + row.GetProvider() + "/" + row.GetCluster() + ", which may be the same Kubernetes cluster"
 		}
 	})
-	return labels, usedBy
+	return wanted, usedBy
 }
 
-// prepareNamespace creates the namespace of a cloud if necessary, and returns it. It also applies the labels of all clouds
-// that share the namespace.
+// prepareNamespace gives a cloud's namespace the labels and annotations of all clouds that share it. It reads first and writes
+// only what is missing, because an admission policy also refuses requests that would change nothing.
+//
+// The namespace is returned if access to it may be granted. That can be so despite an error: if we have labeled the namespace
+// before, a change that fails must not lock its users out.
 func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsmpb.LogicalCloud) (*core.Namespace, error) {
 	name := cloud.GetNamespace()
 	defer w.lockNamespace(name)()
 	view := w.session.View()
 	id := view.Meta().GetClusterId()
-	labels, _ := w.namespaceLabels(view, name)
-	found, err := c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{
-		Name: name,
-		Labels: map[string]string{
-			certificate.LabelManagedBy: certificate.ManagedBy, certificate.LabelClusterID: id,
-			certificate.LabelGeneration: strconv.FormatUint(cloud.GetGeneration(), 10),
-		},
-		Annotations: map[string]string{annotationCreatedBy: id},
-	}}, metav1.CreateOptions{FieldManager: certificate.FieldManager})
+	wanted, _ := w.namespaceUse(view, name)
+	found, err := c.getUnshared(ctx, name, id)
 	switch {
-	case apierrors.IsAlreadyExists(err):
-		found, err = c.getUnshared(ctx, name, id)
-		if err == nil {
-			err = w.takeOverLabels(ctx, c, view, found, labels)
-		}
-		if err != nil {
-			return nil, err
-		}
+	case apierrors.IsNotFound(err):
+		return c.createNamespace(ctx, cloud, id, wanted)
 	case err != nil:
-		return nil, fmt.Errorf("create namespace %s: %w", name, err)
-	case len(labels) == 0:
-		return found, nil
+		return nil, err
+	case found.DeletionTimestamp != nil:
+		return nil, terminating(name)
 	}
-	return c.labelNamespace(ctx, name, id, labels)
+	changed, err := w.takeOverLabels(ctx, c, view, found, wanted.labels)
+	if err == nil {
+		changed, err = c.changeNamespace(ctx, changed, id, wanted)
+	}
+	if err != nil && found.Labels[certificate.LabelClusterID] == id {
+		return found, err
+	}
+	return changed, err
+}
+
+// createNamespace creates a namespace with all its labels and annotations. It cannot use server-side apply, which would mark a
+// namespace as ours that another party has just created.
+func (c *connection) createNamespace(
+	ctx context.Context, cloud *fsmpb.LogicalCloud, id string, wanted namespaceMeta,
+) (*core.Namespace, error) {
+	meta := metav1.ObjectMeta{Name: cloud.GetNamespace(), Labels: maps.Clone(wanted.labels), Annotations: maps.Clone(wanted.annotations)}
+	meta.Labels[certificate.LabelManagedBy] = certificate.ManagedBy
+	meta.Labels[certificate.LabelClusterID] = id
+	meta.Labels[certificate.LabelGeneration] = strconv.FormatUint(cloud.GetGeneration(), 10)
+	meta.Annotations[annotationCreatedBy] = id
+	options := metav1.CreateOptions{FieldManager: certificate.FieldManager}
+	created, err := c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: meta}, options)
+	if err != nil {
+		return nil, fmt.Errorf("create namespace %s: %w", meta.Name, err)
+	}
+	return created, nil
 }
 
 func namespaceConfiguration(meta kubeclient.ApplyMeta) *kubeclient.ApplyConfiguration {
 	return kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, "Namespace", meta)
 }
 
-// labelNamespace applies the given labels to a namespace, and removes any others that we applied earlier. It does not set
-// the managed-by label, because another party may manage the namespace.
-func (c *connection) labelNamespace(ctx context.Context, name, id string, labels map[string]string) (*core.Namespace, error) {
-	all := maps.Clone(labels)
-	all[certificate.LabelClusterID] = id
-	configuration := namespaceConfiguration(kubeclient.ApplyMeta{Name: name, Labels: all})
+// changeNamespace sets labels and annotations, and removes any others that we set earlier. It overwrites the values of other
+// parties only in a namespace that we created. It does not set the managed-by label, because another party may manage the
+// namespace.
+func (c *connection) changeNamespace(ctx context.Context, n *core.Namespace, id string, wanted namespaceMeta) (*core.Namespace, error) {
+	if n.Labels[certificate.LabelClusterID] == id && wanted.isSetOn(n) && ownsExactly(n, wanted) {
+		return n, nil
+	}
+	if err := c.removeCreatedFields(ctx, n, wanted); err != nil {
+		return nil, err
+	}
+	meta := kubeclient.ApplyMeta{Name: n.Name, UID: n.UID, Labels: maps.Clone(wanted.labels), Annotations: wanted.annotations}
+	meta.Labels[certificate.LabelClusterID] = id
 	options := applyOptions
-	options.Force = false // Labels that other parties own are overwritten only if mayForce allows it.
-	done, err := c.core.Namespaces().Apply(ctx, configuration, options)
-	if apierrors.IsConflict(err) {
-		err = c.mayForce(ctx, name, id, err)
-		if err == nil {
-			done, err = c.core.Namespaces().Apply(ctx, configuration, applyOptions)
-		}
-	}
+	options.Force = n.Annotations[annotationCreatedBy] == id
+	changed, err := c.core.Namespaces().Apply(ctx, namespaceConfiguration(meta), options)
 	switch {
+	case apierrors.HasStatusCause(err, metav1.CauseTypeFieldManagerConflict):
+		return nil, reasonErrorf(CodeLabelTaken, "namespace %s was not created by this cluster, and another party manages a label or "+
+			"annotation that the logical cloud sets differently: %s", n.Name, explain(err).detail)
 	case err != nil:
-		return nil, fmt.Errorf("apply namespace %s: %w", name, err)
-	case done.DeletionTimestamp != nil:
-		return nil, terminating(name)
+		return nil, fmt.Errorf("apply namespace %s: %w", n.Name, err)
 	}
-	return done, nil
+	return changed, nil
+}
+
+// patchNamespace merges fields into the metadata of a namespace, unless the namespace has changed since it was read.
+func (c *connection) patchNamespace(ctx context.Context, n *core.Namespace, manager string, meta map[string]any) (*core.Namespace, error) {
+	meta["resourceVersion"] = n.ResourceVersion
+	patch, err := json.Marshal(map[string]any{"metadata": meta})
+	if err != nil {
+		return nil, fmt.Errorf("encode the patch of namespace %s: %w", n.Name, err)
+	}
+	patched, err := c.core.Namespaces().Patch(ctx, n.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager})
+	if err != nil {
+		return nil, fmt.Errorf("patch namespace %s: %w", n.Name, err)
+	}
+	return patched, nil
 }
 
 // getUnshared reads a namespace. It returns an error if another Keysteward cluster has clouds in the namespace, because the
@@ -121,99 +177,12 @@ func (c *connection) getUnshared(ctx context.Context, name, id string) (*core.Na
 		return nil, fmt.Errorf("get namespace %s: %w", name, err)
 	}
 	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
-		return nil, reasonErrorf(CodeLabelTaken,
-			"namespace %s is used by another Keysteward cluster, %s: terminate its logical cloud there or use another namespace", name, by)
+		return nil, reasonErrorf(CodeLabelTaken, "namespace %s is used by a logical cloud of another Keysteward cluster, %s: "+
+			"use another namespace, or find that cloud and %s", name, by, refusaltext.TerminateFirst)
 	}
 	return found, nil
 }
 
-// mayForce returns nil if this Keysteward cluster created the namespace and may therefore overwrite its labels. Otherwise
-// it returns an error that explains the conflict.
-func (c *connection) mayForce(ctx context.Context, name, id string, conflict error) error {
-	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
-	switch {
-	case err != nil:
-		return err
-	case found.Annotations[annotationCreatedBy] != id:
-		return &reasonError{
-			reason{
-				CodeLabelTaken, "namespace " + name + " was not created by this cluster, and another party manages a label that the logical cloud " +
-					"sets differently: " + explain(conflict).detail,
-			}, conflict,
-		}
-	}
-	return nil
-}
-
-// usedByOthers reports whether another Keysteward cluster has labeled a namespace or has role bindings in it.
-func (c *connection) usedByOthers(ctx context.Context, found *core.Namespace, id string) (bool, error) {
-	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
-		return true, nil
-	}
-	others := certificate.LabelManagedBy + "=" + certificate.ManagedBy + "," + certificate.LabelClusterID + "!=" + id
-	list, err := c.rbac.RoleBindings(found.Name).List(ctx, metav1.ListOptions{LabelSelector: others, Limit: 1})
-	if err != nil {
-		return false, fmt.Errorf("list role bindings of namespace %s: %w", found.Name, err)
-	}
-	return len(list.Items) > 0, nil
-}
-
 func terminating(name string) error {
 	return reasonErrorf(CodeNamespaceTerminating, "Kubernetes is still deleting namespace %s", name)
-}
-
-// releaseNamespace deletes a cloud's namespace if we created it and no other cloud uses it. Otherwise it removes the labels
-// that are no longer wanted. While Kubernetes is still deleting the namespace, it returns an error. If we created the
-// namespace but do not delete it, kept gives the reason.
-func (w *worker) releaseNamespace(ctx context.Context, c *connection, name string) (kept string, err error) {
-	defer w.lockNamespace(name)()
-	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return "", nil
-	}
-	if err != nil {
-		return "", fmt.Errorf("get namespace %s: %w", name, err)
-	}
-	view := w.session.View()
-	id := view.Meta().GetClusterId()
-	labels, usedBy := w.namespaceLabels(view, name)
-	switch ours := found.Annotations[annotationCreatedBy] == id; {
-	case usedBy != "":
-		_, err = c.labelNamespace(ctx, name, id, labels)
-		if ours {
-			kept = usedBy
-		}
-		return kept, err
-	case !ours:
-		return "", c.unlabelNamespace(ctx, found, id)
-	case generationOf(found) > view.Meta().GetGeneration():
-		w.log.Warn("skipped: created by a newer cluster state", "namespace", name)
-		return "it was created after the backup that was restored", nil
-	case found.DeletionTimestamp != nil:
-		return "", terminating(name)
-	}
-	switch others, err := c.usedByOthers(ctx, found, id); {
-	case err != nil:
-		return "", err
-	case others:
-		w.log.Warn("namespace kept: used by another Keysteward", "namespace", name)
-		return "another Keysteward uses it", nil
-	}
-	if err := c.core.Namespaces().Delete(ctx, name, deleteOptions(found.UID, found.ResourceVersion)); err != nil {
-		return "", fmt.Errorf("delete namespace %s: %w", name, err)
-	}
-	w.log.Info("namespace deleted", "namespace", name)
-	return "", terminating(name)
-}
-
-// unlabelNamespace removes our labels from a namespace that we did not create.
-func (c *connection) unlabelNamespace(ctx context.Context, found *core.Namespace, id string) error {
-	if found.Labels[certificate.LabelClusterID] != id {
-		return nil
-	}
-	_, err := c.core.Namespaces().Apply(ctx, namespaceConfiguration(kubeclient.ApplyMeta{Name: found.Name, UID: found.UID}), applyOptions)
-	if err != nil {
-		return fmt.Errorf("remove labels from namespace %s: %w", found.Name, err)
-	}
-	return nil
 }

@@ -164,3 +164,32 @@ func (p *policyObject) matchesRule(have []rbac.PolicyRule) bool {
 		slices.Equal(have[0].Verbs, p.rule.Verbs) && slices.Equal(have[0].ResourceNames, p.rule.ResourceNames) &&
 		len(have[0].NonResourceURLs) == 0
 }
+
+// covers reports whether a role or binding in the cluster is certain to allow nothing that p does not.
+func (p *policyObject) covers(found metav1.Object) bool {
+	switch o := found.(type) {
+	case *rbac.Role:
+		return p.coversRules(o.Rules)
+	case *rbac.ClusterRole:
+		return p.coversRules(o.Rules) && o.AggregationRule == nil
+	case *rbac.RoleBinding:
+		return containsAll(p.subjects, o.Subjects) && o.RoleRef == p.role
+	case *rbac.ClusterRoleBinding:
+		return containsAll(p.subjects, o.Subjects) && o.RoleRef == p.role
+	}
+	return false
+}
+
+func (p *policyObject) coversRules(have []rbac.PolicyRule) bool {
+	if len(have) != 1 {
+		return false
+	}
+	r := have[0]
+	sameObjects := slices.Equal(r.ResourceNames, p.rule.ResourceNames) && len(r.NonResourceURLs) == 0
+	noOtherResources := containsAll(p.rule.APIGroups, r.APIGroups) && containsAll(p.rule.Resources, r.Resources)
+	return sameObjects && noOtherResources && containsAll(p.rule.Verbs, r.Verbs)
+}
+
+func containsAll[T comparable](whole, part []T) bool {
+	return !slices.ContainsFunc(part, func(element T) bool { return !slices.Contains(whole, element) })
+}

@@ -66,6 +66,8 @@ const (
 	CodeRsync = "rsync-unavailable"
 	// CodeMonitorSilent means that EMCO's monitor does not report the CSR.
 	CodeMonitorSilent = "monitor-silent"
+	// CodeLoginRefused means that the address in users' kubeconfigs does not accept their credentials.
+	CodeLoginRefused = "login-refused"
 )
 
 // maxDetail is the maximum length of a reason's detail text in the replicated state, in bytes.
@@ -140,7 +142,8 @@ func reasonOfStatus(err error, status apierrors.APIStatus) reason {
 	message := status.Status().Message
 	switch {
 	case apierrors.IsUnauthorized(err):
-		return reason{CodeUnauthorized, "the API server rejected the registered credentials (401): register the cluster's kubeconfig again"}
+		return reason{CodeUnauthorized, "the API server rejected the registered credentials (401): register the cluster's kubeconfig again; " +
+			"if its address is a gateway that accepts only its own tokens, such as Rancher, register the API server's own address"}
 	case apierrors.HasStatusCause(err, core.NamespaceTerminatingCause):
 		return reason{CodeNamespaceTerminating, message}
 	case apierrors.IsForbidden(err):
@@ -191,4 +194,9 @@ func isConnectionError(err error) bool {
 	var status apierrors.APIStatus
 	var known *reasonError
 	return err != nil && !errors.As(err, &status) && !errors.As(err, &known)
+}
+
+// isDenial reports whether the API server has refused a request in one of the ways that admission policies and webhooks use.
+func isDenial(err error) bool {
+	return apierrors.IsInvalid(err) || apierrors.IsForbidden(err) || apierrors.IsBadRequest(err)
 }

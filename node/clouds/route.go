@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // route is how a worker reaches its cluster: directly, or through rsync, EMCO's resource synchronizer. Implementations must be
@@ -11,8 +12,8 @@ import (
 type route interface {
 	// run does the worker's tasks until ctx ends, and returns after all its goroutines have ended.
 	run(ctx context.Context)
-	// check fills in the report of [Controller.Check].
-	check(ctx context.Context, r *Report) error
+	// check fills in the report of [Controller.Check]. mover is nil, or the caller of [Controller.MoveClouds].
+	check(ctx context.Context, r *Report, mover *fsmpb.Caller) error
 	// connection returns the connection to the API server, or the reason why there is none. Both results are zero during the
 	// first attempt to connect.
 	connection() (*connection, reason)

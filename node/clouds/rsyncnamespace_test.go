@@ -36,10 +36,16 @@ func testRsyncOwnNamespace(t *testing.T, s emco) {
 	t.Helper()
 	s.created = 1
 	_, stop := s.lead()
-	s.cloud("c", []int{0}, withLabels(map[string]string{enforce: "baseline", "old": "x"}))
+	s.cloud("c", []int{0}, withLabels(map[string]string{enforce: "baseline", "old": "x"}), withContact)
 	s.instantiate("c")
 	s.awaitUp("c")
 	require.Equal(t, "x", s.requireNamespace().Labels["old"])
+	require.Equal(t, contact, s.requireNamespace().Annotations["contact"])
+	require.Empty(t, s.remarks())
+	s.change(func(c *fsmpb.LogicalCloud) { c.Annotations = map[string]string{"other": "y"} })
+	s.update()
+	require.NotContains(t, s.requireNamespace().Annotations, "contact")
+	require.Equal(t, "y", s.requireNamespace().Annotations["other"])
 	stop()
 	for _, id := range s.contexts() { // late calls
 		require.NoError(t, s.rsync.Queue(id, true))

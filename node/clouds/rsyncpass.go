@@ -186,7 +186,7 @@ func (p *rsyncPass) report(ctx context.Context, tasks []*task) error {
 		o.Remarks = p.remarks[name]
 		if t.key.kind == taskRemoval {
 			result = result.and(p.requests[name])
-			o = p.worker.removed(p.view, row, "no namespace is deleted through rsync")
+			o = p.worker.removed(p.view, row, keptThroughRsync)
 		}
 		if !result.open {
 			seen = append(seen, o)

@@ -6,7 +6,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/clouds/rsync"
@@ -35,29 +34,42 @@ func (p *rsyncPass) newContext(row *fsmpb.Certificate, slot string, content ...a
 // The namespace's AppContext (the bundle of objects that rsync applies) keeps its ID across revisions. Whether we created the
 // namespace is stored under that ID, and a new ID would lose this fact.
 func (p *rsyncPass) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result stage) {
-	labels := make(map[string]string)
+	wanted := newNamespaceMeta()
 	revision := uint64(0)
 	for _, row := range rows {
-		maps.Copy(labels, fsm.PlannedSettings(cloudOf(p.view, row)).GetLabels())
+		wanted.add(plannedMeta(cloudOf(p.view, row)))
 		revision = max(revision, row.GetWanted())
 	}
 	r := p.newContext(nil, "namespace "+name).Record
-	r.Version = rsync.ID(labels, revision)
+	r.Version = rsync.ID(wanted.labels, revision)
+	if len(wanted.annotations) > 0 { // Other namespaces keep the version that earlier releases gave them.
+		r.Version = rsync.ID(r.Version, wanted.annotations)
+	}
 	p.wanted[r.ID] = true
 	if p.err != nil {
 		return r.ID, stage{open: true}
 	}
-	progress, err := p.cluster.InstallNamespace(ctx, r, name, labels)
-	const why = ", because through rsync Keysteward changes only a namespace that it is known to have created (use kubectl label)"
+	progress, err := p.cluster.ApplyNamespace(ctx, r, kubeclient.ApplyMeta{Name: name, Labels: wanted.labels, Annotations: wanted.annotations})
 	for _, row := range rows {
-		own := fsm.PlannedSettings(cloudOf(p.view, row)).GetLabels()
-		others := differing(own, labels)
+		own := plannedMeta(cloudOf(p.view, row))
 		p.remarks[cloudName{row.GetProject(), row.GetCloud()}] = slices.Concat(
-			remarkOnLabels("are not set"+why, without(differing(own, progress.Labels), others)),
-			remarkOnLabels("are not removed"+why, without(progress.Labels, labels)), remarkOnLabels(overruled, others),
+			rsyncRemarks(remarkOnLabels, "label", own.labels, wanted.labels, progress.Labels),
+			rsyncRemarks(remarkOnAnnotations, "annotate", own.annotations, wanted.annotations, progress.Annotations),
 		)
 	}
 	return r.ID, p.note(progress, err)
+}
+
+// rsyncRemarks compares the labels or annotations of one cloud with those of all clouds in its namespace, and with those that were
+// set. verb is kubectl's command for them.
+func rsyncRemarks(remark func(string, map[string]string) []string, verb string, own, all, set map[string]string) []string {
+	why := ", because through rsync Keysteward changes only a namespace that it is known to have created (use kubectl " + verb + ")"
+	others := differing(own, all)
+	return slices.Concat(
+		remark("are not set"+why, without(differing(own, set), others)),
+		remark("are not removed"+why, without(set, all)),
+		remark(overruled, others),
+	)
 }
 
 // planContexts splits a cloud's plan into AppContexts: one for each limit, and one for each binding together with its role.

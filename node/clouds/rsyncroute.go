@@ -144,7 +144,10 @@ func (w rsyncRoute) connection() (*connection, reason) {
 	return nil, reason{CodeUnreachable, "only rsync connects to cluster " + w.key.String()}
 }
 
-func (w rsyncRoute) check(ctx context.Context, r *Report) error {
+func (w rsyncRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) error {
+	if mover != nil {
+		r.Notes = append(r.Notes, "through rsync, a rebuilt cluster is not recognized: run keysteward clouds rotate-key for each of its clouds")
+	}
 	client, err := w.dialRsync(ctx, rsyncOf(w.session.View(), w.key))
 	if err != nil {
 		return err

@@ -3,6 +3,8 @@ package clouds
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
@@ -58,8 +61,34 @@ func (c *connection) applyAccount(ctx context.Context, account *kubeclient.Apply
 		return err
 	}
 	_, err = c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: AccountNamespace}}, metav1.CreateOptions{})
+	if isDenial(err) {
+		return reasonErrorf(CodeApplyFailed, "cannot create namespace %s for the service accounts of users: create it with kubectl: %s",
+			AccountNamespace, explain(err).detail)
+	}
 	if err == nil || apierrors.IsAlreadyExists(err) {
 		_, err = c.core.ServiceAccounts(AccountNamespace).Apply(ctx, account, applyOptions)
+	}
+	return err
+}
+
+// tryToken logs in with a token of the service account checkUser. That account has no permissions, and is never deleted.
+func (c *connection) tryToken(ctx context.Context) error {
+	token, err := c.core.Token(ctx, AccountNamespace, checkUser, certificate.MinExpirationSeconds)
+	if apierrors.IsNotFound(err) {
+		meta := kubeclient.ApplyMeta{Name: checkUser, Namespace: AccountNamespace}
+		err = c.applyAccount(ctx, kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, "ServiceAccount", meta))
+		if err == nil {
+			token, err = c.core.Token(ctx, AccountNamespace, checkUser, certificate.MinExpirationSeconds)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("get a test token: %w", err)
+	}
+	err = c.authenticate(ctx, credential{user: "system:serviceaccount:" + AccountNamespace + ":" + checkUser, token: token})
+	if errors.Is(err, errNotAuthenticated) {
+		return reasonErrorf(CodeLoginRefused, "users cannot log in at %s, with neither certificates nor tokens of service accounts (%v): "+
+			"if this is a gateway or proxy, such as Rancher, give keysteward clouds clusters update the API server's own address",
+			cmp.Or(c.userEndpoint, c.cluster.Server), err)
 	}
 	return err
 }

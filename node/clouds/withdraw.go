@@ -35,19 +35,16 @@ func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject,
 			missing = append(missing, p)
 			continue
 		}
-		err := t.worker.applyObject(ctx, c, &p, cloud)
-		if err != nil && !isConnectionError(err) {
-			err = errors.Join(err, c.deleteIfDifferent(ctx, &p))
-		}
-		errs = append(errs, err)
+		errs = append(errs, t.worker.applyObject(ctx, c, &p, cloud))
 	}
 	slices.Reverse(missing)
 	return missing, joinErrors(errs)
 }
 
-// deleteIfDifferent deletes a role or binding if it differs from p, its desired content. This is the fallback after a failed
-// update. The old object must not stay, because it may allow more than p does.
-func (c *connection) deleteIfDifferent(ctx context.Context, p *policyObject) error {
+// settleFailedApply handles a role or binding that could not be applied, and returns the error that remains. An existing object
+// stays if it allows nothing more than p, because an admission policy that refuses its change may also refuse its creation. Any
+// other is deleted and created again, which is also the only way to change the role of a binding.
+func (c *connection) settleFailedApply(ctx context.Context, p *policyObject, failure error) error {
 	var found metav1.Object
 	var err error
 	switch p.resource {
@@ -60,17 +57,20 @@ func (c *connection) deleteIfDifferent(ctx context.Context, p *policyObject) err
 	case clusterRoleBindings:
 		found, err = c.rbac.ClusterRoleBindings().Get(ctx, p.name, metav1.GetOptions{})
 	default:
-		return nil
+		return failure
 	}
 	switch {
-	case apierrors.IsNotFound(err):
-		return nil
 	case err != nil:
-		return fmt.Errorf("get %s: %w", p.objectID, err)
+		return failure
 	case p.matches(found):
 		return nil
+	case p.covers(found):
+		return failure
 	}
-	return c.deleteObject(ctx, p.objectID, found)
+	if err := c.deleteObject(ctx, p.objectID, found); err != nil {
+		return errors.Join(failure, err)
+	}
+	return p.apply(ctx, c)
 }
 
 // deleteObsoleteQuotas deletes the quotas and limit ranges that are not in the plan. It is called after the new ones were

@@ -48,12 +48,13 @@ type Record struct {
 	// applied again before the next attempt. They are applied with empty content, so that they grant no access.
 	Emptied bool `json:"emptied,omitempty"`
 
-	// These three fields are used only for the AppContext of a namespace. Step says whether it creates the namespace
-	// (stepCreate) or sets its labels (stepLabel). Created means that Keysteward created the namespace. Labels are the labels
-	// that Keysteward last set.
-	Step    string            `json:"step,omitempty"`
-	Created bool              `json:"created,omitempty"`
-	Labels  map[string]string `json:"labels,omitempty"`
+	// These fields are used only for the AppContext of a namespace. Step says whether it creates the namespace
+	// (stepCreate) or sets its labels (stepLabel). Created means that Keysteward created the namespace. Labels and Annotations
+	// are those that Keysteward last set.
+	Step        string            `json:"step,omitempty"`
+	Created     bool              `json:"created,omitempty"`
+	Labels      map[string]string `json:"labels,omitempty"`
+	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
 // Has reports whether the AppContext contains an object of this kind.

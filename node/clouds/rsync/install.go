@@ -28,6 +28,8 @@ type Progress struct {
 	// Labels is set only for an AppContext that applies a namespace. It has the labels that Keysteward has set on that
 	// namespace.
 	Labels map[string]string
+	// Annotations is like Labels.
+	Annotations map[string]string
 }
 
 // Install takes the next step toward getting an AppContext applied. It does not wait for rsync, so the caller repeats it

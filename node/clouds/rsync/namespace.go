@@ -26,24 +26,34 @@ const (
 	stepLabel = "label"
 )
 
-// InstallNamespace takes the next step toward creating a namespace with these labels. If we created the namespace earlier, it
-// updates the labels instead. Done does not imply success: for example, another party's namespace is left as it is.
-// [Progress.Labels] says which labels were actually set.
+// InstallNamespace is [Cluster.ApplyNamespace] for a namespace without annotations.
+//
+// Deprecated: Use [Cluster.ApplyNamespace].
 func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string, labels map[string]string) (Progress, error) {
+	return c.ApplyNamespace(ctx, want, kubeclient.ApplyMeta{Name: name, Labels: labels})
+}
+
+// ApplyNamespace takes the next step toward creating a namespace with these labels and annotations. If we created the namespace
+// earlier, it updates them instead. Done does not imply success: for example, another party's namespace is left as it is. The
+// [Progress] says what was actually set.
+func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclient.ApplyMeta) (Progress, error) {
 	t := c.contexts[want.ID]
 	if t == nil {
 		t = &tracked{}
 	}
 	if t.Version == want.Version && time.Since(t.appliedAt) < rereadAfter {
-		return Progress{Done: true, Labels: t.Labels}, nil
+		return Progress{Done: true, Labels: t.Labels, Annotations: t.Annotations}, nil
 	}
 	s, err := c.read(ctx, want.ID)
 	if err != nil {
 		return Progress{}, err
 	}
-	namespace := s.resource(name + "+" + KindNamespace)
+	namespace := s.resource(meta.Name + "+" + KindNamespace)
 	marker := s.resource(markerName(want.ID) + "+" + kindMarker)
-	want.Created, want.Labels = s.namespaceResult(&t.Record, namespace, marker)
+	created, set := s.namespaceResult(&t.Record, namespace, marker)
+	want.Created = created
+	want.Labels = set.Labels
+	want.Annotations = set.Annotations
 	failedMidway := s.status() == instantiateFailed && s.statusOf(namespace)+s.statusOf(marker) != ""
 	attempted := s.status() == instantiated || failedMidway
 	done := false
@@ -51,21 +61,22 @@ func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string
 	case s.busy():
 	case t.Step == "", t.Version != want.Version, t.again, s.uninstalled(), s.revision(s.root) == 0:
 		t.problem = ""
-		err = c.write(ctx, s, t, creating(want, name, labels))
+		err = c.write(ctx, s, t, creating(want, meta))
 	case !attempted:
 		err = c.installAgain(ctx, s, t)
 	case t.Step == stepCreate && want.Created && s.statusOf(marker) != applied:
-		err = c.write(ctx, s, t, labeling(want, name, labels))
+		err = c.write(ctx, s, t, labeling(want, meta))
 	default:
 		done = true
 		err = c.keepResult(ctx, s, t, want)
 	}
 	p, err := t.progress(s, done, err)
 	p.Labels = want.Labels
+	p.Annotations = want.Annotations
 	return p, err
 }
 
-// RetryNamespace makes [Cluster.InstallNamespace] try again to create the namespace. It does nothing during the backoff
+// RetryNamespace makes [Cluster.ApplyNamespace] try again to create the namespace. It does nothing during the backoff
 // after the previous retry. Retries are needed because rsync does not report why a creation failed, so we cannot tell
 // whether the namespace exists.
 func (c *Cluster) RetryNamespace(id string) {
@@ -75,28 +86,30 @@ func (c *Cluster) RetryNamespace(id string) {
 	}
 }
 
-// namespaceResult works out whether we created the namespace and which labels we set, from our stored record r and from
+// namespaceResult works out whether we created the namespace and what we set on it, from our stored record r and from
 // rsync's last run.
 //
 // rsync creates the marker RoleBinding only after it has created the namespace (see stepCreate), so an applied marker proves
 // that the namespace is ours. The proof survives if rsync repeats the run: that run fails at the existing namespace, and
 // never gets to overwrite the marker's status.
-func (s *state) namespaceResult(r *Record, namespace, marker string) (created bool, labels map[string]string) {
+func (s *state) namespaceResult(r *Record, namespace, marker string) (created bool, set kubeclient.ApplyMeta) {
 	justCreated := r.Step == stepCreate && s.statusOf(marker) == applied
 	switch {
 	case justCreated, s.statusOf(namespace) == applied:
-		labels = s.object(namespace).Metadata.Labels
+		set = s.object(namespace).Metadata
+		delete(set.Annotations, core.LastAppliedConfigAnnotation)
 	case s.statusOf(marker) != failed:
-		labels = r.Labels
+		set = kubeclient.ApplyMeta{Labels: r.Labels, Annotations: r.Annotations}
 	}
-	return r.Created || justCreated, labels
+	return r.Created || justCreated, set
 }
 
 func (c *Cluster) keepResult(ctx context.Context, s *state, t *tracked, result Record) error {
 	r := t.Record
 	r.Created = result.Created
 	r.Labels = result.Labels
-	if r.Created != t.Created || !maps.Equal(r.Labels, t.Labels) {
+	r.Annotations = result.Annotations
+	if r.Created != t.Created || !maps.Equal(r.Labels, t.Labels) || !maps.Equal(r.Annotations, t.Annotations) {
 		if err := c.commit(ctx, s, put(c.prefix+r.ID, r)); err != nil {
 			return err
 		}
@@ -107,31 +120,32 @@ func (c *Cluster) keepResult(ctx context.Context, s *state, t *tracked, result R
 	return nil
 }
 
-func creating(r Record, name string, labels map[string]string) *Context {
+func creating(r Record, meta kubeclient.ApplyMeta) *Context {
 	c := &Context{Record: r}
 	c.Step = stepCreate
-	namespace := namespaceObject(name, labels)
-	marker := markerObject(r.ID, name)
+	namespace := namespaceObject(meta)
+	marker := markerObject(r.ID, meta.Name)
 	// Without this annotation, a later patch would not remove labels.
 	namespace.Metadata.Annotations = map[string]string{core.LastAppliedConfigAnnotation: jsonText(namespace)}
+	maps.Copy(namespace.Metadata.Annotations, meta.Annotations)
 	marker.RoleRef = &rbac.RoleRef{APIGroup: rbac.GroupName, Kind: "Role", Name: marker.Metadata.Name}
 	c.Add(namespace)
 	c.Add(marker)
 	return c
 }
 
-func labeling(r Record, name string, labels map[string]string) *Context {
+func labeling(r Record, meta kubeclient.ApplyMeta) *Context {
 	c := &Context{Record: r}
 	c.Step = stepLabel
-	c.Add(markerObject(r.ID, name))
-	if !maps.Equal(r.Labels, labels) {
-		c.Add(namespaceObject(name, labels))
+	c.Add(markerObject(r.ID, meta.Name))
+	if !maps.Equal(r.Labels, meta.Labels) || !maps.Equal(r.Annotations, meta.Annotations) {
+		c.Add(namespaceObject(meta))
 	}
 	return c
 }
 
-func namespaceObject(name string, labels map[string]string) *kubeclient.ApplyConfiguration {
-	return kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, KindNamespace, kubeclient.ApplyMeta{Name: name, Labels: labels})
+func namespaceObject(meta kubeclient.ApplyMeta) *kubeclient.ApplyConfiguration {
+	return kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, KindNamespace, meta)
 }
 
 const kindMarker = "RoleBinding"

@@ -1,0 +1,97 @@
+//go:build integration
+
+package clouds
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+func (s *scene) terminateKeeping(cloud string) {
+	s.t.Helper()
+	act := &fsmpb.ActOnCloud{Project: project, Cloud: cloud, Action: fsmpb.ActOnCloud_ACTION_TERMINATE, KeepNamespace: true}
+	s.propose(&fsmpb.Command{Body: &fsmpb.Command_ActOnCloud{ActOnCloud: act}})
+}
+
+// requireKept requires that the first cluster has the namespace of the cloud c, and nothing else of the scene.
+func (s *scene) requireKept() {
+	s.t.Helper()
+	s.requireNothing(0)
+	require.Nil(s.t, s.requireNamespace().DeletionTimestamp)
+}
+
+func testNamespaceKept(t *testing.T, s *scene) {
+	t.Helper()
+	d, _ := s.lead(frequentDriftChecks)
+	s.cloud("c", []int{0}, withLabels(map[string]string{enforce: "baseline"}))
+	s.instantiate("c")
+	s.awaitUp("c")
+	claim := &core.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "database"}}
+	claim.Spec.AccessModes = []core.PersistentVolumeAccessMode{core.ReadWriteOnce}
+	claim.Spec.Resources.Requests = core.ResourceList{core.ResourceStorage: resource.MustParse("1Gi")}
+	must(s.admin(0).CoreV1().PersistentVolumeClaims(s.namespace("c")).Create(t.Context(), claim, metav1.CreateOptions{}))(t)
+	fate := func(keep bool) NamespaceFate { return d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), keep) }
+	require.Equal(t, NamespaceFate{Deleted: true, VolumeClaims: []string{"database"}}, fate(false))
+	require.False(t, fate(true).Deleted)
+
+	user := s.user("c", 0)
+	s.terminateKeeping("c")
+	s.awaitTerminated("c")
+	s.awaitLockedOut(user)
+	s.requireKept()
+	require.Equal(t, "baseline", s.requireNamespace().Labels[enforce])
+
+	s.change(withLabels(nil))
+	s.instantiate("c")
+	s.awaitUp("c")
+	require.NotContains(t, s.requireNamespace().Labels, enforce)
+	require.Equal(t, NamespaceFate{Reason: keptOnRequest}, fate(false))
+	s.terminate("c")
+	s.awaitTerminated("c")
+	s.requireKept()
+}
+
+// The cloud, and then also the registration, are deleted before a leader reaches the cluster. Only the drift check cleans up.
+func testKeptWithoutItsCloud(t *testing.T, s *scene) {
+	t.Helper()
+	for _, registeredAgain := range []bool{false, true} {
+		s := newScene(t, s.kube[0])
+		_, stop := s.lead()
+		s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) { c.KeepNamespace = true })
+		s.instantiate("c")
+		s.awaitUp("c")
+		stop()
+		s.terminate("c")
+		s.act("c", fsmpb.ActOnCloud_ACTION_STOP)
+		s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: s.get("c")}})
+		if registeredAgain {
+			s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: s.View().KubernetesCluster(provider, clusterName(0))}})
+			s.register(clusterName(0), s.kube[0].AdminKubeconfig, false)
+		}
+		d, _ := s.lead(frequentDriftChecks)
+		s.awaitDriftChecks(d, "c", 2)
+		require.Nil(t, s.requireNamespace().DeletionTimestamp)
+		require.Subset(t, []string{"namespace " + s.namespace("c")}, s.holdings(0))
+	}
+}
+
+// A cloud that leaves a shared namespace last does not delete the data that another one has kept.
+func testKeptAndShared(t *testing.T, s *scene) {
+	t.Helper()
+	s.lead()
+	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) { c.KeepNamespace = true })
+	s.cloud("d", []int{0}, func(c *fsmpb.LogicalCloud) { c.Namespace = s.namespace("c") })
+	s.instantiate("c", "d")
+	s.awaitUp("c", "d")
+	for _, cloud := range []string{"c", "d"} {
+		s.terminate(cloud)
+		s.awaitTerminated(cloud)
+	}
+	s.requireKept()
+}

@@ -1,0 +1,126 @@
+package clouds
+
+import (
+	"context"
+	"fmt"
+
+	core "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
+)
+
+// These are some of the reasons why a namespace outlives its cloud.
+const (
+	keptOnRequest    = "an operator asked to keep it"
+	keptAsForeign    = "Keysteward did not create it"
+	keptThroughRsync = "no namespace is deleted through rsync"
+)
+
+// reasonToKeep is the only place that decides whether a namespace is deleted, for a removal and for its preview. It returns "" if
+// the namespace must be deleted. usedBy is from [worker.namespaceUse].
+func (w *worker) reasonToKeep(ctx context.Context, c *connection, view *fsm.View, n *core.Namespace, usedBy string) (string, error) {
+	id := view.Meta().GetClusterId()
+	switch {
+	case n.Annotations[annotationCreatedBy] != id:
+		return keptAsForeign, nil
+	case n.DeletionTimestamp != nil:
+		return "", nil
+	case usedBy != "":
+		return usedBy, nil
+	case w.isKept(view, n):
+		return keptOnRequest, nil
+	case view.IsAfterBackup(generationOf(n)):
+		return "it was created after the backup that was restored", nil
+	}
+	others, err := c.usedByOthers(ctx, n, id)
+	if err != nil || !others {
+		return "", err
+	}
+	return "another Keysteward uses it", nil
+}
+
+// isKept reports whether an operator has asked to keep a namespace, under any name of its Kubernetes cluster.
+func (w *worker) isKept(view *fsm.View, n *core.Namespace) bool {
+	for key := range w.matchingClusters(view) {
+		if fsm.IsKept(view.KubernetesCluster(key.provider, key.name), n.Name, generationOf(n)) {
+			return true
+		}
+	}
+	return false
+}
+
+// usedByOthers reports whether another Keysteward cluster has labeled a namespace or has role bindings in it.
+func (c *connection) usedByOthers(ctx context.Context, found *core.Namespace, id string) (bool, error) {
+	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
+		return true, nil
+	}
+	others := certificate.LabelManagedBy + "=" + certificate.ManagedBy + "," + certificate.LabelClusterID + "!=" + id
+	list, err := c.rbac.RoleBindings(found.Name).List(ctx, metav1.ListOptions{LabelSelector: others, Limit: 1})
+	if err != nil {
+		return false, fmt.Errorf("list role bindings of namespace %s: %w", found.Name, err)
+	}
+	return len(list.Items) > 0, nil
+}
+
+// releaseNamespace deletes a namespace that a cloud has left, or removes what the cloud had set on it. While Kubernetes is still
+// deleting the namespace, it returns an error. kept says why the namespace stays, unless that goes without saying.
+func (w *worker) releaseNamespace(ctx context.Context, c *connection, name string) (kept string, err error) {
+	defer w.lockNamespace(name)()
+	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("get namespace %s: %w", name, err)
+	}
+	view := w.session.View()
+	_, usedBy := w.namespaceUse(view, name)
+	kept, err = w.reasonToKeep(ctx, c, view, found, usedBy)
+	if err != nil {
+		return "", err
+	}
+	if kept == "" {
+		return "", w.deleteNamespace(ctx, c, found)
+	}
+	err = w.leaveNamespace(ctx, c, view, found)
+	switch {
+	case isDenial(err):
+		// An admission policy may demand the labels. They grant nothing, so the removal does not wait for it.
+		return kept + "; its labels and annotations stay: " + explain(err).detail, nil
+	case kept == keptAsForeign:
+		return "", err
+	}
+	return kept, err
+}
+
+func (w *worker) deleteNamespace(ctx context.Context, c *connection, n *core.Namespace) error {
+	if n.DeletionTimestamp == nil {
+		if err := c.core.Namespaces().Delete(ctx, n.Name, deleteOptions(n.UID, n.ResourceVersion)); err != nil {
+			return fmt.Errorf("delete namespace %s: %w", n.Name, err)
+		}
+		w.log.Info("namespace deleted", "namespace", n.Name)
+	}
+	return terminating(n.Name)
+}
+
+// leaveNamespace removes the labels and annotations that no cloud wants any more from a namespace that stays.
+func (w *worker) leaveNamespace(ctx context.Context, c *connection, view *fsm.View, n *core.Namespace) (err error) {
+	id := view.Meta().GetClusterId()
+	wanted, usedBy := w.namespaceUse(view, n.Name)
+	switch {
+	case n.Labels[certificate.LabelClusterID] != id:
+	case usedBy != "":
+		_, err = c.changeNamespace(ctx, n, id, wanted)
+	case w.isKept(view, n):
+		// Its workloads go on, so their pod security and nodes must stay as they are. Only our claim ends.
+		claim := map[string]any{certificate.LabelClusterID: nil}
+		_, err = c.patchNamespace(ctx, n, certificate.FieldManager, map[string]any{"labels": claim})
+	case n.Annotations[annotationCreatedBy] != id:
+		_, err = c.core.Namespaces().Apply(ctx, namespaceConfiguration(kubeclient.ApplyMeta{Name: n.Name, UID: n.UID}), applyOptions)
+	}
+	return err
+}

@@ -1,0 +1,72 @@
+package clouds
+
+import (
+	"context"
+
+	core "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+var volumeClaims = core.SchemeGroupVersion.WithResource("persistentvolumeclaims")
+
+// NamespaceFate says what the termination of a cloud would do to its namespace in one Kubernetes cluster.
+type NamespaceFate struct {
+	// Deleted is also set if the cluster cannot be read, and a deletion cannot be ruled out.
+	Deleted bool
+	// Reason says why the namespace stays, or what could not be read.
+	Reason string
+	// VolumeClaims names the PersistentVolumeClaims that are deleted with the namespace.
+	VolumeClaims []string
+}
+
+// NamespaceFate previews a termination for one main row of a cloud. keep is set if the termination asks to keep the namespace.
+func (c *Controller) NamespaceFate(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool) NamespaceFate {
+	switch {
+	case keep || cloudOf(view, row).GetKeepNamespace():
+		return NamespaceFate{Reason: keptOnRequest}
+	case rsyncOf(view, clusterOf(row)) != nil:
+		return NamespaceFate{Reason: keptThroughRsync}
+	}
+	fate, err := c.readFate(ctx, row)
+	if err != nil {
+		return NamespaceFate{Deleted: true, Reason: "only if Keysteward created it, which cannot be read now: " + explain(err).detail}
+	}
+	return fate
+}
+
+func (c *Controller) readFate(ctx context.Context, row *fsmpb.Certificate) (NamespaceFate, error) {
+	w, err := c.worker(ctx, clusterOf(row))
+	if err != nil {
+		return NamespaceFate{}, err
+	}
+	conn, view, err := c.connection(ctx, w.key)
+	if err != nil {
+		return NamespaceFate{}, err
+	}
+	n, err := conn.core.Namespaces().Get(ctx, cloudOf(view, row).GetNamespace(), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return NamespaceFate{Reason: "it does not exist"}, nil
+	}
+	if err != nil {
+		return NamespaceFate{}, err
+	}
+	_, usedBy := w.namespaceUse(view, n.Name, cloudName{row.GetProject(), row.GetCloud()})
+	kept, err := w.reasonToKeep(ctx, conn, view, n, usedBy)
+	if err != nil || kept != "" {
+		return NamespaceFate{Reason: kept}, err
+	}
+	fate := NamespaceFate{Deleted: true}
+	claims, err := conn.metadata.Resource(volumeClaims).Namespace(n.Name).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		fate.Reason = "its volume claims cannot be listed: " + explain(err).detail
+		return fate, nil
+	}
+	for i := range claims.Items {
+		fate.VolumeClaims = append(fate.VolumeClaims, claims.Items[i].Name)
+	}
+	return fate, nil
+}

@@ -1,0 +1,58 @@
+package clouds
+
+import (
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// IsReady reports whether the kubeconfigs of all users of a cloud work in one Kubernetes cluster, as far as the leader has seen.
+// main is the cloud's main row for that cluster. Everything that calls a cloud ready asks this function.
+func IsReady(view *fsm.View, main *fsmpb.Certificate, now time.Time) bool {
+	cluster := view.KubernetesCluster(main.GetProvider(), main.GetCluster())
+	if !HasObjects(main) || !AdmitsUsers(cluster) {
+		return false
+	}
+	cloud := view.Cloud(main.GetProject(), main.GetCloud())
+	for _, u := range fsm.PlannedSettings(cloud).GetUsers() {
+		row := view.CertificateFor(main.GetProject(), main.GetCloud(), main.GetReference(), u.GetGeneration())
+		getsTokens := row.GetAccountRevision() != 0 && cluster.GetHealth().GetCode() == ""
+		hasCertificate := row.GetPem() != "" && now.UnixMilli() < row.GetNotAfterWallMs()
+		if !getsTokens && !hasCertificate {
+			return false
+		}
+	}
+	return true
+}
+
+// objectCodes are the reasons for which a cluster that answers does not get a cloud's objects.
+var objectCodes = []string{CodeApplyFailed, CodeForbidden, CodeLabelTaken, CodeNamespaceMissing, CodeNamespaceTerminating}
+
+// HasObjects reports whether a cloud's plan was applied to the cluster of its main row, and no repair of drift is failing.
+func HasObjects(main *fsmpb.Certificate) bool {
+	// While a certificate is requested, the row's code can be about its CSR.
+	awaitsNoCertificate := main.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED ||
+		main.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED
+	repairFails := awaitsNoCertificate && slices.Contains(objectCodes, main.GetCode())
+	return !main.GetRemoving() && main.GetApplied() >= main.GetWanted() && !repairFails
+}
+
+// AdmitsUsers reports whether users can log in to a cluster. Some problems of a cluster affect only Keysteward's own access.
+func AdmitsUsers(k *fsmpb.KubernetesCluster) bool {
+	code := k.GetHealth().GetCode()
+	return code != CodeUnreachable && code != CodeAuthority && !RefusesUsers(k) && !IsUntried(k)
+}
+
+// RefusesUsers reports whether a cluster has answered, and the kubeconfigs of users are known to be useless there.
+func RefusesUsers(k *fsmpb.KubernetesCluster) bool {
+	code := k.GetHealth().GetCode()
+	return code == CodeOtherCluster || code == CodeLoginRefused
+}
+
+// IsUntried reports whether a cluster's address or CA has changed since the leader first reached it, and the leader has yet to try
+// the present kubeconfig.
+func IsUntried(k *fsmpb.KubernetesCluster) bool {
+	return k.GetUid() != "" && k.GetMovedWallMs() != 0 && k.GetHealth() == nil
+}

@@ -1,0 +1,61 @@
+package kubetest
+
+import (
+	"crypto/tls"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+)
+
+// Gateway starts a stand-in for a management server such as Rancher in front of the cluster. It ends TLS, so the API server sees no
+// client certificates. It passes requests with its own token on as an administrator's. Others get 401, unless passesTokens returns true.
+func (c *Cluster) Gateway(t testing.TB, passesTokens func() bool) (address string, kubeconfig []byte) {
+	t.Helper()
+	const own = "of-the-gateway"
+	asAdmin := proxyTo(t, c.Admin)
+	unchanged := proxyTo(t, rest.AnonymousClientConfig(c.Admin))
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Header.Get("Authorization") == "Bearer "+own:
+			r.Header.Del("Authorization")
+			asAdmin.ServeHTTP(w, r)
+		case passesTokens():
+			unchanged.ServeHTTP(w, r)
+		default:
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	pair, err := tls.LoadX509KeyPair(c.pki.file("server.crt"), c.pki.file("server.key"))
+	require.NoError(t, err)
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
+	server.Config.ErrorLog = asAdmin.ErrorLog
+	server.StartTLS()
+	t.Cleanup(func() { _ = server.Config.Close() }) // server.Close would wait for watches.
+	kubeconfig, err = clientcmd.Write(api.Config{
+		Clusters:       map[string]*api.Cluster{"c": {Server: server.URL, CertificateAuthorityData: c.Admin.CAData}},
+		AuthInfos:      map[string]*api.AuthInfo{"u": {Token: own}},
+		Contexts:       map[string]*api.Context{"x": {Cluster: "c", AuthInfo: "u"}},
+		CurrentContext: "x",
+	})
+	require.NoError(t, err)
+	return server.URL, kubeconfig
+}
+
+func proxyTo(t testing.TB, config *rest.Config) *httputil.ReverseProxy {
+	t.Helper()
+	target, err := url.Parse(config.Host)
+	require.NoError(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	proxy.Transport, err = rest.TransportFor(config)
+	require.NoError(t, err)
+	return proxy
+}
