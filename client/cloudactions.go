@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -20,7 +21,8 @@ const (
 	Instantiate CloudAction = "instantiate"
 	// Update applies changes to the clusters.
 	Update CloudAction = "update"
-	// Terminate removes a cloud from its clusters and deletes its key.
+	// Terminate removes a cloud from its clusters and deletes its key. It deletes a namespace that Keysteward created, with all
+	// its volumes, unless [ActOptions] or the cloud keep it.
 	Terminate CloudAction = "terminate"
 	// RotateKey issues a new key and new certificates for an instantiated cloud.
 	RotateKey CloudAction = "rotate-key"
@@ -50,13 +52,48 @@ func (c *Client) cloudStatus(ctx context.Context, project, cloud string) (wire.L
 // action. If the answer is lost, Act reads the status again to see whether the action has started. It cannot distinguish its
 // own action from the same action of another caller.
 func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAction) (wire.LogicalCloudStatus, error) {
+	return c.ActWith(ctx, project, cloud, action, ActOptions{})
+}
+
+// ActOptions change what [Terminate] and [Update] do.
+type ActOptions struct {
+	// KeepNamespace keeps the namespace with its content in every cluster that the cloud leaves. Servers that cannot do so
+	// refuse the action.
+	KeepNamespace bool
+}
+
+func (o ActOptions) query() url.Values {
+	if !o.KeepNamespace {
+		return nil
+	}
+	return url.Values{"keepNamespace": {"true"}}
+}
+
+// PreviewTermination returns what [Terminate] would delete with these options. It changes nothing.
+func (c *Client) PreviewTermination(ctx context.Context, project, cloud string, o ActOptions) (wire.TerminationPreview, error) {
+	if err := checkNames(cloudNames(project, cloud)...); err != nil {
+		return wire.TerminationPreview{}, err
+	}
+	q := call{method: http.MethodGet, path: cloudPath(project, cloud) + "/termination", query: o.query(), wait: previewTime}
+	preview, err := get[wire.TerminationPreview](ctx, c, q)
+	if err != nil {
+		return preview, fmt.Errorf("preview the termination of logical cloud %s/%s: %w", project, cloud, err)
+	}
+	return preview, nil
+}
+
+// previewTime is the longest time that a server spends on reading the clusters for a preview.
+const previewTime = 3 * time.Second
+
+// ActWith is [Client.Act] with options.
+func (c *Client) ActWith(ctx context.Context, project, cloud string, action CloudAction, o ActOptions) (wire.LogicalCloudStatus, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
 	since := c.config.Clock.Now()
 	before, err := c.cloudStatus(ctx, project, cloud)
 	for err == nil {
 		var now wire.LogicalCloudStatus
-		now, err = c.actOnce(ctx, project, cloud, action, before.Revision)
+		now, err = c.actOnce(ctx, project, cloud, action, o, before.Revision)
 		if err == nil {
 			return now, nil
 		}
@@ -76,9 +113,11 @@ func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAct
 var errNotStarted = errors.New("the status shows that it did not start")
 
 // actOnce sends an action once. After a lost answer it reads the status.
-func (c *Client) actOnce(ctx context.Context, project, cloud string, action CloudAction, after int64) (wire.LogicalCloudStatus, error) {
+func (c *Client) actOnce(
+	ctx context.Context, project, cloud string, action CloudAction, o ActOptions, after int64,
+) (wire.LogicalCloudStatus, error) {
 	now, lost := get[wire.LogicalCloudStatus](ctx, c,
-		call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), once: true})
+		call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), query: o.query(), once: true})
 	// For compatibility with EMCO's scripts, servers accept some actions that have no effect. The client reports these as errors.
 	updatesTerminated := action == Update && now.State == wire.CloudStateTerminated
 	if lost == nil && (now.State == wire.CloudStateCreated || updatesTerminated) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -44,8 +45,21 @@ type KubeconfigOptions struct {
 	// Exec requests a kubeconfig without a private key. That kubeconfig makes kubectl run "keysteward credential" instead.
 	Exec bool
 	// Hold is how long the server may keep the request open while the certificate is pending. The default is 20 s. If it is
-	// negative, the server answers at once.
+	// negative, the server answers at once. It is shortened so that the answer arrives before the context's deadline.
 	Hold time.Duration
+	// Warnings, if not nil, receives the reasons why the returned kubeconfig may not work, such as a refused role binding.
+	Warnings *[]string
+}
+
+// holdWithin returns a Hold of at most half the time that ctx has left. Without an answer, a caller that runs out of time could not
+// tell a pending certificate from a server that hangs.
+func (o KubeconfigOptions) holdWithin(ctx context.Context) time.Duration {
+	hold := cmp.Or(o.Hold, holdKubeconfig)
+	if deadline, limited := ctx.Deadline(); limited {
+		half := time.Until(deadline) / 2
+		hold = min(hold, half.Truncate(time.Millisecond))
+	}
+	return hold
 }
 
 func (o KubeconfigOptions) call() (call, error) {
@@ -65,9 +79,6 @@ func (o KubeconfigOptions) call() (call, error) {
 	if o.Exec {
 		q.query.Set("exec", strconv.FormatBool(true))
 	}
-	if o.Hold == 0 {
-		o.Hold = holdKubeconfig
-	}
 	if o.Hold > 0 {
 		q.wait = o.Hold
 		q.query.Set("wait", o.Hold.String())
@@ -84,14 +95,17 @@ func (o KubeconfigOptions) text() string {
 }
 
 // Kubeconfig requests a kubeconfig once. While the certificate is pending, the error is a KubeconfigPendingError without a
-// Cause. A Problem of type wrong-state means that the cloud is not instantiated. A Problem of type certificate-refused means
-// that Kubernetes issued no certificate.
+// Cause. A Problem of type wrong-state means that the cloud is not instantiated, or that users cannot log in to one of its
+// clusters. A Problem of type certificate-refused means that Kubernetes issued no certificate.
 func (c *Client) Kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfig, error) {
+	ctx, cancel := c.limitWait(ctx)
+	defer cancel()
 	text, _, err := c.kubeconfig(ctx, o)
 	return text, err
 }
 
 func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfig, time.Duration, error) {
+	o.Hold = o.holdWithin(ctx)
 	q, err := o.call()
 	if err != nil {
 		return nil, 0, err
@@ -110,6 +124,9 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 	media, _, _ := mime.ParseMediaType(r.header.Get("Content-Type"))
 	if media != mediaYAML || len(r.body) == 0 {
 		return nil, 0, fmt.Errorf("%s: %w: status %d with %d bytes of %q", o.text(), ErrAnswer, r.status, len(r.body), media)
+	}
+	if o.Warnings != nil {
+		*o.Warnings = r.header.Values(wire.WarningHeader)
 	}
 	return r.body, 0, nil
 }

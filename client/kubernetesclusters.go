@@ -67,11 +67,21 @@ const checkTime = 20 * time.Second
 // Check makes the leader test its connection to the cluster, its permissions there, and the cluster's certificate signer. An
 // unusable cluster is reported in the result, not as an error.
 func (k KubernetesClusters) Check(ctx context.Context, name string) (wire.ClusterCheck, error) {
+	return k.check(ctx, name, "/check")
+}
+
+// MoveClouds is like Check. If the cluster is usable, and was rebuilt since its logical clouds were applied, it also applies them to
+// the new cluster. A repeated call moves nothing.
+func (k KubernetesClusters) MoveClouds(ctx context.Context, name string) (wire.ClusterCheck, error) {
+	return k.check(ctx, name, "/move-clouds")
+}
+
+func (k KubernetesClusters) check(ctx context.Context, name, operation string) (wire.ClusterCheck, error) {
 	o := k.objects
 	if err := checkNames(append(o.parent, named{o.what, name})...); err != nil {
 		return wire.ClusterCheck{}, err
 	}
-	result, err := get[wire.ClusterCheck](ctx, o.c, call{method: http.MethodPost, path: o.path + "/" + name + "/check", wait: checkTime})
+	result, err := get[wire.ClusterCheck](ctx, o.c, call{method: http.MethodPost, path: o.path + "/" + name + operation, wait: checkTime})
 	if err != nil {
 		return result, fmt.Errorf("check %s %s: %w", o.what, name, err)
 	}

@@ -39,7 +39,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 		failures = append(failures, err)
 	}
 	if p.Action != "" {
-		_, err := p.client.Act(ctx, p.Project, p.Cloud, p.Action)
+		_, err := p.client.ActWith(ctx, p.Project, p.Cloud, p.Action, client.ActOptions{KeepNamespace: p.keepNamespace})
 		if err == nil && len(failures) > 0 {
 			err = errors.New("removals were applied; a rejected entry keeps its former content")
 		}
@@ -58,6 +58,7 @@ func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.Lo
 		users = Users(wanted)[:1]
 	}
 	SetUsers(s, users)
+	s.KeepNamespace = old.KeepNamespace || wanted.KeepNamespace
 	s.Groups = common(old.Groups, wanted.Groups)
 	s.ClusterRoles = nil
 	for _, was := range old.ClusterRoles {
@@ -96,7 +97,7 @@ func (p *Plan) awaitTermination(ctx context.Context) (wire.LogicalCloudStatus, e
 }
 
 // PlanOthers returns plans that remove the clouds that are not in wanted. It searches only the projects that appear in wanted.
-func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud) ([]*Plan, error) {
+func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud, o Options) ([]*Plan, error) {
 	var plans []*Plan
 	stays := map[string]bool{}
 	listed := map[string]bool{}
@@ -110,14 +111,8 @@ func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud) ([]*Plan
 		}
 		listed[project] = true
 		err := visit(ctx, c.LogicalClouds(project), func(other wire.LogicalCloud) {
-			p := &Plan{Project: project, Cloud: other.Metadata.Name, client: c}
-			p.Changes = []Change{{Operation: Remove, Kind: "cloud", Name: p.Cloud}}
-			if IsLive(other.Status.State) {
-				p.Action = client.Terminate
-				p.Changes[0].Details = []string{"deletes namespace " + other.Spec.Namespace + " with its content, where Keysteward created it"}
-			}
-			if !stays[project+"/"+p.Cloud] {
-				plans = append(plans, p)
+			if !stays[project+"/"+other.Metadata.Name] {
+				plans = append(plans, planRemoval(c, project, other, o))
 			}
 		})
 		if err != nil && !client.IsType(err, client.TypeNotFound) {
@@ -125,6 +120,24 @@ func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud) ([]*Plan
 		}
 	}
 	return plans, nil
+}
+
+func planRemoval(c *client.Client, project string, cloud wire.LogicalCloud, o Options) *Plan {
+	p := &Plan{Project: project, Cloud: cloud.Metadata.Name, client: c, keepNamespace: o.KeepNamespace}
+	p.Changes = []Change{{Operation: Remove, Kind: "cloud", Name: p.Cloud}}
+	state := cloud.Status.State
+	unfinished := state == wire.CloudStateTerminating || state == wire.CloudStateTerminateFailed
+	savesNamespace := unfinished && o.KeepNamespace
+	if !IsLive(state) && !savesNamespace {
+		return p
+	}
+	effect := "deletes namespace " + cloud.Spec.Namespace + " with its content, where Keysteward created it" + howToKeep
+	if o.KeepNamespace || cloud.Spec.KeepNamespace {
+		effect = "keeps namespace " + cloud.Spec.Namespace + " with its content"
+	}
+	p.Action = client.Terminate
+	p.Changes[0].Details = []string{effect}
+	return p
 }
 
 // Delete waits until the cloud is terminated, deletes it, and returns its last status. Call it after Apply, on a plan from

@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/fsm/refusaltext"
 )
 
 // These are the values of Change.Operation.
@@ -44,6 +45,16 @@ type Plan struct {
 	old, wanted *Cloud
 	// state is empty if the cloud does not exist.
 	state wire.CloudState
+	// keepNamespace is sent with the action, so that it holds even if the change of the cloud's own field is rejected.
+	keepNamespace bool
+}
+
+// Options say what a plan may remove.
+type Options struct {
+	// Prune removes a cloud from the Kubernetes clusters that its document no longer lists.
+	Prune bool
+	// KeepNamespace keeps the namespace wherever a cloud is removed.
+	KeepNamespace bool
 }
 
 // Name returns "PROJECT/CLOUD" for a cloud, and "pool NAME" for a pool.
@@ -55,11 +66,10 @@ func (p *Plan) Name() string {
 }
 
 // NewPlan compares a cloud's document with what Keysteward has stored, and returns the needed changes without applying them.
-// If the document no longer lists a Kubernetes cluster, the cloud stays in that cluster unless prune is true.
-func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, prune bool) (*Plan, error) {
+func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*Plan, error) {
 	p := &Plan{Project: wanted.Metadata.Project, Cloud: wanted.Metadata.Name, Changes: []Change{}, client: c, old: &Cloud{}, wanted: wanted}
 	pending, err := p.read(ctx)
-	if err == nil && (prune || !IsLive(p.state)) {
+	if err == nil && (o.Prune || !IsLive(p.state)) {
 		// Check that all Kubernetes clusters in the document are registered. With a mistyped name, the intended cluster would
 		// count as removed, and the cloud's namespace there could be deleted.
 		err = p.checkRegistered(ctx)
@@ -67,10 +77,13 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, prune bool) (
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", wanted.Path(), err)
 	}
+	// A file that drops the field and a cluster at once still keeps the namespace there: it may just be an old copy.
+	keeps := o.KeepNamespace || wanted.Spec.KeepNamespace || p.old.Spec.KeepNamespace
+	p.keepNamespace = keeps && IsLive(p.state)
 	// The server checks permissions against the cloud's users and clusters, so changes to users and clusters are sent before
 	// changes to permissions.
 	p.compareCloud()
-	p.compareClusters(ctx, prune)
+	p.compareClusters(ctx, o.Prune)
 	was := p.old.Spec
 	is := wanted.Spec
 	compare(p, "permission", c.Permissions(p.Project, p.Cloud), was.Permissions, is.Permissions)
@@ -107,8 +120,8 @@ func (p *Plan) read(ctx context.Context) (pending []wire.CloudChange, err error)
 	was := cloud.Spec
 	is := p.wanted.Spec
 	if IsLive(p.state) && was.Namespace != is.Namespace {
-		return nil, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: keep it, or terminate the cloud first",
-			was.Namespace, is.Namespace)
+		return nil, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: create another cloud, or %s",
+			was.Namespace, is.Namespace, refusaltext.TerminateFirst)
 	}
 	return status.PendingChanges, err
 }
@@ -131,20 +144,27 @@ func (p *Plan) checkRegistered(ctx context.Context) error {
 func (p *Plan) addPending(pending []wire.CloudChange) {
 	var details []string
 	for _, c := range pending {
-		details = append(details, Describe(c))
+		details = append(details, Describe(c, p.keepNamespace))
 	}
 	if len(details) > 0 {
 		p.Changes = append(p.Changes, Change{Operation: Modify, Kind: "pending changes of", Name: p.Cloud, Details: details})
 	}
 }
 
-// Describe returns a text such as "permission pods removed".
-func Describe(c wire.CloudChange) string {
+// Describe returns a text such as "permission pods removed". It warns if the change can delete a namespace. kept is set if the
+// namespace is known to be kept.
+func Describe(c wire.CloudChange, kept bool) string {
 	if c.Name == "" {
 		return c.Kind + " " + c.Change
 	}
-	return c.Kind + " " + c.Name + " " + c.Change
+	text := c.Kind + " " + c.Name + " " + c.Change
+	if c.Kind == "reference" && c.Change != "added" && !kept {
+		text += ": the update DELETES the namespace in its former cluster, if Keysteward created it" + howToKeep
+	}
+	return text
 }
+
+const howToKeep = " (not with --keep-namespace or the field keepNamespace)"
 
 func (p *Plan) compareCloud() {
 	wanted := p.wanted.object()
@@ -168,7 +188,10 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 			continue
 		}
 		effect := fmt.Sprintf("deletes namespace %s in %s/%s with its content, if Keysteward created it and no cloud may still use it",
-			p.old.Spec.Namespace, was.Provider, was.Cluster)
+			p.old.Spec.Namespace, was.Provider, was.Cluster) + howToKeep
+		if p.keepNamespace {
+			effect = fmt.Sprintf("withdraws access in %s/%s, and keeps namespace %s", was.Provider, was.Cluster, p.old.Spec.Namespace)
+		}
 		if provider, err := p.client.ClusterProviders().Get(ctx, was.Provider); err == nil && provider.Status != nil {
 			effect = fmt.Sprintf("withdraws access in %s/%s; through rsync, namespace %s stays", was.Provider, was.Cluster, p.old.Spec.Namespace)
 		}

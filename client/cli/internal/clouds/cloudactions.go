@@ -20,8 +20,9 @@ const waitTimeout = 10 * time.Minute
 type cloudActionFlags struct {
 	kit.Listing
 
-	action client.CloudAction
-	wait   bool
+	action       client.CloudAction
+	options      client.ActOptions
+	wait, dryRun bool
 }
 
 func actionCommands(a *kit.App) []*cobra.Command {
@@ -33,11 +34,13 @@ a failure it tries again, like update.`),
 		actionCommand(a, client.Update, "Apply changes to the clusters",
 			`Apply the pending changes of a logical cloud to its clusters: see "keysteward clouds status".
 Keys and valid certificates do not change; denied or failed certificates are requested
-again. The cloud is removed from the cluster of a deleted reference, as by terminate.`),
+again. The cloud is removed from the cluster of a deleted reference, as by terminate: that
+DELETES its namespace there with all volumes, unless the cloud or --keep-namespace keeps it.`),
 		actionCommand(a, client.Terminate, "Remove a logical cloud from its clusters",
 			`Remove a logical cloud from its clusters. Its key and certificates are deleted at once, then
-the applied objects. The namespace is deleted, with everything in it, only if Keysteward
-created it.`),
+the applied objects. If Keysteward created the namespace, it is DELETED with all its workloads
+and volumes. To keep it, give --keep-namespace, or set keepNamespace in the cloud. The command
+names what it deletes, and does not ask: see that first with --dry-run.`),
 		actionCommand(a, client.RotateKey, "Rotate the key of a logical cloud's user",
 			`Rotate the key of a logical cloud's user, and issue new certificates. The cloud must be
 instantiated. Kubeconfigs with the old key stop working as soon as the clusters have the
@@ -62,6 +65,14 @@ code 1 after a failure, 3 after a timeout. Interrupting does not stop the operat
 	f.Connection.AddTo(cmd, kit.DefaultTimeout)
 	f.Output.AddTo(cmd)
 	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait for the result")
+	if action != client.RotateKey { // After a failure, instantiate acts like update.
+		addKeepNamespace(cmd, &f.options.KeepNamespace)
+	}
+	if action == client.Terminate {
+		cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
+		kit.WithoutVariable(cmd, "dry-run")
+		cmd.Example = "  keysteward clouds terminate shop web --dry-run\n  keysteward clouds terminate shop web --keep-namespace --wait"
+	}
 	return cmd
 }
 
@@ -70,7 +81,17 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 		f.Timeout = waitTimeout
 	}
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+		if f.dryRun {
+			return f.showTermination(ctx, cmd, c, args[0], args[1])
+		}
+		losses, err := f.losses(ctx, c, args[0], args[1])
+		if err != nil {
+			return err
+		}
 		status, started, err := f.start(ctx, c, args[0], args[1])
+		if err == nil {
+			printNotes(cmd, losses...)
+		}
 		if err == nil && f.wait && status.State != wire.CloudStateCreated {
 			status, err = awaitCloud(ctx, a, cmd, c, args[0], args[1], f.action, f.Quiet)
 		}
@@ -93,7 +114,11 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 func (f *cloudActionFlags) start(
 	ctx context.Context, c *client.Client, project, cloud string,
 ) (_ wire.LogicalCloudStatus, started bool, _ error) {
-	status, refusal := c.Act(ctx, project, cloud, f.action)
+	options := f.options
+	if f.action == client.Instantiate {
+		options = client.ActOptions{}
+	}
+	status, refusal := c.ActWith(ctx, project, cloud, f.action, options)
 	if !client.IsType(refusal, client.TypeWrongState) {
 		return status, true, refusal
 	}
@@ -102,7 +127,7 @@ func (f *cloudActionFlags) start(
 	case err != nil:
 		return status, false, err
 	case f.action == client.Instantiate && status.State == wire.CloudStateInstantiateFailed:
-		status, err = c.Act(ctx, project, cloud, client.Update)
+		status, err = c.ActWith(ctx, project, cloud, client.Update, f.options)
 		return status, true, err
 	case f.action == client.Instantiate && live, f.action == client.Terminate && !live:
 		return status, false, nil
@@ -120,6 +145,11 @@ func awaitCloud(
 		return status, err
 	}
 	printNotes(cmd, clusterWarnings(status)...)
+	for _, cluster := range status.Clusters {
+		if isReadyNoLonger(cluster) {
+			kit.Warn(cmd, project+"/"+cloud+" in "+clusterLine(cluster))
+		}
+	}
 	wanted := wire.CloudStateInstantiated
 	if action == client.Terminate {
 		wanted = wire.CloudStateTerminated
@@ -172,7 +202,15 @@ func (p *clusterProgress) show(s wire.LogicalCloudStatus) {
 	}
 }
 
+// isReadyNoLonger reports whether all steps in a cluster were done, and a later problem keeps its kubeconfigs from working.
+func isReadyNoLonger(c wire.CloudClusterStatus) bool {
+	return c.Step == wire.CloudStepReady && !c.Ready
+}
+
 func clusterLine(c wire.CloudClusterStatus) string {
+	if isReadyNoLonger(c) {
+		return c.Reference + ": not ready" + because(c.Reason)
+	}
 	switch c.Step {
 	case wire.CloudStepReady, wire.CloudStepRemoved, wire.CloudStepDenied, wire.CloudStepFailed:
 		return c.Reference + ": " + string(c.Step) + because(c.Reason)

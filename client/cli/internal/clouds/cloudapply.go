@@ -22,6 +22,7 @@ clouds get PROJECT CLOUD -o yaml" writes such a file:
   metadata: {project: shop, name: web}
   spec:
     namespace: web
+    keepNamespace: true
     clusters: [acme/eu]
     users: [alice, bob]
     clusterRoles: [view, {name: edit, users: [bob]}]
@@ -32,7 +33,8 @@ clouds get PROJECT CLOUD -o yaml" writes such a file:
     defaultLimits: {memory: 256Mi}
 
 Users, permissions and quotas that a file does not name are removed. Leaving a cluster
-DELETES the namespace there with its content, if Keysteward created it, so it needs --prune.
+needs --prune. Without keepNamespace or --keep-namespace, it DELETES the namespace there with
+all its volumes, if Keysteward created it.
 
 The files can also have pools of validator keys, as from "keysteward pools get NAME -o yaml".
 Settings that a file does not name are removed. Pools are never pruned.
@@ -52,8 +54,9 @@ Settings that a file does not name are removed. Pools are never pruned.
 type applyFlags struct {
 	kit.Listing
 
-	files                    []string
-	dryRun, prune, all, wait bool
+	files             []string
+	dryRun, all, wait bool
+	options           cloudfile.Options
 }
 
 func ApplyCommand(a *kit.App) *cobra.Command {
@@ -72,9 +75,10 @@ func ApplyCommand(a *kit.App) *cobra.Command {
 	flags.StringArrayVarP(&f.files, "file", "f", nil,
 		"YAML or JSON file with clouds and pools, or a folder of them; -: standard input; repeat for more (required)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show the differences and change nothing")
-	flags.BoolVar(&f.prune, "prune", false, "remove the clouds from clusters that they no longer name")
+	flags.BoolVar(&f.options.Prune, "prune", false, "remove the clouds from clusters that they no longer name")
 	flags.BoolVar(&f.all, "all", false, "with --prune: terminate and delete all other clouds of the same projects")
 	flags.BoolVar(&f.wait, "wait", true, "wait until the clusters have the changes")
+	addKeepNamespace(cmd, &f.options.KeepNamespace)
 	_ = cmd.MarkFlagFilename("file")
 	kit.WithoutVariable(cmd, "prune")
 	kit.WithoutVariable(cmd, "all")
@@ -82,7 +86,7 @@ func ApplyCommand(a *kit.App) *cobra.Command {
 }
 
 func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
-	if f.all && !f.prune {
+	if f.all && !f.options.Prune {
 		return kit.Usagef("--all needs --prune")
 	}
 	files, err := readCloudFiles(cmd, f.files)
@@ -105,7 +109,7 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	}
 	var started []*cloudfile.Plan
 	for _, cloud := range files.Clouds {
-		plan, err := cloudfile.NewPlan(ctx, c, cloud, f.prune)
+		plan, err := cloudfile.NewPlan(ctx, c, cloud, f.options)
 		r.failed = errors.Join(r.failed, err)
 		if err == nil && r.start(ctx, plan) && f.wait {
 			started = append(started, plan)
@@ -174,7 +178,7 @@ func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *clien
 		return
 	}
 	var others, started []*cloudfile.Plan
-	others, r.failed = cloudfile.PlanOthers(ctx, c, clouds)
+	others, r.failed = cloudfile.PlanOthers(ctx, c, clouds, r.flags.options)
 	for _, plan := range others {
 		if r.start(ctx, plan) {
 			started = append(started, plan)

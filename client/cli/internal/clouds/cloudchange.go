@@ -13,15 +13,30 @@ import (
 
 // cloudChange is the last step of a command that changes a logical cloud or one of its parts: with --update, it applies
 // the change to the Kubernetes clusters.
-type cloudChange struct{ planned, update bool }
+type cloudChange struct {
+	planned, update bool
+	options         client.ActOptions
+}
 
 // addTo adds the flag --update to cmd if planned is true. planned means that the command only stages its change: the
 // Kubernetes clusters get it with the next "clouds update", or at once with --update. The first two arguments of such a
 // command must be the project and the cloud.
 func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	f.planned = planned
-	if planned {
-		cmd.Flags().BoolVar(&f.update, "update", false, "apply this and all other pending changes to the clusters, and wait")
+	if !planned {
+		return
+	}
+	cmd.Flags().BoolVar(&f.update, "update", false, "apply this and all other pending changes to the clusters, and wait")
+	if cmd.Flags().Lookup(keepNamespaceFlag) != nil {
+		return // The command sets the cloud's own field with that flag.
+	}
+	addKeepNamespace(cmd, &f.options.KeepNamespace)
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if kit.OnCommandLine(cmd, keepNamespaceFlag) && !f.update {
+			return kit.Usagef("--keep-namespace needs --update; or give it to the later keysteward clouds update")
+		}
+		return run(cmd, args)
 	}
 }
 
@@ -41,7 +56,7 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App
 	case !f.update:
 		printNotes(cmd, pendingNotes(status)...)
 	case err == nil && cloudfile.IsLive(status.State):
-		_, err = c.Act(ctx, project, cloud, client.Update)
+		_, err = c.ActWith(ctx, project, cloud, client.Update, f.options)
 		if err == nil {
 			_, err = awaitCloud(ctx, a, cmd, c, project, cloud, client.Update, quiet)
 		}
@@ -50,7 +65,11 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App
 			project, cloud, status.State))
 	}
 	if err != nil {
-		return fmt.Errorf("the change is stored; continue with keysteward clouds update %s %s --wait: %w", project, cloud, err)
+		flags := "--wait"
+		if f.options.KeepNamespace {
+			flags += " --" + keepNamespaceFlag
+		}
+		return fmt.Errorf("the change is stored; continue with keysteward clouds update %s %s %s: %w", project, cloud, flags, err)
 	}
 	return nil
 }

@@ -19,6 +19,8 @@ type cloudFields struct {
 	namespace, algorithm, expiration, podSecurity string
 	users, groups, roles, requests, limits        []string
 	labels                                        map[string]string
+	annotations                                   []string
+	keepNamespace                                 bool
 
 	key     wire.KeyAlgorithm
 	seconds int64
@@ -33,6 +35,10 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags.StringSliceVar(&f.roles, "cluster-role", nil,
 		"existing ClusterRoles that all users and groups get in the namespace, such as view or edit")
 	flags.StringToStringVar(&f.labels, "label", nil, "namespace labels, such as team=web; repeat the flag or separate them by commas")
+	flags.StringArrayVar(&f.annotations, "annotation", nil,
+		"namespace annotation, such as contact=web@example.org; repeat the flag to name all; '': none")
+	flags.BoolVar(&f.keepNamespace, keepNamespaceFlag, false, "keep the namespace with its content whenever the cloud leaves a cluster")
+	kit.WithoutVariable(cmd, keepNamespaceFlag)
 	flags.StringSliceVar(&f.requests, "default-requests", nil, "requests of containers that state none, such as cpu=100m; '': none")
 	flags.StringSliceVar(&f.limits, "default-limits", nil, "limits of containers that state none, such as cpu=500m,memory=512Mi; '': none")
 	flags.StringVar(&f.podSecurity, "pod-security", "",
@@ -80,6 +86,12 @@ func (f *cloudFields) check(cmd *cobra.Command, fresh bool) (err error) {
 			return kit.Usagef("--default-requests and --default-limits: %.64q: expected NAME=QUANTITY, such as memory=512Mi", pair)
 		}
 	}
+	f.annotations = slices.DeleteFunc(f.annotations, func(pair string) bool { return pair == "" })
+	for _, pair := range f.annotations {
+		if !strings.Contains(pair, "=") {
+			return kit.Usagef("--annotation %.64q: expected NAME=VALUE, such as contact=web@example.org", pair)
+		}
+	}
 	for _, user := range f.users {
 		if strings.Contains(user, ",") {
 			printNotes(cmd, "warning: "+kit.Quoted([]string{user})+" is the name of one user: repeat --user for several")
@@ -97,10 +109,12 @@ func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Cli
 		"user":             func() { cloudfile.SetUsers(s, f.users) },
 		"group":            func() { s.Groups = f.groups },
 		"label":            func() { s.Labels = replaceLabels(s.Labels, f.labels) },
+		"annotation":       func() { s.Annotations = parsePairs(f.annotations) },
+		keepNamespaceFlag:  func() { s.KeepNamespace = f.keepNamespace },
 		"key-algorithm":    func() { s.KeyAlgorithm = f.key },
 		"expiration":       func() { s.ExpirationSeconds = f.seconds },
-		"default-requests": func() { s.DefaultRequests = quantities(f.requests) },
-		"default-limits":   func() { s.DefaultLimits = quantities(f.limits) },
+		"default-requests": func() { s.DefaultRequests = parsePairs(f.requests) },
+		"default-limits":   func() { s.DefaultLimits = parsePairs(f.limits) },
 		"cluster-role": func() {
 			s.ClusterRoles = kit.Each(f.roles, func(name string) wire.CloudClusterRole { return wire.CloudClusterRole{Name: name} })
 		},
@@ -116,11 +130,11 @@ func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Cli
 	return err
 }
 
-func quantities(list []string) map[string]string {
+func parsePairs(list []string) map[string]string {
 	all := map[string]string{}
 	for _, pair := range list {
-		name, amount, _ := strings.Cut(pair, "=")
-		all[name] = amount
+		name, value, _ := strings.Cut(pair, "=")
+		all[name] = value
 	}
 	return all
 }

@@ -45,7 +45,7 @@ type registerFlags struct {
 	description                       metadataFlags
 	kubeconfig, context, userEndpoint string
 	createAccount, noCheck            bool
-	addressOnly                       bool
+	addressOnly, moveClouds           bool
 	csrStatus                         string
 }
 
@@ -62,6 +62,9 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 		if f.createAccount && (f.addressOnly || f.csrStatus == "monitor") {
 			return kit.Usagef("--create-account creates an account that watches CSRs: use it without --address-only and --csr-status monitor")
 		}
+		if f.moveClouds && f.noCheck {
+			return kit.Usagef("--move-clouds tests the cluster first: use it without --no-check")
+		}
 		return kit.RequireFlags(cmd, "kubeconfig")
 	}
 	f.description.addTo(cmd)
@@ -75,6 +78,8 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 	flags.StringVar(&f.csrStatus, "csr-status", "",
 		"source of the status of CSRs: watch, or monitor for EMCO's agent (default: unchanged, at first watch)")
 	flags.BoolVar(&f.noCheck, "no-check", false, "do not test the cluster")
+	flags.BoolVar(&f.moveClouds, "move-clouds", false, "if the cluster was rebuilt, apply its logical clouds to the new one")
+	kit.WithoutVariable(cmd, "move-clouds")
 	_ = cmd.MarkFlagFilename("kubeconfig")
 	return cmd
 }
@@ -187,10 +192,16 @@ func (f *registerFlags) prepare(
 
 // test asks the leader to check the registered cluster. It prints problems even with --quiet.
 func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters client.KubernetesClusters, args []string) {
-	again := "keysteward clouds clusters check " + strings.Join(args, " ")
-	result, err := clusters.Check(ctx, args[1])
+	verb := "check"
+	check := clusters.Check
+	if f.moveClouds {
+		verb = "move-clouds"
+		check = clusters.MoveClouds
+	}
+	again := "keysteward clouds clusters " + verb + " " + strings.Join(args, " ")
+	result, err := check(ctx, args[1])
 	switch p, answered := errors.AsType[*client.Problem](err); {
-	case answered && (p.Status == http.StatusNotFound || p.Status == http.StatusMethodNotAllowed):
+	case answered && !f.moveClouds && (p.Status == http.StatusNotFound || p.Status == http.StatusMethodNotAllowed):
 		f.note(cmd, "note: the leader's version cannot test clusters")
 	case err != nil:
 		printNotes(cmd, fmt.Sprintf("warning: not tested: %v; run %s", err, again))

@@ -24,7 +24,7 @@ users get a kubeconfig for each of them.
 Or, without a file:
 
   keysteward clouds projects create shop
-  keysteward clouds create shop web --namespace web --user alice
+  keysteward clouds create shop web --namespace web --user alice --keep-namespace
   keysteward clouds references add shop web eu --provider acme --cluster eu
   keysteward clouds permissions add shop web pods --resources pods --verbs get,list,watch
   keysteward clouds instantiate shop web --wait
@@ -96,7 +96,7 @@ func CloudKind() kind[wire.LogicalCloud] {
 		document: func(ctx context.Context, c *client.Client, p []string, l wire.LogicalCloud) (any, error) {
 			return cloudfile.Export(ctx, c, p[0], l)
 		},
-		examples: `  keysteward clouds create shop web --namespace web --user alice
+		examples: `  keysteward clouds create shop web --namespace web --user alice --keep-namespace
   keysteward clouds create shop web --namespace web --user alice --label team=web --key-algorithm Ed25519 --expiration 90d`,
 		columns: describedColumns(metadata,
 			column[wire.LogicalCloud]{"STATE", func(l wire.LogicalCloud) any { return l.Status.State }},

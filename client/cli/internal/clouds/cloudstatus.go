@@ -151,11 +151,7 @@ func pendingNotes(s wire.LogicalCloudStatus) []string {
 	}
 	lines := []string{fmt.Sprintf("not in the clusters until you run keysteward clouds update %s %s:", s.Project, s.Cloud)}
 	for _, change := range s.PendingChanges {
-		line := "  " + cloudfile.Describe(change)
-		if change.Kind == "reference" && change.Change != "added" {
-			line += ": the update DELETES the namespace in its former cluster, if Keysteward created it"
-		}
-		lines = append(lines, line)
+		lines = append(lines, "  "+cloudfile.Describe(change, false))
 	}
 	return lines
 }

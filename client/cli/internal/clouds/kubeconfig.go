@@ -18,7 +18,8 @@ import (
 )
 
 const kubeconfigHelp = `Get the kubeconfig for one or all clusters of a logical cloud. The command waits until
-the user's certificate is issued. With --no-wait it fails with exit code 3 instead.
+the user's certificate is issued. With --no-wait it fails with exit code 3 instead. It warns
+if the user lacks rights in a cluster, and fails if users cannot log in to one.
 
 The kubeconfig contains a PRIVATE KEY. It is printed on standard output, written to a file
 (--out, mode 0600), or merged into kubectl's file (--merge: $KUBECONFIG, ~/.kube/config,
@@ -108,7 +109,8 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 		return err
 	}
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-		o := client.KubeconfigOptions{Project: args[0], Cloud: args[1], User: f.user, Exec: f.exec}
+		var warnings []string
+		o := client.KubeconfigOptions{Project: args[0], Cloud: args[1], User: f.user, Exec: f.exec, Warnings: &warnings}
 		if len(args) > 2 {
 			o.Reference = args[2]
 		}
@@ -117,6 +119,9 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 			return err
 		}
 		defer clear(text)
+		for _, warning := range warnings {
+			kit.Warn(cmd, warning)
+		}
 		cluster, err := c.Cluster(ctx)
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ func kubernetesClustersCommand(a *kit.App) *cobra.Command {
   keysteward clouds clusters register acme us --kubeconfig ~/.kube/config --kube-context us-admin --create-account`
 	update := (&registerFlags{replace: true}).command(a, "update PROVIDER CLUSTER --kubeconfig FILE", "Replace a cluster's kubeconfig")
 	return kit.Group("clusters", "Manage Kubernetes clusters",
-		register, update, checkClusterCommand(a), k.listCommand(a), k.getCommand(a), deleteClusterCommand(a))
+		register, update, checkClusterCommand(a), moveCloudsCommand(a), k.listCommand(a), k.getCommand(a), deleteClusterCommand(a))
 }
 
 func KubernetesClusterKind() kind[wire.KubernetesCluster] {
@@ -74,29 +74,65 @@ func checkClusterCommand(a *kit.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			err = l.Print(cmd.OutOrStdout(), result, func(g *kit.Grid) {
-				for _, line := range checkReport(result) {
-					g.Note("%s", line)
-				}
-			})
-			if err == nil && !result.Usable {
-				err = fmt.Errorf("logical clouds cannot use Kubernetes cluster %s/%s: %s",
-					args[0], args[1], format.Plural(len(result.Problems), "problem"))
-			}
-			return err
+			return printCheck(cmd, l, args, result, checkReport(result))
 		})
 	cmd.Long = `Test a Kubernetes cluster. The leader connects, checks its permissions, and logs in with a
-certificate of ten minutes. If the cluster issues none, users get service-account tokens
-there. The exit code is 1 if logical clouds cannot use the cluster.
+certificate of ten minutes. If that fails, it logs in with a service-account token, and users
+get tokens there. The exit code is 1 if logical clouds cannot use the cluster.
 
 ` + kit.ExitHelp
 	return cmd
+}
+
+func moveCloudsCommand(a *kit.App) *cobra.Command {
+	l := &kit.Listing{}
+	const short = "Move logical clouds to a Kubernetes cluster that was rebuilt"
+	cmd := l.Command(a, "move-clouds PROVIDER CLUSTER", short, KubernetesClusterKind().arguments(true),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			result, err := c.KubernetesClusters(args[0]).MoveClouds(ctx, args[1])
+			if err != nil {
+				return err
+			}
+			lines := checkReport(result)
+			if result.Usable && len(result.MovedClouds) == 0 {
+				lines = append(lines, "no logical cloud is left to move")
+			}
+			return printCheck(cmd, l, args, result, lines)
+		})
+	cmd.Long = short + `. Register its new kubeconfig
+first. The cluster is tested as by "check". If it passes, the leader applies all its clouds
+there, and their users need new kubeconfigs. Repeating the command changes nothing.
+
+Workloads and volumes are not moved. If the former cluster still runs, nothing is removed
+from it, and users keep their access there.
+
+` + kit.ExitHelp
+	cmd.Example = `  keysteward clouds clusters update acme eu --kubeconfig new.kubeconfig --create-account
+  keysteward clouds clusters move-clouds acme eu`
+	return cmd
+}
+
+// printCheck prints the result of a check, and returns an error if the cluster is not usable.
+func printCheck(cmd *cobra.Command, l *kit.Listing, args []string, result wire.ClusterCheck, lines []string) error {
+	err := l.Print(cmd.OutOrStdout(), result, func(g *kit.Grid) {
+		for _, line := range lines {
+			g.Note("%s", line)
+		}
+	})
+	if err != nil || result.Usable {
+		return err
+	}
+	return fmt.Errorf("logical clouds cannot use Kubernetes cluster %s/%s: %s",
+		args[0], args[1], format.Plural(len(result.Problems), "problem"))
 }
 
 func checkReport(result wire.ClusterCheck) (lines []string) {
 	if result.Usable {
 		lines = append(lines, fmt.Sprintf("check passed: Kubernetes %s, users get %ss",
 			result.Version, cmp.Or(result.UserCredential, "certificate")))
+	}
+	for _, cloud := range result.MovedClouds {
+		lines = append(lines, "logical cloud "+cloud+" is being applied to the new cluster: its users need new kubeconfigs")
 	}
 	for _, problem := range result.Problems {
 		lines = append(lines, "problem"+because(problem))

@@ -260,9 +260,9 @@ func (k kind[T]) updateCommand(a *kit.App, verb string, with fields[T]) *cobra.C
 			return change.finish(ctx, cmd, a, c, args, l.Quiet)
 		})
 	cmd.PreRunE = checked(with, false)
-	change.addTo(cmd, k.planned)
 	description.addTo(cmd)
 	with.addTo(cmd)
+	change.addTo(cmd, k.planned)
 	return cmd
 }
 
