@@ -63,7 +63,7 @@ func (v *visit) attentionRowOf(item wire.AttentionItem) attentionRow {
 		n.Link = "/assignments?" + url.Values{"q": {item.Object}, "open": {item.Object}}.Encode() + "#filters"
 		n.Label = "Show pod"
 	case strings.HasPrefix(item.Code, "cloud-"):
-		n.Link = "/ui/clouds?q=" + url.QueryEscape(item.Object)
+		n.Link = "/ui/clouds?open=" + url.QueryEscape(item.Object)
 		n.Label = "Show cloud"
 	case item.Area == v.View.Area:
 	case item.Area == wire.AreaKeys:

@@ -28,7 +28,8 @@ type cloudList struct {
 type cloudRow struct {
 	Name, Path, Namespace, State string
 	Users                        []string
-	Changes                      int
+	Changes                      []wire.CloudChange
+	Actions                      []wire.CloudAction
 	Cells                        map[string][]cloudCell
 	MayDownload, MayUpdate       bool
 }
@@ -101,7 +102,8 @@ func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 		return row, err
 	}
 	row.State = string(s.State)
-	row.Changes = len(s.PendingChanges)
+	row.Changes = s.PendingChanges
+	row.Actions = s.Actions
 	mayDownload := v.May("update") && !k.GetAdmin() // Downloading a kubeconfig needs the same roles as an update.
 	ready := len(s.Clusters) > 0
 	failed := false
@@ -115,7 +117,7 @@ func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 		ready = ready && (c.Ready || left)
 		failed = failed || cell.Status.Shape == "bad"
 	}
-	row.MayUpdate = v.May("update") && fsm.IsUp(k) && (failed || row.Changes > 0)
+	row.MayUpdate = v.May("update") && fsm.IsUp(k) && (failed || len(row.Changes) > 0)
 	row.MayDownload = mayDownload && ready
 	return row, nil
 }
@@ -123,6 +125,8 @@ func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 func cellStatus(c wire.CloudClusterStatus) status {
 	s := cmp.Or(cloudSteps[c.Step], status{"wait", capital(string(c.Step))})
 	switch {
+	case c.Step == wire.CloudStepReady && !c.Ready && c.Reason.Code == "":
+		return status{"wait", "Not checked yet"}
 	case c.Step == wire.CloudStepReady && !c.Ready, c.Reason.Code == "expired":
 		return status{"bad", words(c.Reason.Code)}
 	case c.Reason.Code != "" && s.Shape != "bad":

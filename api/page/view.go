@@ -82,12 +82,18 @@ func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, erro
 			return httpserver.Answer{}, problem.BadField(name, "longer than %d bytes", maxParameter)
 		}
 	}
+	shown := views[i]
+	if shown.Name == "clouds" && c.Query.Get("open") != "" {
+		shown.Name = "cloud"
+		shown.Title = c.Query.Get("open")
+		shown.content = (*visit).cloud
+	}
 	if c.Request().Header.Get(refreshHeader) != "" {
-		f, err := s.refreshes.get(s.cacheKey(c), func() ([]byte, error) { return s.newVisit(c).render(views[i]) })
+		f, err := s.refreshes.get(s.cacheKey(c), func() ([]byte, error) { return s.newVisit(c).render(shown) })
 		return send(c, http.StatusOK, f), err
 	}
 	v := s.newVisit(c)
-	main, err := v.render(views[i])
+	main, err := v.render(shown)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}

@@ -80,6 +80,7 @@ func TestRoutesMatchDocument(t *testing.T) {
 		bodiless = append(bodiless, "/v2/projects/{project}/logical-clouds/{cloud}/"+action)
 	}
 	bodiless = append(bodiless, "/v2/cluster-providers/{provider}/clusters/{cluster}/check")
+	bodiless = append(bodiless, "/v2/cluster-providers/{provider}/clusters/{cluster}/move-clouds")
 	var want, have []row
 	for path, item := range theContract().doc.Paths.Map() {
 		for method, op := range item.Operations() {

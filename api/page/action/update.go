@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -20,13 +21,48 @@ func update(r Request) (*Dialog, error) {
 	d := &Dialog{
 		Title: "Update " + r.Object, Button: "Update cloud", Seen: fmt.Sprint(status.Revision, status.PendingChanges),
 		Text: "The cloud is applied to its clusters again. Denied and failed certificates are requested again.",
-		run:  func(url.Values) error { return r.Invoke(http.MethodPost, path+"/update", nil, nil) },
 	}
-	if n := len(status.PendingChanges); n > 0 {
-		d.Danger = &Danger{
-			Title: "This also applies " + format.Plural(n, "pending change"), Name: cloud, Button: d.Button,
-			Text: "Removing a cluster from a cloud deletes its namespace there, with all workloads. keysteward clouds status lists the changes.",
+	d.run = func(form url.Values) error {
+		if len(d.Choices) > 0 && form.Get("choice") != confirmed {
+			return r.Invoke(http.MethodPost, path+"/update?keepNamespace=true", nil, nil)
 		}
+		return r.Invoke(http.MethodPost, path+"/update", nil, nil)
+	}
+	if len(status.PendingChanges) == 0 {
+		return d, nil
+	}
+	d.Danger = &Danger{
+		Title: "This also applies " + format.Plural(len(status.PendingChanges), "pending change"), Name: cloud, Button: d.Button,
+		Text: "Users can gain or lose access. The cloud's page lists the changes.",
+	}
+	if left := referencesLeft(status); len(left) > 0 {
+		d.offerToKeep(r.View.Cloud(project, cloud), strings.Join(left, ", "))
 	}
 	return d, nil
+}
+
+// referencesLeft returns the cluster references whose present cluster the cloud leaves with its next update.
+func referencesLeft(status wire.LogicalCloudStatus) (names []string) {
+	for _, change := range status.PendingChanges {
+		if change.Kind == "reference" && change.Change != "added" {
+			names = append(names, change.Name)
+		}
+	}
+	return names
+}
+
+// offerToKeep lets the person choose what becomes of the namespace in the clusters that a cloud leaves.
+func (d *Dialog) offerToKeep(k *fsmpb.LogicalCloud, left string) {
+	d.Text += " " + d.Danger.Title + ", and the cloud leaves " + left + "."
+	d.Choices = []Choice{
+		{Value: "keep", Label: "Keep namespace " + k.GetNamespace(), Text: "Users lose their access there. Workloads and volumes stay."},
+		{
+			Value: confirmed, Label: "Delete namespace " + k.GetNamespace(), Disabled: k.GetKeepNamespace(),
+			Text: "Only if Keysteward created it, and the cloud does not have keepNamespace.",
+		},
+	}
+	d.Danger.Optional = true
+	d.Danger.Title = "All its workloads and volumes in " + left + " are deleted"
+	d.Danger.Text = "This cannot be undone."
+	d.Danger.Button = "Update and delete"
 }
