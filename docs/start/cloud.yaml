@@ -4,6 +4,7 @@ kind: LogicalCloud
 metadata: {project: shop, name: web}
 spec:
   namespace: web
+  keepNamespace: true
   clusters: [acme/eu]
   users: [alice]
   clusterRoles: [view]

@@ -22,18 +22,21 @@ func TestCloudInThreeCommands(t *testing.T) {
 	t.Parallel()
 	d := &cloudTest{t: t, files: t.TempDir(), launcher: newLauncher(t, 3, withTLS)}
 	kube := kubetest.Start(t, kubetest.WithSigner())
+	d.kubernetes = []*kubetest.Cluster{kube}
 	require.NoError(t, d.StartNodes(t.Context()))
 	d.findTools()
 	page := readText(t, "../../../docs/clouds/logical-clouds.md")
 	example := regexp.MustCompile(`(?m)^    apiVersion: keysteward.*\n(    .*\n)+`).FindString(page)
 	file := filepath.Join(d.files, "cloud.yaml")
 	bob := filepath.Join(d.files, "bob")
+	cloud := "web"
 	apply := func(replacements ...string) {
 		example = strings.NewReplacer(replacements...).Replace(example)
 		require.NoError(t, os.WriteFile(file, []byte(example), 0o600))
 		began := time.Now()
 		d.must("apply", "-f", file)
 		t.Logf("apply took %v", time.Since(began))
+		d.judge(d.status(cloud))
 	}
 	// The API server's authorizer learns of changes by a watch.
 	requireAnswer := func(kubeconfig, question, want string) {
@@ -79,6 +82,7 @@ func TestCloudInThreeCommands(t *testing.T) {
 	kube.StopSigner()
 	require.Contains(t, d.must("clouds", "clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"),
 		"users get tokens")
+	cloud = "api"
 	apply(": web", ": api")
 	d.must("kubeconfig", "get", "shop", "api", "--exec", "--out", alice, "--force")
 	requireAnswer(alice, "list pods", "yes")

@@ -40,6 +40,12 @@ func TestCloudsDuringKubernetesOutage(t *testing.T) {
 	d.act("elsewhere", client.Instantiate)
 	d.act("leaving", client.Terminate)
 	d.requireWaitForUnreachableCluster()
+	out, err := d.keysteward(t, "kubeconfig", "get", cloudProject, "new", "eu", "--timeout", "3s")
+	require.ErrorContains(t, err, "exit status 3", out)
+	require.Contains(t, out, "pending: cluster eu waits")
+	d.await("old", waitsFor("eu", "cluster-unreachable"))
+	out = d.must("kubeconfig", "get", cloudProject, "old", "--out", d.files+"/old", "-q")
+	require.Contains(t, out, "warning: the kubeconfig may not work in cluster eu")
 	d.requireForbidden(removed, "get", "pods", "-n", "leaving")
 
 	d.killAndRestartAll()

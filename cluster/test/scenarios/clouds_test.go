@@ -163,6 +163,7 @@ func (l *cloudLifecycle) addCluster() {
 	l.must("clouds", "references", "add", cloudProject, "web", "us", "--provider", cloudProvider)
 	l.requireReferenceWaitsForUpdate()
 	l.must("clouds", "update", cloudProject, "web", "--wait")
+	l.judge(l.status("web"))
 	after := l.onlyRequest(0)
 	require.Equal(t, before.UID, after.UID)
 	require.Equal(t, before.Status.Certificate, after.Status.Certificate)
@@ -207,6 +208,7 @@ func (l *cloudLifecycle) rotateKey() {
 	t.Helper()
 	l.old = l.eu
 	l.must("clouds", "rotate-key", cloudProject, "web", "--wait")
+	l.judge(l.status("web"))
 	was := l.user
 	l.user = l.status("web").CommonName
 	require.NotEqual(t, was, l.user)
@@ -251,6 +253,7 @@ func (l *cloudLifecycle) instantiateAgain() {
 	t.Helper()
 	before := l.eu
 	l.must("clouds", "instantiate", cloudProject, "web", "--wait")
+	l.judge(l.status("web"))
 	was := l.user
 	l.user = l.status("web").CommonName
 	require.NotEqual(t, was, l.user)

@@ -133,7 +133,7 @@ func (d *cloudTest) status(cloud string) wire.LogicalCloudStatus {
 	return status
 }
 
-// await waits until the status of a cloud satisfies wanted.
+// await waits until the status of a cloud satisfies wanted, and judges that status.
 func (d *cloudTest) await(cloud string, wanted func(wire.LogicalCloudStatus) bool) wire.LogicalCloudStatus {
 	d.t.Helper()
 	var status wire.LogicalCloudStatus
@@ -142,6 +142,7 @@ func (d *cloudTest) await(cloud string, wanted func(wire.LogicalCloudStatus) boo
 		status, err = d.client.CloudStatus(d.t.Context(), cloudProject, cloud)
 		return err == nil && wanted(status)
 	}, 2*patience, pollTime, "%+v", &status)
+	d.judge(status)
 	return status
 }
 

@@ -27,7 +27,7 @@ make() {
 	if [[ $1 == chaos ]]; then set -- --dry-run "$@"; fi
 	command make --old-file=build --old-file=setup "$@"
 }
-touch run.log
+: >run.log
 make run >run.log 2>&1 &
 until grep -q 'Ctrl-C stops everything' run.log; do
 	kill -0 $! || { cat run.log; exit 1; }
@@ -42,7 +42,20 @@ for port in 8200 8201 8202; do
 done
 `
 
-// TestTour runs the commands of the README's tour and of the page on the HTTP API, and compares their output with the pages.
+// finishTour does what the tour's last paragraph says. A background job ignores the signal of Ctrl-C, so it gets SIGTERM.
+const finishTour = `
+make kubernetes-down
+kill "$(sed -n 's/.*Restart it: kill .* //p' run.log)"
+wait
+`
+
+const useMovedCloud = `
+keysteward kubeconfig get shop blog --out .local/bob --force
+until kubectl --kubeconfig .local/bob auth can-i list pods; do sleep 0.1; done
+`
+
+// TestTour runs the commands of the README's tour and of the page on the HTTP API, and compares their output with the pages. Then it
+// runs the tour again in the same folder, where the Kubernetes cluster is new, and the cloud of the API's page is still live.
 func TestTour(t *testing.T) {
 	t.Parallel()
 	takeSlot(t)
@@ -53,6 +66,9 @@ func TestTour(t *testing.T) {
 	commands = append(commands, printedCommands(t, tour)...)
 	commands = append(commands, printedCommand{text: restartKilledNode})
 	commands = append(commands, printedCommands(t, readText(t, filepath.Join(root, "docs/reference/http-api.md")))...)
+	commands = append(commands, printedCommand{text: finishTour}, printedCommand{text: firstTerminal})
+	commands = append(commands, printedCommands(t, tour)...)
+	commands = append(commands, printedCommand{text: useMovedCloud, output: []string{"yes"}})
 
 	outputs := runInOneShell(t, linkedClone(t, root), commands)
 
