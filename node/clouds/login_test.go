@@ -64,7 +64,9 @@ func testGateway(t *testing.T, s *scene) {
 	s.awaitHealth(CodeLoginRefused)
 
 	passesTokens.Store(true)
-	require.Equal(t, fsmpb.UserCredential_USER_CREDENTIAL_TOKEN, d.Check(t.Context(), provider, clusterName(0)).Credential)
+	r = d.Check(t.Context(), provider, clusterName(0))
+	require.Empty(t, r.Problems)
+	require.Equal(t, fsmpb.UserCredential_USER_CREDENTIAL_TOKEN, r.Credential)
 	s.update()
 	require.True(t, s.isReady())
 

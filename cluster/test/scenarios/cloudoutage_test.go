@@ -41,7 +41,7 @@ func TestCloudsDuringKubernetesOutage(t *testing.T) {
 	d.act("leaving", client.Terminate)
 	d.requireWaitForUnreachableCluster()
 	out, err := d.keysteward(t, "kubeconfig", "get", cloudProject, "new", "eu", "--timeout", "3s")
-	require.ErrorContains(t, err, "exit status 3", out)
+	require.ErrorContains(t, err, "exit code 3", out)
 	require.Contains(t, out, "pending: cluster eu waits")
 	d.await("old", waitsFor("eu", "cluster-unreachable"))
 	out = d.must("kubeconfig", "get", cloudProject, "old", "--out", d.files+"/old", "-q")

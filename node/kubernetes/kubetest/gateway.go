@@ -23,6 +23,8 @@ func (c *Cluster) Gateway(t testing.TB, passesTokens func() bool) (address strin
 	asAdmin := proxyTo(t, c.Admin)
 	unchanged := proxyTo(t, rest.AnonymousClientConfig(c.Admin))
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Otherwise a quick answer closes the request's body while the proxy still reads it, and the proxy cuts the answer off.
+		_ = http.NewResponseController(w).EnableFullDuplex()
 		switch {
 		case r.Header.Get("Authorization") == "Bearer "+own:
 			r.Header.Del("Authorization")
