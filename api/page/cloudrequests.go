@@ -2,6 +2,7 @@ package page
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/clouds"
@@ -65,7 +66,7 @@ func (r *requestRow) addSteps() {
 		case i > next:
 			shown = requestStep{step.name, "off", "not begun"}
 		case r.Step == wire.CloudStepDenied, r.Step == wire.CloudStepFailed:
-			shown = requestStep{step.name, "bad", "failed"}
+			shown = requestStep{"Not " + strings.ToLower(step.name), "bad", "failed"}
 		case r.Reason.Code != "":
 			shown = requestStep{step.name, "warn", "delayed"}
 		}

@@ -23,7 +23,7 @@ func TestPageOfACloud(t *testing.T) {
 	require.ElementsMatch(t, []string{
 		"Created: doneApproved: doneSigned: doneStored: done",
 		"Created: doneApproved: doneSigned: pendingStored: not begun",
-		"Created: doneApproved: failedSigned: not begunStored: not begun",
+		"Created: doneNot approved: failedSigned: not begunStored: not begun",
 	}, []string{way("east"), way("edge"), way("west")})
 	require.Contains(t, b.value(`fetch(document.querySelector("[download]").href).then(r => r.text())`), "client-key-data")
 
