@@ -106,6 +106,8 @@ func (s State) MaySign() bool { return s == Held || s == Off }
 // Keeper renews the lease of one pod and enforces its end.
 type Keeper struct {
 	cfg Config
+	// unstoppable has the processes that the last attempt to renew could not have stopped. Only those attempts use it.
+	unstoppable map[string]bool
 
 	mu          sync.Mutex
 	state       State
@@ -252,11 +254,21 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 	return k.every
 }
 
-// permissionError returns an error if the keeper lacks permission to stop some processes.
+// permissionError returns an error if the keeper lacks permission to stop a process, and lacked it at the last attempt too. The
+// container runtime starts every exec probe and every kubectl exec as root, and changes the user a moment later.
 func (k *Keeper) permissionError() error {
 	others, err := k.cfg.Others()
+	before := k.unstoppable
+	k.unstoppable = make(map[string]bool)
 	for _, p := range others {
-		err = errors.Join(err, p.Check())
+		denied := p.Check()
+		if denied == nil {
+			continue
+		}
+		k.unstoppable[p.String()] = true
+		if before[p.String()] {
+			err = errors.Join(err, denied)
+		}
 	}
 	return err
 }

@@ -438,3 +438,14 @@ func TestProcessesThatCannotBeStopped(t *testing.T) {
 		require.Contains(t, detail, "process 7")
 	})
 }
+
+func TestProcessThatIsRootOnlyForAMomentStopsNothing(t *testing.T) {
+	t.Parallel()
+	p := newPod(t)
+	k := &Keeper{cfg: Config{Others: p.others}}
+	denied := errors.New("process 629 (runc:[2:INIT]) cannot be stopped")
+	for _, p.powers = range []error{nil, denied, nil, denied} {
+		require.NoError(t, k.permissionError())
+	}
+	require.ErrorIs(t, k.permissionError(), denied)
+}
