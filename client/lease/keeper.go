@@ -251,6 +251,9 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 		// The keeper has just stored its first deadline. Call again at once, this time to ask the cluster to start the lease.
 		return 0
 	}
+	if len(k.unstoppable) > 0 && unable == nil { // The next attempt decides whether the keeper is powerless.
+		return min(k.every, startingEvery)
+	}
 	return k.every
 }
 
