@@ -50,6 +50,8 @@ type crossing struct {
 	files     *pod
 	ofCluster []*beaconRelay
 	ofFiles   *beaconRelay
+	// loadedAt is the slot in which the pod of the shared pool was seen to work.
+	loadedAt uint64
 }
 
 // importKeys follows docs/start/run-validators.md, including the check of the chain.
@@ -67,7 +69,10 @@ func (g *crossing) importKeys() {
 	g.files.allocate(g.T, "--pool", filesPool, "--out", g.files.path("keys"), "--slashing-protection", g.files.path("protection.json"))
 	_, start := g.files.documented(g.T)
 	g.files.startClient(g.T, append(start, g.ofFiles.validatorFlags()...)...)
+	// If a key proposes just after it was loaded, the beacon node has already had the payload built for its default address.
+	g.alarms.May("block-paid-elsewhere")
 	g.settle(g.remote)
+	g.loadedAt = g.Now()
 }
 
 func (g *crossing) setFilesRecipient(t *testing.T, address string) {
@@ -152,7 +157,13 @@ func (g *crossing) loseFees(t *testing.T) {
 	g.awaitItem(t, "block-paid-elsewhere", "default/files", 10)
 	d := g.overview(t).ChainDuties
 	assert.True(t, slices.ContainsFunc(d.LostPayloads, func(p wire.Proposal) bool { return p.Slot == withheld }))
-	assert.GreaterOrEqual(t, uint64(d.PaidElsewhere[0].Slot), settled, "earlier blocks owed their fees to the former address")
+	for _, p := range d.PaidElsewhere {
+		if p.Pool == filesPool {
+			assert.GreaterOrEqual(t, uint64(p.Slot), settled, "earlier blocks owed their fees to the former address")
+		} else {
+			assert.LessOrEqual(t, uint64(p.Slot), g.loadedAt+1, "only the first blocks of the shared pool may pay the default address")
+		}
+	}
 	assert.Zero(t, d.Day.PaymentUnknown)
 }
 
