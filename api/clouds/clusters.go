@@ -129,6 +129,12 @@ func answerCheck(c *httpserver.Call, check func(context.Context, string, string)
 		return httpserver.Answer{}, problem.New(problem.NotFound, "Kubernetes cluster %s does not exist", name)
 	}
 	r := check(c.Context(), above[0], name)
+	// If this node lost its leadership meanwhile, the caller must ask the next leader instead of blaming the Kubernetes cluster.
+	if len(r.Problems) > 0 {
+		if err := c.Barrier(); err != nil {
+			return httpserver.Answer{}, err
+		}
+	}
 	w := wire.ClusterCheck{
 		Usable: len(r.Problems) == 0, Version: r.Version, UserCredential: fsm.UserCredentialText(r.Credential),
 		Problems: []wire.WaitReason{}, Notes: append([]string{}, r.Notes...), MovedClouds: r.Moved,
