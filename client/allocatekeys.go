@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 const (
@@ -64,7 +65,8 @@ type PendingError struct {
 // Error says how many keys were still pending, and why.
 func (e *PendingError) Error() string {
 	p := e.Pending
-	return fmt.Sprintf("%d of %d keys pending: %s (%s): %v", p.Keys-p.Held-p.Ready, p.Keys, p.Reason.Detail, p.Reason.Code, e.Cause)
+	return fmt.Sprintf("%d of %s pending: %s (%s): %v",
+		p.Keys-p.Held-p.Ready, format.Plural(p.Keys, "key"), p.Reason.Detail, p.Reason.Code, e.Cause)
 }
 
 // Unwrap returns the context's error.

@@ -117,7 +117,7 @@ func TestAllocateKeepsItsUID(t *testing.T) {
 		dir := t.TempDir()
 		got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku", "--timeout", "1s")...)
 		require.Equal(t, ExitPending, got.code, got.err)
-		require.Contains(t, got.err, "1 of 1 keys pending")
+		require.Contains(t, got.err, "1 of 1 key pending")
 		raw, err := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile))
 		require.NoError(t, err)
 		minted := strings.TrimSuffix(string(raw), "\n")

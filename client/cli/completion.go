@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/admin"
@@ -43,7 +45,8 @@ const completionTimeout = 3 * time.Second
 
 var (
 	// argumentWord matches a placeholder in a usage line, such as PUBLICKEY….
-	argumentWord = regexp.MustCompile(`[A-Z][A-Z|:]+(…|\.\.\.)?`)
+	argumentWord    = regexp.MustCompile(`[A-Z][A-Z|:]+(…|\.\.\.)?`)
+	withoutBrackets = strings.NewReplacer("[", "", "(", "")
 	// plainWord matches words that a shell does not expand. Only such words are suggested, because the suggestions come from servers.
 	plainWord = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@:/+=-]*$`)
 	pathWord  = regexp.MustCompile(`FILE|PATH|DIR|FOLDER`)
@@ -53,6 +56,7 @@ var (
 	groupSubjects = map[string]string{
 		"tokens": "TOKEN", "seal": "KEK", "projects": "PROJECT", "providers": "PROVIDER", "clusters": "CLUSTER", "clouds": "CLOUD",
 		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV", "pools": "POOL",
+		"users": "USER", "groups": "GROUP", "roles": "ROLE",
 	}
 	flagSubjects = map[string]string{
 		kit.FlagContext: "CONTEXT", "pod": "POD", "namespace": "NAMESPACE", "pod-uid": "UID", "into": "PUBLICKEY", "pool": "POOL",
@@ -60,18 +64,49 @@ var (
 	}
 )
 
-// addCompletion sets up shell completion for a command. The placeholders in the usage line determine what is suggested for
-// each argument. The name of a flag determines what is suggested for its value.
-func addCompletion(a *kit.App, cmd *cobra.Command) {
-	for flag, subject := range flagSubjects {
-		if cmd.Flags().Lookup(flag) != nil && cmd.Flags().Lookup("server") != nil {
-			_ = cmd.RegisterFlagCompletionFunc(flag, completing(a, subject))
+// addCompletion sets up shell completion for all commands below parent. The placeholders in the usage line determine what is
+// suggested for each argument. The name of a flag determines what is suggested for its value.
+//
+// It runs only when a shell asks, because cobra keeps the completions of flags in a global map, and never frees them.
+func addCompletion(a *kit.App, parent *cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+			if values := flag.Annotations[kit.FixedValues]; values != nil {
+				_ = cmd.RegisterFlagCompletionFunc(flag.Name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+			} else if subject := flagSubjects[flag.Name]; subject != "" && cmd.Flags().Lookup("server") != nil {
+				_ = cmd.RegisterFlagCompletionFunc(flag.Name, completing(a, subject))
+			}
+		})
+		if cmd.ValidArgsFunction == nil {
+			cmd.ValidArgsFunction = completingPaths(completingArguments(a))
 		}
+		addCompletion(a, cmd)
 	}
-	if cmd.ValidArgsFunction != nil {
-		return
+}
+
+// completingPaths lets next also complete the last name of a path, such as shop/w.
+func completingPaths(next cobra.CompletionFunc) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		depth := pathDepth(cmd)
+		if depth == 0 {
+			return next(cmd, args, typed)
+		}
+		parents, last := path.Split(typed)
+		if parents != "" {
+			args = append(slices.Clone(args), strings.TrimSuffix(parents, "/"))
+		}
+		found, directive := next(cmd, kit.SplitPaths(args, depth), last)
+		for i, line := range found {
+			if !strings.HasPrefix(line, "_") { // Hints begin so.
+				found[i] = parents + line
+			}
+		}
+		return found, directive
 	}
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+}
+
+func completingArguments(a *kit.App) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		subjects, repeats := argumentSubjects(cmd)
 		at := len(args)
 		last := len(subjects) - 1
@@ -94,7 +129,7 @@ func addCompletion(a *kit.App, cmd *cobra.Command) {
 
 // argumentSubjects returns the kind of object that each argument refers to, and whether the last argument can be repeated.
 func argumentSubjects(cmd *cobra.Command) (subjects []string, repeats bool) {
-	usage, _, _ := strings.Cut(strings.NewReplacer("[", "", "(", "").Replace(cmd.Use), " -")
+	usage, _, _ := strings.Cut(withoutBrackets.Replace(cmd.Use), " -")
 	for _, word := range argumentWord.FindAllStringSubmatch(usage, -1) {
 		subject := strings.TrimSuffix(word[0], word[1])
 		if subject == "NAME" || subject == "ID" {

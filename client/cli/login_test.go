@@ -134,3 +134,28 @@ func TestContextOfAKubeconfig(t *testing.T) {
 	sh.prints(t, register+"c --context prod --kube-context admin")
 	sh.rejects(t, register+"d --context admin", ExitUsage, "use --kube-context")
 }
+
+func TestLogoutKeepsTheServersAndTheUsersOwnFiles(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	sh := loggedIn(t, cluster)
+	require.Regexp(t, `(?s)name +root\nrole +admin\n.*context +prod\n`, sh.prints(t, "whoami"))
+	require.Contains(t, sh.prints(t, "logout"), "logged out of context prod")
+	stored, err := os.ReadDir(filepath.Join(sh.env["HOME"], ".keysteward", "config.tokens"))
+	require.NoError(t, err)
+	require.Empty(t, stored)
+	sh.rejects(t, "whoami", ExitFailure, "context prod has no credentials: run keysteward login prod")
+	require.Contains(t, sh.prints(t, "logout"), "nothing to do")
+
+	own := cluster.TokenFile()
+	sh.do(t, "login --token-file "+own, "whoami", "logout prod")
+	require.FileExists(t, own)
+}
+
+func TestLogoutLeavesNoWayToTheAdministratorsCertificate(t *testing.T) {
+	t.Parallel()
+	config := writeFile(t, `contexts: [{name: a, servers: ["https://127.0.0.1:1"], token-file: viewer, kubernetes: {release: keysteward}}]`)
+	sh := shell{env: map[string]string{"KEYSTEWARD_CONFIG": config}}
+	sh.rejects(t, "logout", ExitFailure, "no current context")
+	require.Empty(t, sh.do(t, "logout a", "context list -o name"))
+}

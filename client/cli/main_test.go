@@ -129,6 +129,9 @@ func (s shell) run(t *testing.T, args ...string) said {
 		ctx = t.Context()
 	}
 	code := Run(ctx, root)
+	if cmd, _, _ := root.Find(args); code == ExitOK && kit.LacksResult(cmd) {
+		t.Errorf("%v has succeeded without a result for --output", args)
+	}
 	return said{code, out.String(), errs.String()}
 }
 

@@ -46,6 +46,8 @@ func contextStep(cmd *cobra.Command, err error) string {
 	unreachable := errors.Is(err, client.ErrUnavailable) && !client.IsType(err, client.TypeNoLeader)
 	contextRejected := rejected && from == kit.FlagContext
 	switch {
+	case rejected && cmd.Annotations[kit.LoggedOut] != "":
+		return fmt.Sprintf("context %s has no credentials: run keysteward login %s", name, name)
 	case dir != "" && (unreachable || contextRejected):
 		return fmt.Sprintf("context %s is the development cluster in %s: start it with make run", name, dir)
 	case unreachable && name != "":

@@ -25,7 +25,8 @@ func TestPauseAndResume(t *testing.T) {
 	require.Contains(t, sh.prints(t, "pause --pod a --reason upgrade "+key), "paused: pod default/a, since ")
 	require.Regexp(t, `paused +key 0x.*: upgrade`, sh.prints(t, "keys show "+key))
 	require.Contains(t, sh.prints(t, "resume --all"), "paused: key "+key, "other pauses stay")
-	require.Equal(t, "nothing is paused\n", sh.prints(t, "resume --pod default/a "+key))
+	require.Equal(t, "resumed: pod default/a\nresumed: key "+key+"\n", sh.prints(t, "resume --pod default/a "+key))
+	require.Contains(t, sh.prints(t, "resume --pod a"), "nothing was resumed")
 
 	require.Zero(t, sh.run(t, allocateArgs(filepath.Join(t.TempDir(), "b"), "b", "2", "teku")...).code)
 	got := sh.run(t, "pause", "--pool", "default", "--reason", "x")

@@ -40,8 +40,8 @@ func TestRestoreCommands(t *testing.T) {
 				return true
 			}
 			w.WriteHeader(http.StatusNoContent)
-		case "POST /v1/tokens/00ff/confirm":
-			tell(w, wire.Token{ID: "00ff", Name: "ci", Role: wire.TokenRoleViewer})
+		case "POST /v1/tokens/00000000000000ff/confirm":
+			tell(w, wire.Token{ID: "00000000000000ff", Name: "ci", Role: wire.TokenRoleViewer})
 		default:
 			return false
 		}
@@ -82,7 +82,7 @@ func TestRestoreCommands(t *testing.T) {
 	require.Contains(t, sh.run(t, "restore", "confirm", "--validators-stopped").out, "already confirmed by ann")
 	require.Contains(t, sh.run(t, "restore", "status").out, "was confirmed by ann")
 
-	require.Contains(t, sh.run(t, "tokens", "confirm", "00ff").out, "token 00ff (ci")
+	require.Contains(t, sh.run(t, "tokens", "confirm", "00000000000000ff").out, "token 00000000000000ff (ci")
 	require.Equal(t, ExitUsage, sh.run(t, "tokens", "confirm").code)
 }
 

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/rand"
+	"fmt"
 	"os"
 	"runtime"
 	"time"
@@ -53,20 +55,27 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 --pod and --watch only as flags.
 
 ` + kit.ExitHelp,
+		Example:       "  keysteward login prod --server https://node-1:8200 --ca-file ca.pem\n  keysteward status\n  keysteward get keys",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          kit.SubcommandOnly,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version, _ := cmd.Flags().GetBool("version"); version {
-				admin.PrintVersion(a, cmd)
+				fmt.Fprint(cmd.OutOrStdout(), admin.VersionLine(a))
 				return nil
 			}
 			return cmd.Help()
 		},
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return prepare(a, cmd) },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Name() == cobra.ShellCompRequestCmd {
+				addCompletion(a, cmd.Root())
+			}
+			return prepare(a, cmd)
+		},
 	}
 	root.Flags().Bool("version", false, "print the version")
 	root.SetFlagErrorFunc(kit.FlagError)
+	separateConnectionFlags(root)
 	addGroup(root, "start", "Start here",
 		admin.LoginCommand(a), admin.StatusCommand(a), keys.InitCommand(a), clouds.ApplyCommand(a), getCommand(a))
 	addGroup(root, "keys", "Validator keys",
@@ -76,7 +85,8 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 		keys.SignerProxyCommand(a), keys.AllocateCommand(a), keys.HoldCommand(a), keys.ReleaseCommand(a))
 	addGroup(root, "clouds", "Logical clouds", clouds.CloudsCommand(a), clouds.KubeconfigCommand(a), clouds.CredentialCommand(a))
 	addGroup(root, ClusterGroup, "The cluster", admin.ClusterCommand(a), admin.BackupCommand(a), admin.RestoreCommand(a), admin.SealCommand(a))
-	addGroup(root, "access", "Access", admin.TokensCommand(a), admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a))
+	addGroup(root, "access", "Access", admin.WhoamiCommand(a), admin.LogoutCommand(a), admin.TokensCommand(a),
+		admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a))
 	root.AddCommand(admin.VersionCommand(a))
 	addConventions(a, root)
 	return root
@@ -93,15 +103,40 @@ func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command)
 	root.AddCommand(commands...)
 }
 
-// addConventions adds aliases, --context and shell completion to all commands below parent.
+// addConventions adds aliases, --context, --output, paths and examples to all commands below parent.
 func addConventions(a *kit.App, parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		addAliases(cmd)
 		kit.AddContextFlag(cmd)
-		addCompletion(a, cmd)
+		if !kit.IsGroup(cmd) && !isService(cmd) && cmd.Flags().Lookup("output") == nil {
+			kit.AddResult(cmd)
+		}
+		if depth := pathDepth(cmd); depth > 1 {
+			kit.TakePaths(cmd, depth)
+		}
 		addConventions(a, cmd)
+		addExample(cmd)
 	}
 }
+
+// pathDepth returns how many nested names a command takes as arguments, such as 2 for PROJECT CLOUD. It is 0 for other arguments.
+func pathDepth(cmd *cobra.Command) int {
+	subjects, _ := argumentSubjects(cmd)
+	if first := cmp.Or(subjects...); first != "PROJECT" && first != "PROVIDER" {
+		return 0
+	}
+	return len(subjects)
+}
+
+// WithResult adds --output to a command that is added after [New]. With JSON or YAML, the command's sentences go to standard
+// error, and standard output gets the value of [SetResult].
+func WithResult(cmd *cobra.Command) *cobra.Command {
+	kit.AddResult(cmd)
+	return cmd
+}
+
+// SetResult sets what --output prints for a running command from [WithResult].
+func SetResult(cmd *cobra.Command, value any) { kit.SetResult(cmd, value) }
 
 // prepare sets flags from environment variables, after the command line is parsed. It also supports scripts that pass a
 // kubeconfig's context as --context instead of --kube-context.
@@ -110,6 +145,9 @@ func prepare(a *kit.App, cmd *cobra.Command) error {
 		return err
 	}
 	if err := kit.ResolveDashes(cmd); err != nil {
+		return err
+	}
+	if err := kit.SplitFlags(cmd); err != nil {
 		return err
 	}
 	if !isService(cmd) {

@@ -130,7 +130,7 @@ func TestTokensCheckArgumentsFirst(t *testing.T) {
 		{"revoke"},
 		{"revoke", "a", "b"},
 		{"revoke", "kst_" + zeros(64)},
-		{"list", "x"},
+		{"list", "x", "y"},
 		{"list", "-o", "xml"},
 	} {
 		got := at(cluster).run(t, append([]string{"tokens"}, args...)...)

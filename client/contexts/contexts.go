@@ -168,6 +168,20 @@ func (f *File) Delete(name string) {
 	}
 }
 
+// RemoveCredentials leaves a context with only its servers and their CA. It deletes a context that goes through Kubernetes,
+// which without credentials would use the administrator's certificate.
+func (f *File) RemoveCredentials(name string) {
+	switch i := f.index(name); {
+	case i < 0:
+	case f.Contexts[i].Kubernetes.IsSet():
+		f.Delete(name)
+	default:
+		f.Contexts[i].TokenFile = ""
+		f.Contexts[i].ClientCert = ""
+		f.Contexts[i].ClientKey = ""
+	}
+}
+
 func (f *File) index(name string) int {
 	return slices.IndexFunc(f.Contexts, func(c Context) bool { return c.Name == name })
 }

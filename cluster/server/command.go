@@ -17,7 +17,7 @@ import (
 func AddCommands(root *cobra.Command, version string) {
 	root.AddCommand(newServerCommand(version))
 	if cluster, _, err := root.Find([]string{"cluster"}); err == nil {
-		cluster.AddCommand(newRecoverCommand())
+		cluster.AddCommand(cli.WithResult(newRecoverCommand()))
 	}
 }
 
@@ -33,7 +33,8 @@ again when their files change, and after SIGHUP.
 The first node of --peers bootstraps a new cluster once all of them have answered
 that they have no data. A node with data continues from it. A node without data
 joins the existing cluster; /readyz says what it waits for.`,
-		Args: cobra.NoArgs,
+		Example: "  keysteward server --name n1 --peers n1=127.0.0.1:8300 --data-dir data --seal file:/etc/keysteward/kek",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.learnNetwork(cmd.Context()); err != nil {
 				return err
@@ -45,7 +46,7 @@ joins the existing cluster; /readyz says what it waits for.`,
 		},
 	}
 	o.bind(cmd.Flags())
-	cmd.AddCommand(newSealIDCommand(), newInitSecretsCommand(), newRenewCertificatesCommand())
+	cmd.AddCommand(cli.WithResult(newSealIDCommand()), cli.WithResult(newInitSecretsCommand()), cli.WithResult(newRenewCertificatesCommand()))
 	usual := cmd.UsageFunc()
 	cmd.SetUsageFunc(func(shown *cobra.Command) error {
 		if shown != cmd {
@@ -62,7 +63,7 @@ const helpWidth = 100
 // printUsage lists the flags by subject.
 func printUsage(cmd *cobra.Command) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "Usage:\n  %s\n  %s [command]\n\nCommands:\n", cmd.UseLine(), cmd.CommandPath())
+	fmt.Fprintf(&text, "Usage:\n  %s\n  %s [command]\n\nExamples:\n%s\n\nCommands:\n", cmd.UseLine(), cmd.CommandPath(), cmd.Example)
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
 			fmt.Fprintf(&text, "  %-*s %s\n", sub.NamePadding(), sub.Name(), sub.Short)

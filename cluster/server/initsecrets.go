@@ -87,7 +87,11 @@ func newSecretsCommand(run func(context.Context, secrets.Patcher, secrets.Plan, 
 			if err != nil {
 				return fmt.Errorf("--kubernetes: %w", err)
 			}
-			return run(cmd.Context(), client.Secrets(namespace), plan, time.Now(), cmd.OutOrStdout())
+			var report strings.Builder
+			err = run(cmd.Context(), client.Secrets(namespace), plan, time.Now(), io.MultiWriter(cmd.OutOrStdout(), &report))
+			steps := strings.FieldsFunc(report.String(), func(r rune) bool { return r == '\n' })
+			cli.SetResult(cmd, map[string]any{"namespace": namespace, "steps": steps})
+			return err
 		},
 	}
 	f := cmd.Flags()

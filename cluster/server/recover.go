@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/backup"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // recoverOptions are the flags of `keysteward cluster recover`.
@@ -59,7 +60,8 @@ The data folder is first copied to a subfolder (before-recovery-…). Remove the
 end.
 
 Exit codes: 0 done; 1 failed, or unchanged without --yes; 2 wrong flag.`,
-		Args: cobra.NoArgs,
+		Example: "  keysteward cluster recover --data-dir /var/lib/keysteward --inspect",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.dataDir == "" {
 				return cli.UsageError(errors.New("--data-dir is required (or the environment variable KEYSTEWARD_DATA_DIR)"))
@@ -80,6 +82,26 @@ Exit codes: 0 done; 1 failed, or unchanged without --yes; 2 wrong flag.`,
 	return cmd
 }
 
+// recoverResult is the JSON output. It describes the data folder before a recovery.
+type recoverResult struct {
+	Node      string `json:"node"`
+	ClusterID string `json:"clusterId"`
+	LastTerm  uint64 `json:"lastTerm"`
+	LastIndex uint64 `json:"lastIndex"`
+	// Members maps IDs to Raft addresses.
+	Members map[string]string `json:"members"`
+	// Copy is the folder with the previous data. It is set only by a recovery.
+	Copy string `json:"copy,omitempty"`
+}
+
+func newRecoverResult(i node.Inspection, copied string) recoverResult {
+	members := map[string]string{}
+	for _, m := range i.Members {
+		members[m.ID] = m.Address
+	}
+	return recoverResult{Node: i.NodeID, ClusterID: i.ClusterID, LastTerm: i.LastTerm, LastIndex: i.LastIndex, Members: members, Copy: copied}
+}
+
 var errNotDone = errors.New("data folder unchanged: use --yes to recover, or --inspect to only show its contents")
 
 func (o *recoverOptions) show(cmd *cobra.Command, log *slog.Logger) error {
@@ -87,6 +109,7 @@ func (o *recoverOptions) show(cmd *cobra.Command, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("inspect: %w", err)
 	}
+	cli.SetResult(cmd, newRecoverResult(found, ""))
 	showInspection(cmd.OutOrStdout(), found)
 	meta := found.View.Meta()
 	fmt.Fprintf(cmd.OutOrStdout(), "\nWhatever happened after the last entry is lost, including exports and imports. If you have a backup\n"+
@@ -103,6 +126,7 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
+	cli.SetResult(cmd, newRecoverResult(done.Before, done.Copy))
 	out := cmd.OutOrStdout()
 	showInspection(out, done.Before)
 	fmt.Fprintf(out, "\n%s is the only member of cluster %s now, at %s. It continues at term %d, index %d.\n",
@@ -188,6 +212,6 @@ func counts(v *fsm.View) string {
 		}
 		return 0
 	}
-	return fmt.Sprintf("%d keys (%d held, %d quarantined, %d free)",
-		keys, at(fsmpb.KeyState_KEY_STATE_HELD), at(fsmpb.KeyState_KEY_STATE_RESTING), at(fsmpb.KeyState_KEY_STATE_FREE))
+	return fmt.Sprintf("%s (%d held, %d quarantined, %d free)", format.Plural(keys, "key"),
+		at(fsmpb.KeyState_KEY_STATE_HELD), at(fsmpb.KeyState_KEY_STATE_RESTING), at(fsmpb.KeyState_KEY_STATE_FREE))
 }

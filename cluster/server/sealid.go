@@ -24,7 +24,8 @@ for this TPM, compare this ID with the output of "keysteward seal status".
 
 The ID of a passphrase differs between clusters, so it needs --cluster-id: see
 "keysteward cluster status".`,
-		Args: cobra.NoArgs,
+		Example: "  keysteward server seal-id --seal tpm:/dev/tpmrm0",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(descriptions) == 0 {
 				return cli.UsageError(errors.New("--seal is required"))
@@ -33,6 +34,7 @@ The ID of a passphrase differs between clusters, so it needs --cluster-id: see
 			if err != nil {
 				return cli.UsageError(err)
 			}
+			var ids []string
 			var failures []error
 			for i, kek := range keks {
 				if strings.HasPrefix(descriptions[i], "passphrase:") && clusterID == "" {
@@ -44,6 +46,8 @@ The ID of a passphrase differs between clusters, so it needs --cluster-id: see
 					failures = append(failures, fmt.Errorf("--seal: %w", err))
 					continue
 				}
+				ids = append(ids, identity.ID)
+				cli.SetResult(cmd, ids)
 				fmt.Fprintln(cmd.OutOrStdout(), identity.ID)
 			}
 			return errors.Join(failures...)

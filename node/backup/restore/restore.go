@@ -34,6 +34,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/backup"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // A restore can fail with these errors. It can also fail with the errors of package backup, with [node.ErrSealed], and with
@@ -248,7 +249,7 @@ func contentText(view *fsm.View) string {
 	for range view.AllClouds() {
 		clouds++
 	}
-	return fmt.Sprintf("%d keys, %d deposits, %d logical clouds", keys, deposits, clouds)
+	return fmt.Sprintf("%s, %s, %s", format.Plural(keys, "key"), format.Plural(deposits, "deposit"), format.Plural(clouds, "logical cloud"))
 }
 
 func clip(s string) string { return s[:min(len(s), 64)] }

@@ -274,7 +274,7 @@ func testNamespaces(t *testing.T, cluster *kubetest.Cluster) {
 	require.Equal(t, 1, w.Status().Pods)
 	check := w.Check()
 	require.False(t, check.OK)
-	require.Contains(t, check.Detail, CodeNotFollowed+": 1 pods hold keys in unwatched namespaces: not-followed")
+	require.Contains(t, check.Detail, CodeNotFollowed+": 1 pod holds keys in unwatched namespaces: not-followed")
 	require.InDelta(t, 1, gaugeOf(t, w, "keysteward_pods_not_followed", ""), 0)
 	s.remove(out, 0)
 	s.remove(in, 30)

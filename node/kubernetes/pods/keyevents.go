@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
@@ -76,15 +77,15 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	}
 	switch {
 	case is.proof == fsmpb.Proof_KIND_LEASE_EXPIRED:
-		e.post(name, is.uid, true, EventLeaseRanOut, "the lease of %d keys expired: they become free%s. If the lease is renewed before that, "+
+		e.post(name, is.uid, true, EventLeaseRanOut, "the lease of %s expired: they become free%s. If the lease is renewed before that, "+
 			"the pod continues. Otherwise it never signs again until you delete it: %s",
-			is.keys, e.freeIn(view, a), deletion(name))
+			format.Plural(is.keys, "key"), e.freeIn(view, a), deletion(name))
 	case is.proof != fsmpb.Proof_KIND_UNSPECIFIED:
-		e.post(name, is.uid, false, EventKeysProven, "the pod can no longer sign with its %d keys (%s; proven by %s): they become free%s",
-			is.keys, a.GetProof().GetDetail(), a.GetProof().GetBy(), e.freeIn(view, a))
+		e.post(name, is.uid, false, EventKeysProven, "the pod can no longer sign with its %s (%s; proven by %s): they become free%s",
+			format.Plural(is.keys, "key"), a.GetProof().GetDetail(), a.GetProof().GetBy(), e.freeIn(view, a))
 	default:
-		e.post(name, is.uid, true, EventKeysRest, "%d keys quarantined (%s): %s. What ends the quarantine: %s.%s",
-			is.keys, codeOf(a), a.GetDetail(), endedBy(a), recovery(name, a))
+		e.post(name, is.uid, true, EventKeysRest, "%s quarantined (%s): %s. What ends the quarantine: %s.%s",
+			format.Plural(is.keys, "key"), codeOf(a), a.GetDetail(), endedBy(a), recovery(name, a))
 	}
 }
 
@@ -151,7 +152,8 @@ func (e *keyEvents) postWaiting(view *fsm.View, name podName, is *keyState, a *f
 	}
 	if now.proof != fsmpb.Proof_KIND_UNSPECIFIED {
 		e.post(name, now.uid, false, EventKeysWaiting,
-			"waiting for %d keys of the previous pod (UID %s), which can no longer sign: they become free%s", now.keys, is.uid, e.freeIn(view, a))
+			"waiting for %s of the previous pod (UID %s), which can no longer sign: they become free%s",
+			format.Plural(now.keys, "key"), is.uid, e.freeIn(view, a))
 		return
 	}
 	e.post(name, now.uid, true, EventKeysWaiting,
@@ -169,8 +171,8 @@ func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) 
 	if period, posted := e.unreachable[uid]; !posted || e.w.repeats(period) {
 		e.unreachable[uid] = e.w.period()
 		e.post(podName{a.GetPod().GetNamespace(), a.GetPod().GetName()}, uid, true, EventKeysHeld,
-			"the pod keeps its %d keys (%s): %s. What releases them: %s",
-			len(a.GetKeys()), d.Code, d.Detail, strings.Join(podproof.EndedBy(d.Code, holder(a)), "; or "))
+			"the pod keeps its %s (%s): %s. What releases them: %s",
+			format.Plural(len(a.GetKeys()), "key"), d.Code, d.Detail, strings.Join(podproof.EndedBy(d.Code, holder(a)), "; or "))
 	}
 }
 
@@ -191,7 +193,8 @@ func (e *keyEvents) end(view *fsm.View) {
 }
 
 func (e *keyEvents) postFreed(name podName, was *keyState) {
-	e.post(name, was.uid, false, EventKeysFree, "%d keys are no longer assigned to this pod: they are free, reassigned or retired", was.keys)
+	e.post(name, was.uid, false, EventKeysFree, "%s no longer assigned to this pod: they are free, reassigned or retired",
+		format.Count(was.keys, "key is", "keys are"))
 }
 
 func (e *keyEvents) post(name podName, uid string, warning bool, reason, format string, args ...any) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // maxNamed is the maximum number of namespaces that unwatchedPods.String lists.
@@ -48,8 +49,8 @@ func (e unwatchedPods) String() string {
 		more = fmt.Sprintf(" and %d more", len(names)-maxNamed)
 		names = names[:maxNamed]
 	}
-	return fmt.Sprintf("%d pods hold keys in unwatched namespaces: %s%s; their keys stay assigned until keysteward release --confirm-stopped",
-		e.pods, strings.Join(names, ", "), more)
+	return fmt.Sprintf("%s keys in unwatched namespaces: %s%s; their keys stay assigned until keysteward release --confirm-stopped",
+		format.Count(e.pods, "pod holds", "pods hold"), strings.Join(names, ", "), more)
 }
 
 // logUnwatchedPods logs a warning about pods in unwatched namespaces, unless the warning is the same as last time.

@@ -32,6 +32,7 @@ func AuditCommand(a *kit.App) *cobra.Command {
 	l := &auditListFlags{}
 	l.Appends = true
 	list := l.List(a, "list", "List audit records", kit.NoArguments, l.run)
+	list.Example = "  keysteward audit list --last 20\n  keysteward audit list --object staking/validator-0"
 	flags := list.Flags()
 	flags.StringVar(&l.filter.Action, "action", "", "show only this action, such as key.disclose, or all that begin with key.")
 	flags.StringVar(&l.filter.Caller, "caller", "", "show only actions of the caller with this name")

@@ -51,6 +51,8 @@ keep them: give those from before and after the restore. A --head that it discar
 verified only with these files.
 
 ` + kit.ExitHelp,
+		Example: `  keysteward audit verify
+  keysteward audit verify --file audit.jsonl`,
 		Args: kit.NoArguments,
 		RunE: f.Checked(func(cmd *cobra.Command, args []string) error {
 			if len(f.Servers) == 0 && !kit.OnCommandLine(cmd, kit.FlagContext) && len(f.files) > 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/backup"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type backupFlags struct {
@@ -39,7 +40,8 @@ Its secrets are encrypted. Restoring them needs a key-encryption key of the clus
 places. Names, counts and public keys are readable in the file.
 
 ` + kit.ExitHelp,
-		Args: kit.NoArguments,
+		Example: "  keysteward backup --out monday.backup",
+		Args:    kit.NoArguments,
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 			return f.run(ctx, cmd, a, c)
 		}),
@@ -195,16 +197,24 @@ func (p *progress) Write(b []byte) (int, error) {
 		p.reported = now
 	case now.Sub(p.reported) >= progressEvery:
 		p.reported = now
-		p.meter.Say(megabytes(p.n) + " so far")
+		p.meter.Say(sizeText(p.n) + " so far")
 	}
 	return n, err
 }
 
-func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+func sizeText(bytes int64) string {
+	switch {
+	case bytes < 1000:
+		return format.Plural(bytes, "byte")
+	case bytes < 100_000:
+		return fmt.Sprintf("%.1f kB", float64(bytes)/1e3)
+	}
+	return fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
+}
 
 // contents summarizes a backup in one line.
 func contents(m backup.Manifest, size int64) string {
-	return fmt.Sprintf("%s, cluster %s at index %d, %s: %d keys (%d held), %d deposits, %d clouds",
-		megabytes(size), m.ClusterID, m.Index, m.MadeAt.UTC().Format(time.RFC3339), m.Counts.Keys, m.Counts.Held, m.Counts.Deposits,
-		m.Counts.Clouds)
+	return fmt.Sprintf("%s, cluster %s at index %d, %s: %s (%d held), %s, %s",
+		sizeText(size), m.ClusterID, m.Index, m.MadeAt.UTC().Format(time.RFC3339),
+		format.Plural(m.Counts.Keys, "key"), m.Counts.Held, format.Plural(m.Counts.Deposits, "deposit"), format.Plural(m.Counts.Clouds, "cloud"))
 }

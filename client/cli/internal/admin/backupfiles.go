@@ -43,6 +43,7 @@ no key are needed. This finds damage, but not forgery: an attacker can recompute
 hashes. A server checks authenticity with its key-encryption key during a restore.
 
 Exit code 1 if the file is not a backup, is truncated or damaged, or has a newer format.`,
+		Example: "  keysteward backup verify monday.backup",
 		RunE: o.Checked(func(cmd *cobra.Command, args []string) error {
 			in, err := openBackup(cmd, args[0])
 			if err != nil {
@@ -70,6 +71,7 @@ func backupShowCommand() *cobra.Command {
 	o := &kit.Output{}
 	cmd := &cobra.Command{
 		Use: "show FILE", Short: "Show a backup's manifest without checking it", Args: kit.OneArgument("file"),
+		Example: "  keysteward backup show monday.backup",
 		RunE: o.Checked(func(cmd *cobra.Command, args []string) error {
 			in, err := openBackup(cmd, args[0])
 			if err != nil {

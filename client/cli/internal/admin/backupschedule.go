@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 func backupStatusCommand(a *kit.App) *cobra.Command {
@@ -54,13 +55,13 @@ func scheduleTable(g *kit.Grid, b wire.Backups) {
 	if b.Last.Name == "" {
 		g.Row("LAST", "none")
 	} else {
-		g.Row("LAST", fmt.Sprintf("%s, %s, %s", b.Last.Name, b.Last.MadeAt.UTC().Format(time.RFC3339), megabytes(b.Last.Bytes)))
+		g.Row("LAST", fmt.Sprintf("%s, %s, %s", b.Last.Name, b.Last.MadeAt.UTC().Format(time.RFC3339), sizeText(b.Last.Bytes)))
 	}
 	if !b.Next.IsZero() {
 		g.Row("NEXT", b.Next.UTC().Format(time.RFC3339))
 	}
 	if b.Failures > 0 {
-		g.Row("FAILED", fmt.Sprintf("%d times in a row, %s: %s", b.Failures, b.Reason.Code, b.Reason.Detail))
+		g.Row("FAILED", fmt.Sprintf("%s in a row, %s: %s", format.Plural(b.Failures, "time"), b.Reason.Code, b.Reason.Detail))
 	}
 	if b.Files != nil {
 		g.Note("")
@@ -77,9 +78,13 @@ func backupKeys(f wire.BackupFile) string {
 
 func backupListCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
-	cmd := l.List(a, "list", "List the backups in the servers' bucket or folder", kit.NoArguments,
-		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	cmd := l.List(a, "list [BACKUP]", "List the backups in the servers' bucket or folder", kit.OptionalArgument("backup"),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			files, err := storedBackups(ctx, c)
+			if err != nil {
+				return err
+			}
+			files, err = kit.Named(files, args, "backup", func(f wire.BackupFile) []string { return []string{f.Name} })
 			if err != nil {
 				return err
 			}
@@ -112,6 +117,6 @@ func storedTable(g *kit.Grid, files []wire.BackupFile) {
 	}
 	g.Header("NAME", "SIZE", "KEYS", "CLOUDS", "NEEDS KEK")
 	for _, f := range files {
-		g.Row(f.Name, megabytes(f.Bytes), f.ValidatorKeys, f.Clouds, backupKeys(f))
+		g.Row(f.Name, sizeText(f.Bytes), f.ValidatorKeys, f.Clouds, backupKeys(f))
 	}
 }

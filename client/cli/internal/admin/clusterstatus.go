@@ -29,7 +29,7 @@ type listing struct{ kit.Listing }
 
 func ClusterCommand(a *kit.App) *cobra.Command {
 	l := &listing{}
-	status := l.List(a, "status", "Show members, leader and lag", kit.NoArguments, l.clusterStatus)
+	status := l.List(a, "status [NODE]", "Show members, leader and lag", kit.OptionalArgument("node"), l.clusterStatus)
 	status.Aliases = []string{"list", "ls"}
 	status.Long = `Show members, leader and lag. Exit code 1 if the cluster has no leader or no quorum.
 
@@ -59,13 +59,18 @@ type clusterState struct {
 	Readiness map[string]wire.Readiness `json:"readiness,omitempty"`
 }
 
-func (l *listing) clusterStatus(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+func (l *listing) clusterStatus(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	cluster, err := c.ClusterOfAll(ctx)
 	if err != nil {
 		return err
 	}
 	s := clusterState{cluster, c.ReadinessOfAll(ctx, cluster)}
-	return cmp.Or(l.Print(cmd.OutOrStdout(), s, s.table), s.check())
+	shown := s
+	shown.Nodes, err = kit.Named(s.Nodes, args, "member", memberNames)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(l.Print(cmd.OutOrStdout(), shown, func(g *kit.Grid) { s.table(g, shown.Nodes) }), s.check())
 }
 
 var errNoLeader = errors.New("the cluster has no leader: see \"No leader\" in the runbook")
@@ -94,9 +99,9 @@ func (s clusterState) voters() (all, silent int) {
 	return all, silent
 }
 
-func (s clusterState) table(g *kit.Grid) {
+func (s clusterState) table(g *kit.Grid, rows []wire.Node) {
 	g.Header("NODE", "ROLE", "STATE", "LAG", "API", "RAFT", "AGE")
-	for _, node := range s.Nodes {
+	for _, node := range rows {
 		g.Row(node.ID, s.role(node), s.state(node), lag(node), node.API, node.Raft, reportAge(node))
 	}
 	s.summary(g)

@@ -40,6 +40,7 @@ func changeContextCommand(a *kit.App, verb, short, result string, change func(*c
 				return nil
 			})
 			if err == nil {
+				kit.SetResult(cmd, kit.Fields{"context": args[0]})
 				fmt.Fprintf(cmd.OutOrStdout(), result, args[0])
 				warnOfVariables(a, cmd)
 			}
@@ -51,9 +52,13 @@ func changeContextCommand(a *kit.App, verb, short, result string, change func(*c
 func listContextsCommand(a *kit.App) *cobra.Command {
 	o := &kit.Output{}
 	cmd := &cobra.Command{
-		Use: "list", Short: "List contexts", Aliases: []string{"get-contexts"}, Args: kit.NoArguments,
-		RunE: o.Checked(func(cmd *cobra.Command, _ []string) error {
+		Use: "list [CONTEXT]", Short: "List contexts", Aliases: []string{"get-contexts"}, Args: kit.OptionalArgument("context"),
+		RunE: o.Checked(func(cmd *cobra.Command, args []string) error {
 			file, err := a.ReadContexts()
+			if err != nil {
+				return err
+			}
+			file.Contexts, err = kit.Named(file.Contexts, args, "context", func(c contexts.Context) []string { return []string{c.Name} })
 			if err != nil {
 				return err
 			}
@@ -85,6 +90,7 @@ func currentContextCommand(a *kit.App) *cobra.Command {
 			if file.Current == "" {
 				return errors.New("no current context: set one with keysteward login or keysteward context use")
 			}
+			kit.SetResult(cmd, kit.Fields{"context": file.Current})
 			fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(file.Current))
 			warnOfVariables(a, cmd)
 			return nil

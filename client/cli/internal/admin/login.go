@@ -76,8 +76,12 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 		if err != nil {
 			return err
 		}
-		if err := f.save(ctx, a, name); err != nil || f.Quiet {
+		if err := f.save(ctx, a, name); err != nil {
 			return err
+		}
+		kit.SetResult(cmd, identity{Session: session, Context: name, Servers: f.Servers})
+		if f.Quiet {
+			return nil
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "logged in%s; current context: %s\n", kit.OneLine(who), name)
 		warnOfVariables(a, cmd)

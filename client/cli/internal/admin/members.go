@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/format"
@@ -19,12 +21,6 @@ type memberFlags struct {
 	kit.Connection
 
 	force, noWait bool
-}
-
-func (f *memberFlags) done(cmd *cobra.Command, format string, args ...any) {
-	if !f.Quiet {
-		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf(format, args...)))
-	}
 }
 
 // joinTimeout is long enough to send the whole cluster state to the new member.
@@ -42,7 +38,8 @@ Nodes that continue the series of founding members (ks-3 after ks-2), and member
 lost their disk, join automatically.
 
 ` + kit.ExitHelp,
-		Args: kit.OneArgument("address HOST:PORT"),
+		Example: "  keysteward cluster join node-4:8300",
+		Args:    kit.OneArgument("address HOST:PORT"),
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			if host, port, err := net.SplitHostPort(args[0]); err != nil || host == "" || port == "" {
 				return kit.Usagef("%q: expected HOST:PORT", args[0])
@@ -52,7 +49,8 @@ lost their disk, join automatically.
 				return err
 			}
 			if f.noWait || m.Voter {
-				f.done(cmd, "%s is a member and votes %s", m.ID, map[bool]string{true: "already", false: "once it has caught up"}[m.Voter])
+				f.Done(cmd, kit.Fields{"id": m.ID, "voter": m.Voter},
+					"%s is a member and votes %s", m.ID, map[bool]string{true: "already", false: "once it has caught up"}[m.Voter])
 				return nil
 			}
 			return f.awaitVote(ctx, cmd, a, c, m.ID)
@@ -84,7 +82,8 @@ func (f *memberFlags) awaitVote(ctx context.Context, cmd *cobra.Command, a *kit.
 			}
 			if n.Voter {
 				line.End()
-				f.done(cmd, "%s is a member and votes; the cluster tolerates the loss of %s", id, format.Plural(cluster.FailureTolerance, "voter"))
+				f.Done(cmd, kit.Fields{"id": id, "voter": true},
+					"%s is a member and votes; the cluster tolerates the loss of %s", id, format.Plural(cluster.FailureTolerance, "voter"))
 				return nil
 			}
 			why = cmp.Or(n.Waiting, "catching up")
@@ -121,7 +120,7 @@ fewer failures afterwards.
 			if err := c.RemoveMember(ctx, id, f.force); err != nil {
 				return err
 			}
-			f.done(cmd, "%s removed. Delete its data folder before a node with this name starts again", id)
+			f.Done(cmd, kit.Fields{"removed": id}, "%s removed. Delete its data folder before a node with this name starts again", id)
 			return nil
 		}),
 	}
@@ -148,7 +147,7 @@ automatically a moment later; this command reports what the member waits for.
 			if err != nil {
 				return err
 			}
-			f.done(cmd, "%s votes", id)
+			f.Done(cmd, kit.Fields{"id": id, "voter": true}, "%s votes", id)
 			return nil
 		}),
 	}
@@ -164,7 +163,7 @@ func transferCommand(a *kit.App) *cobra.Command {
 		Long: `Transfer leadership to a member, by ID or name, or to any member that can lead.
 
 ` + kit.ExitHelp,
-		Args: atMostOneNode,
+		Args: kit.OptionalArgument("node"),
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) (err error) {
 			to := ""
 			if len(args) > 0 {
@@ -178,22 +177,15 @@ func transferCommand(a *kit.App) *cobra.Command {
 				return err
 			}
 			if leader == "" {
-				f.done(cmd, "the leader stepped down, and there is no new leader yet: see keysteward cluster status")
+				f.Done(cmd, kit.Fields{"leader": ""}, "the leader stepped down, and there is no new leader yet: see keysteward cluster status")
 				return nil
 			}
-			f.done(cmd, "%s is the leader", leader)
+			f.Done(cmd, kit.Fields{"leader": leader}, "%s is the leader", leader)
 			return nil
 		}),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	return cmd
-}
-
-func atMostOneNode(cmd *cobra.Command, args []string) error {
-	if len(args) > 1 {
-		return kit.Usagef("%s takes at most one node, got %s", kit.CommandPath(cmd), kit.Quoted(args))
-	}
-	return nil
 }
 
 // findMember returns the ID of the member with this ID or name. If no member matches, it returns name unchanged, and leaves
@@ -208,7 +200,7 @@ func findMember(ctx context.Context, c *client.Client, name string) (string, err
 		if n.ID == name {
 			return name, nil
 		}
-		if i := strings.LastIndexByte(n.ID, '-'); i > 0 && n.ID[:i] == name {
+		if slices.Contains(memberNames(n), name) {
 			found = append(found, n.ID)
 		}
 	}
@@ -219,4 +211,12 @@ func findMember(ctx context.Context, c *client.Client, name string) (string, err
 		return found[0], nil
 	}
 	return "", kit.Usagef("%s is the name of %s: give an ID", name, strings.Join(found, " and "))
+}
+
+// memberNames returns a member's ID, and the name with which the ID begins.
+func memberNames(n wire.Node) []string {
+	if i := strings.LastIndexByte(n.ID, '-'); i > 0 {
+		return []string{n.ID, n.ID[:i]}
+	}
+	return []string{n.ID}
 }

@@ -57,7 +57,8 @@ A backup can bring back orders that you have withdrawn or corrected since. With
 are held only if the cluster sees such a risk, which it may not after a loss of disks.
 
 ` + kit.ExitHelp,
-		Args: kit.NoArguments,
+		Example: "  keysteward restore confirm --validators-stopped --hold-deposits --wait",
+		Args:    kit.NoArguments,
 		PreRun: func(cmd *cobra.Command, _ []string) {
 			if f.wait && !kit.OnCommandLine(cmd, "timeout") {
 				f.Timeout = 0
@@ -113,9 +114,7 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 			return err
 		}
 	}
-	if !f.Quiet {
-		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(result))
-	}
+	f.Done(cmd, kit.Fields{"confirmed": before.Number, "depositsHeld": held || f.holdDeposits}, "%s", result)
 	return nil
 }
 
@@ -167,14 +166,15 @@ type tokensConfirmFlags struct {
 
 func (f *tokensConfirmFlags) command(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "confirm {ID... | --all}",
+		Use:   "confirm {TOKEN... | --all}",
 		Short: "Reactivate tokens suspended by a restore",
-		Long: `Reactivate tokens suspended by a restore, by their IDs from keysteward tokens list. They
+		Long: `Reactivate tokens suspended by a restore, by name or ID from keysteward tokens list. They
 are suspended because they may have been revoked after the backup: revoke those that
 should not work any more. Tokens of the servers' --token-hashes, certificates and pod
 tokens are not affected.
 
 ` + kit.ExitHelp,
+		Example: "  keysteward tokens confirm ci validator-0",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if (len(args) > 0) == f.all {
 				return kit.Usagef("%s needs either token IDs or --all: see keysteward tokens list", kit.CommandPath(cmd))
@@ -188,7 +188,11 @@ tokens are not affected.
 	return cmd
 }
 
-func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, ids []string) error {
+func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, names []string) error {
+	ids, err := tokenIDs(ctx, c, cloudName{}, names)
+	if err != nil {
+		return err
+	}
 	if f.all {
 		tokens, err := c.Tokens(ctx)
 		if err != nil {
@@ -200,6 +204,8 @@ func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 			}
 		}
 	}
+	confirmed := &wire.TokenList{Tokens: []wire.Token{}}
+	kit.SetResult(cmd, confirmed)
 	if len(ids) == 0 && !f.Quiet {
 		fmt.Fprintln(cmd.OutOrStdout(), "no token that is still valid is suspended")
 	}
@@ -208,6 +214,7 @@ func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 		if err != nil {
 			return err
 		}
+		confirmed.Tokens = append(confirmed.Tokens, t)
 		state := "is active"
 		if t.Expired {
 			state = "is confirmed, but has expired: run keysteward tokens extend " + t.ID

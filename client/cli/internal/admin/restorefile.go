@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/backup"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 type restoreFlags struct {
@@ -51,7 +52,8 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 	f := &restoreFlags{}
 	cmd := &cobra.Command{
 		Use: "restore {FILE | --stored NAME}", Short: "Replace the cluster state with a backup",
-		Long: restoreHelp + kit.ExitHelp, Args: kit.OneArgument("file"),
+		Long: restoreHelp + kit.ExitHelp, Args: kit.FileOrMistypedSubcommand,
+		Example: "  keysteward restore monday.backup",
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			return f.run(ctx, cmd, a, c, args[0])
 		}),
@@ -95,6 +97,7 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	case err != nil:
 		return err
 	}
+	kit.SetResult(cmd, done)
 	for _, secret := range discardedSecrets(done) {
 		kit.Warn(cmd, "discarded "+secret+": only your own copy or a newer backup brings it back")
 	}
@@ -178,8 +181,9 @@ func (f *restoreFlags) describe(ctx context.Context, c *client.Client, name stri
 	if b.Error != "" {
 		return chosenBackup{}, fmt.Errorf("%s: %s", name, b.Error)
 	}
-	summary := fmt.Sprintf("%s, cluster %s at index %d, %s: %d keys, %d clouds",
-		megabytes(b.Bytes), b.ClusterID, backup.IndexOf(name), b.MadeAt.UTC().Format(time.RFC3339), b.ValidatorKeys, b.Clouds)
+	summary := fmt.Sprintf("%s, cluster %s at index %d, %s: %s, %s",
+		sizeText(b.Bytes), b.ClusterID, backup.IndexOf(name), b.MadeAt.UTC().Format(time.RFC3339),
+		format.Plural(b.ValidatorKeys, "key"), format.Plural(b.Clouds, "cloud"))
 	return chosenBackup{name: name, clusterID: b.ClusterID, size: b.Bytes, summary: summary}, nil
 }
 

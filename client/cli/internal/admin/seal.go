@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,8 +25,10 @@ func SealCommand(a *kit.App) *cobra.Command {
 	verifyCommand.Long = `Test the key-encryption keys (--seal) of every node, as after a restart. Exit code 1 if a
 node has no usable key, or is unreachable. Run this before you remove a key or restart
 nodes.`
+	list := &listing{}
+	listCommand := list.List(a, "list", "List key-encryption keys", kit.NoArguments, list.sealKeys)
 	return kit.Group("seal", "Manage key-encryption keys",
-		statusCommand, verifyCommand, sealRotateCommand(a), sealAddCommand(a), sealRemoveCommand(a))
+		statusCommand, listCommand, verifyCommand, sealRotateCommand(a), sealAddCommand(a), sealRemoveCommand(a))
 }
 
 // newest returns the seal status with the highest revision among the nodes that answered.
@@ -102,9 +105,18 @@ func (l *listing) seal(ctx context.Context, cmd *cobra.Command, c *client.Client
 	})
 }
 
-func sealTable(g *kit.Grid, state SealState) {
+func (l *listing) sealKeys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	nodes, err := c.Seal(ctx)
+	if err := cmp.Or(err, answered(nodes)); err != nil {
+		return err
+	}
+	keys := kit.OrEmpty(newest(nodes).Keys)
+	return l.Print(cmd.OutOrStdout(), keys, func(g *kit.Grid) { sealKeysTable(g, keys) })
+}
+
+func sealKeysTable(g *kit.Grid, keys []wire.SealKey) {
 	g.Header("KEY-ENCRYPTION KEY", "USABLE", "NODES")
-	for _, k := range state.Keys {
+	for _, k := range keys {
 		opens := "yes"
 		switch {
 		case k.Removed:
@@ -114,6 +126,10 @@ func sealTable(g *kit.Grid, state SealState) {
 		}
 		g.Row(k.ID, opens, strings.Join(k.Nodes, ", "))
 	}
+}
+
+func sealTable(g *kit.Grid, state SealState) {
+	sealKeysTable(g, state.Keys)
 	g.Note("")
 	g.Header("DATA KEY VERSION", "ENCRYPTS", "USES", "")
 	for _, t := range state.Terms {
@@ -174,12 +190,6 @@ type sealFlags struct {
 	force bool
 }
 
-func (f *sealFlags) done(cmd *cobra.Command, format string, args ...any) {
-	if !f.Quiet {
-		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf(format, args...)))
-	}
-}
-
 func sealRotateCommand(a *kit.App) *cobra.Command {
 	f := &sealFlags{}
 	cmd := &cobra.Command{
@@ -195,7 +205,7 @@ rotates the key automatically every 90 days.
 			if err := c.RotateSeal(ctx); err != nil {
 				return err
 			}
-			f.done(cmd, "data key rotated")
+			f.Done(cmd, kit.Fields{"rotated": true}, "data key rotated")
 			return nil
 		}),
 	}
@@ -217,12 +227,13 @@ the output of
 on the machine that has the TPM.
 
 ` + kit.ExitHelp,
-		Args: kit.OneArgument("ID of a key-encryption key"),
+		Example: `  keysteward seal add "$(keysteward server seal-id --seal file:/etc/keysteward/new-kek)"`,
+		Args:    kit.OneArgument("ID of a key-encryption key"),
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			if err := c.AddSealKey(ctx, args[0], f.force); err != nil {
 				return err
 			}
-			f.done(cmd, "%s added", args[0])
+			f.Done(cmd, kit.Fields{"added": args[0]}, "%s added", args[0])
 			return nil
 		}),
 	}
@@ -251,14 +262,16 @@ The last key cannot be removed. If a node has no other usable key, removal needs
 and that node is sealed from then on.
 
 ` + kit.ExitHelp,
-		Args: kit.OneArgument("ID of a key-encryption key"),
+		Example: `  keysteward seal remove "$(keysteward server seal-id --seal file:/etc/keysteward/old-kek)"`,
+		Args:    kit.OneArgument("ID of a key-encryption key"),
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			err := c.RemoveSealKey(ctx, args[0], f.force)
 			if err != nil {
 				return err
 			}
-			f.done(cmd, "%s removed; secrets are being re-encrypted (keysteward seal status). The key still decrypts existing backups and old "+
-				"data on disks", args[0])
+			f.Done(cmd, kit.Fields{"removed": args[0]},
+				"%s removed; secrets are being re-encrypted (keysteward seal status). The key still decrypts existing backups and old "+
+					"data on disks", args[0])
 			if f.Quiet {
 				return nil
 			}

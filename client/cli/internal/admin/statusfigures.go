@@ -117,7 +117,7 @@ func (v *statusView) pools() {
 	label := "Pools"
 	for i, p := range v.Keys.Pools {
 		if i == shownPools && !v.all {
-			v.figure("", fmt.Sprintf("and %d more pools (--output wide)", len(v.Keys.Pools)-i))
+			v.figure("", fmt.Sprintf("and %s (--output wide)", format.Plural(len(v.Keys.Pools)-i, "more pool")))
 			break
 		}
 		parts := []string{p.Name + ": " + cmp.Or(inStates(p.Keys, kit.KeyStates), "no keys")}
@@ -189,13 +189,13 @@ func (v *statusView) duties() {
 		if !d.Since.IsZero() {
 			period = "since " + d.Since.Local().Format(dayAndTime)
 		}
-		v.figure("Signer", fmt.Sprintf("%d requests for duties signed, %d not signed %s", d.Signed, d.Missed, period), silent)
+		v.figure("Signer", fmt.Sprintf("%s for duties signed, %d not signed %s", format.Plural(d.Signed, "request"), d.Missed, period), silent)
 	}
 	v.confirmations()
 	label := "Refused"
 	for i, r := range v.SigningRefusals {
 		if i == itemsPerCode && !v.all {
-			v.figure("", fmt.Sprintf("and %d more pods or reasons (--output wide)", len(v.SigningRefusals)-i))
+			v.figure("", fmt.Sprintf("and %d more (--output wide)", len(v.SigningRefusals)-i))
 			break
 		}
 		who := cmp.Or(joined("/", r.Namespace, r.Pod), r.PodUID, "unknown callers")

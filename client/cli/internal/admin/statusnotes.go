@@ -6,6 +6,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
 )
 
 // indexNotes prints the state of each member's deposit index.
@@ -18,9 +19,10 @@ func indexNotes(g *kit.Grid, cluster wire.Cluster) {
 }
 
 func indexText(e wire.DepositEvents) string {
-	text := fmt.Sprintf("deposit index at block %d of %d (%d %%), %d events", e.NextBlock, e.Head, 100*e.NextBlock/(e.Head+1), e.Events)
+	events := format.Plural(e.Events, "event")
+	text := fmt.Sprintf("deposit index at block %d of %d (%d %%), %s", e.NextBlock, e.Head, 100*e.NextBlock/(e.Head+1), events)
 	if e.Complete {
-		text = fmt.Sprintf("deposit index up to date at block %d, %d events", e.Head, e.Events)
+		text = fmt.Sprintf("deposit index up to date at block %d, %s", e.Head, events)
 	}
 	if e.Waiting.Code != "" {
 		text += fmt.Sprintf("; waiting: %s (%s)", e.Waiting.Detail, e.Waiting.Code)

@@ -97,15 +97,20 @@ func (c *tlsFlags) init(cmd *cobra.Command) error {
 	} else {
 		fmt.Fprintf(w, "used the CAs in %s\n", filepath.Join(c.out, "ca"))
 	}
+	nodeFolders := map[string]string{}
+	clients := map[string]callerFiles{}
+	kit.SetResult(cmd, kit.Fields{"ca": filepath.Join(c.out, "ca"), "newCa": folder.Fresh, "nodes": nodeFolders, "clients": clients})
 	for _, n := range nodes {
 		dir, err := folder.IssueNode(n, c.apiNames, c.lifetime)
 		if err != nil {
 			return err
 		}
+		nodeFolders[n.Name] = dir
 		explainNode(w, n, dir)
 	}
 	for _, caller := range callers {
-		if err := issueCaller(w, folder, caller, min(c.lifetime, callerLifetime)); err != nil {
+		clients[caller.Name], err = issueCaller(w, folder, caller, min(c.lifetime, callerLifetime))
+		if err != nil {
 			return err
 		}
 	}
@@ -123,16 +128,24 @@ func explainNode(w io.Writer, n pki.Node, dir string) {
 		in("api.crt"), in("api.key"), in("api-ca.crt"), in("raft.crt"), in("raft.key"), in("raft-ca.crt"))
 }
 
-func issueCaller(w io.Writer, folder *pki.Folder, caller pki.Caller, lifetime time.Duration) error {
+// callerFiles is the JSON output of tls client.
+type callerFiles struct {
+	CAFile     string `json:"caFile"`
+	ClientCert string `json:"clientCert"`
+	ClientKey  string `json:"clientKey"`
+}
+
+func issueCaller(w io.Writer, folder *pki.Folder, caller pki.Caller, lifetime time.Duration) (callerFiles, error) {
 	path, err := folder.IssueCaller(caller, lifetime)
 	if err != nil {
-		return err
+		return callerFiles{}, err
 	}
+	files := callerFiles{CAFile: filepath.Join(filepath.Dir(path), "api-ca.crt"), ClientCert: path + ".crt", ClientKey: path + ".key"}
 	fmt.Fprintf(w, `
 %s (role %s): give these files to the user, for the flags
   --ca-file %s --client-cert %s --client-key %s
-`, caller.Name, caller.Role, filepath.Join(filepath.Dir(path), "api-ca.crt"), path+".crt", path+".key")
-	return nil
+`, caller.Name, caller.Role, files.CAFile, files.ClientCert, files.ClientKey)
+	return files, nil
 }
 
 const callerLifetime = 90 * 24 * time.Hour
@@ -146,6 +159,7 @@ instead of a token. It is issued by the API's CA in --out, which keysteward tls 
 created. Its subject has the name as CN and keysteward:ROLE as O.
 
 Certificates cannot be revoked: use a short --lifetime.`,
+		Example: "  keysteward tls client bob --role operator --out certificates",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := kit.RequireFlags(cmd, "out"); err != nil {
 				return err
@@ -161,7 +175,11 @@ Certificates cannot be revoked: use a short --lifetime.`,
 			if err != nil {
 				return tlsError(fmt.Errorf("--out %s: %w (create the CAs with keysteward tls init)", c.out, err))
 			}
-			return tlsError(issueCaller(cmd.OutOrStdout(), folder, caller, c.lifetime))
+			files, err := issueCaller(cmd.OutOrStdout(), folder, caller, c.lifetime)
+			if err == nil {
+				kit.SetResult(cmd, files)
+			}
+			return tlsError(err)
 		},
 	}
 	c.addTo(cmd, callerLifetime)
@@ -174,6 +192,7 @@ func tlsShowCommand() *cobra.Command {
 	o := &kit.Output{}
 	cmd := &cobra.Command{
 		Use: "show FOLDER|FILE", Short: "Show certificate subjects and expiry", Args: kit.OneArgument("folder or file"),
+		Example: "  keysteward tls show certificates",
 		RunE: o.Checked(func(cmd *cobra.Command, args []string) error {
 			now := time.Now()
 			list, err := pki.Inspect(args[0], now)

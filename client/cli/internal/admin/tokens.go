@@ -68,6 +68,9 @@ nothing else. Operators may create these tokens too. With --project instead of -
 the holder chooses: the first cloud that they request becomes the token's only one.
 
 ` + kit.ExitHelp,
+		Example: `  keysteward tokens create ci --role operator --namespace staking --out ci.token
+  keysteward tokens create validator-0 --pod staking/validator-0 --max-keys 4
+  keysteward tokens create bob --cloud shop/web --user bob`,
 		Args: kit.OneArgument("name"),
 		RunE: f.Checked(f.With(a, f.run)),
 	}
@@ -80,7 +83,7 @@ the holder chooses: the first cloud that they request becomes the token's only o
 	flags.StringSliceVar(&f.pools, "pool", nil, "limit the token to the keys of these pools (repeatable)")
 	flags.Var(&f.cloud, "cloud", "for the role user, which it implies: the logical cloud")
 	flags.StringVar(&f.user, "user", "", "with --cloud: user of the cloud (default: its first one)")
-	flags.StringVar(&f.pod, "pod", "", "for the role pod, which it implies: the pod's name, in --namespace or else in default")
+	flags.StringVar(&f.pod, "pod", "", "for the role pod, which it implies: NAMESPACE/NAME, or a NAME in --namespace or in default")
 	flags.IntVar(&f.maxKeys, "max-keys", 0, "with --pod: maximum keys that it may request (required)")
 	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity, such as 12h or 30d; 0: no expiry")
 	flags.StringVar(&f.out, "out", "", "write the token to this new file")
@@ -208,15 +211,22 @@ type tokensListFlags struct {
 }
 
 func (l *tokensListFlags) command(a *kit.App) *cobra.Command {
-	cmd := l.ByNamespace(l.List(a, "list", "List access tokens", kit.NoArguments, l.run))
+	cmd := l.ByNamespace(l.List(a, "list [TOKEN]", "List access tokens", kit.OptionalArgument("token ID or name"), l.run))
 	l.ByState(cmd, []string{"active", "expired", "suspended"})
 	cmd.Flags().Var(&l.cloud, "cloud", "list only the tokens of this cloud's users, which operators may too")
 	kit.WithoutVariable(cmd, "cloud")
 	return cmd
 }
 
-func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	if err := rejectSecrets(args); err != nil {
+		return err
+	}
 	list, err := l.cloud.tokens(ctx, c)
+	if err != nil {
+		return err
+	}
+	list, err = kit.Named(list, args, "token", func(t wire.Token) []string { return []string{t.ID, t.Name} })
 	if err != nil {
 		return err
 	}
@@ -293,15 +303,15 @@ type tokensRevokeFlags struct {
 
 func (f *tokensRevokeFlags) command(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "revoke ID",
+		Use:   "revoke TOKEN",
 		Short: "Revoke an access token",
-		Long: `Revoke an access token, by its ID from keysteward tokens list. The leader rejects it at
+		Long: `Revoke an access token, by name or ID from keysteward tokens list. The leader rejects it at
 once, other servers as soon as they receive the change. A server that is disconnected
 from the others still answers stale reads (/assignments, --consistency stale) with this
 token, but changes nothing and discloses no secret.
 
 ` + kit.ExitHelp,
-		Args: kit.OneArgument("token ID"),
+		Args: kit.OneArgument("token ID or name"),
 		RunE: f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
@@ -311,12 +321,13 @@ token, but changes nothing and discloses no secret.
 }
 
 func (f *tokensRevokeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	if err := rejectSecrets(args); err != nil {
+	ids, err := tokenIDs(ctx, c, f.cloud, args)
+	if err != nil {
 		return err
 	}
-	if err := f.cloud.revoke(ctx, c, args[0]); err != nil || f.Quiet {
+	if err := f.cloud.revoke(ctx, c, ids[0]); err != nil {
 		return err
 	}
-	fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("token %s revoked", args[0])))
+	f.Done(cmd, kit.Fields{"revoked": ids[0]}, "token %s revoked", ids[0])
 	return nil
 }

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -21,17 +20,9 @@ func (n *cloudName) String() string { return strings.TrimPrefix(n.project+"/"+n.
 
 func (*cloudName) Type() string { return "PROJECT/CLOUD" }
 
-func (n *cloudName) Set(text string) error {
-	n.project = ""
-	n.cloud = text
-	if project, cloud, both := strings.Cut(text, "/"); both {
-		n.project = project
-		n.cloud = cloud
-	}
-	if n.cloud == "" {
-		return errors.New("expected PROJECT/CLOUD")
-	}
-	return nil
+func (n *cloudName) Set(text string) (err error) {
+	n.project, n.cloud, err = kit.CutParent(text, "project")
+	return err
 }
 
 func (n *cloudName) check() error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,9 +22,9 @@ type tokensExtendFlags struct {
 
 func (f *tokensExtendFlags) command(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "extend (ID... | --all-pods)",
+		Use:   "extend (TOKEN... | --all-pods)",
 		Short: "Postpone the expiry of access tokens",
-		Long: `Postpone the expiry of access tokens, by their IDs from keysteward status or keysteward
+		Long: `Postpone the expiry of access tokens, by name or ID from keysteward status or keysteward
 tokens list, or with --all-pods for every token of the role pod. The secrets stay the
 same, so validators need neither a new file nor a restart.
 
@@ -34,6 +33,8 @@ that is already valid for longer stays unchanged, and one that a restore has sus
 stays suspended. If one ID is unknown, no token is changed.
 
 ` + kit.ExitHelp,
+		Example: `  keysteward tokens extend ci --expires-in 30d
+  keysteward tokens extend --all-pods`,
 		Args: f.checkArguments,
 		RunE: f.Checked(f.With(a, f.run)),
 	}
@@ -63,8 +64,12 @@ func (f *tokensExtendFlags) checkArguments(cmd *cobra.Command, ids []string) err
 	return kit.RejectEmptyLimits(cmd, "namespace")
 }
 
-func (f *tokensExtendFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, ids []string) error {
+func (f *tokensExtendFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, names []string) error {
 	expires, err := kit.ExpiryAfter(f.expiresIn)
+	if err != nil {
+		return err
+	}
+	ids, err := tokenIDs(ctx, c, cloudName{}, names)
 	if err != nil {
 		return err
 	}
@@ -105,13 +110,4 @@ func (f *tokensExtendFlags) tokensOfPods(ctx context.Context, c *client.Client) 
 		return nil, errors.New("no token of a pod matches: see keysteward tokens list; expired ones need --include-expired")
 	}
 	return ids, nil
-}
-
-// rejectSecrets returns an error if a token was given in place of its ID.
-func rejectSecrets(ids []string) error {
-	if slices.ContainsFunc(ids, func(id string) bool { return strings.HasPrefix(id, "kst_") }) {
-		return kit.Usagef("this is a token, not its ID: see keysteward tokens list for the ID. Revoke the token, " +
-			"because others can read command lines")
-	}
-	return nil
 }

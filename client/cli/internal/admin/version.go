@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 func VersionCommand(a *kit.App) *cobra.Command {
@@ -14,10 +15,15 @@ func VersionCommand(a *kit.App) *cobra.Command {
 		Use:   "version",
 		Short: "Print the version",
 		Args:  kit.NoArguments,
-		Run:   func(cmd *cobra.Command, _ []string) { PrintVersion(a, cmd) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			build := kit.Fields{
+				"version": a.Version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH, "cgo": validator.CanSign,
+			}
+			return kit.PrintDocument(cmd, []byte(VersionLine(a)), build)
+		},
 	}
 }
 
-func PrintVersion(a *kit.App, cmd *cobra.Command) {
-	fmt.Fprintf(cmd.OutOrStdout(), "keysteward %s %s %s/%s\n", a.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+func VersionLine(a *kit.App) string {
+	return fmt.Sprintf("keysteward %s %s %s/%s\n", a.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

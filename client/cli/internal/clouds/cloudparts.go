@@ -18,7 +18,8 @@ func ReferenceKind() kind[wire.ClusterReference] {
 	metadata := func(r *wire.ClusterReference) *wire.ObjectMetadata { return &r.Metadata }
 	return kind[wire.ClusterReference]{
 		one: "cluster reference", parents: cloudParents, verb: "add", past: "added", metadata: metadata, planned: true,
-		examples: "  keysteward clouds references add shop web eu --provider acme --cluster eu",
+		changeExample: "references update shop/web eu --description Frankfurt",
+		examples:      "  keysteward clouds references add shop web eu --provider acme --cluster eu",
 		columns: describedColumns(metadata,
 			column[wire.ClusterReference]{"PROVIDER", func(r wire.ClusterReference) any { return r.Spec.ClusterProvider }},
 			column[wire.ClusterReference]{"CLUSTER", func(r wire.ClusterReference) any { return r.Spec.Cluster }},
@@ -34,7 +35,7 @@ type referenceFields struct{ provider, cluster, loadBalancer string }
 
 func (f *referenceFields) addTo(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.provider, "provider", "", "provider of the Kubernetes cluster (required to add)")
-	cmd.Flags().StringVar(&f.cluster, "cluster", "", "registered name of the Kubernetes cluster (default: the reference's name)")
+	cmd.Flags().StringVar(&f.cluster, "cluster", "", "Kubernetes cluster: NAME or PROVIDER/NAME (default: the reference's name)")
 	cmd.Flags().StringVar(&f.loadBalancer, "load-balancer-ip", "", "IP address, for information only")
 }
 
@@ -65,6 +66,7 @@ func PermissionKind() kind[wire.UserPermission] {
 	metadata := func(p *wire.UserPermission) *wire.ObjectMetadata { return &p.Metadata }
 	return kind[wire.UserPermission]{
 		one: "user permission", parents: cloudParents, verb: "add", past: "added", metadata: metadata, planned: true,
+		changeExample: "permissions update shop/web pods --verbs get,list --update",
 		examples: `  keysteward clouds permissions add shop web pods --resources pods,pods/log --verbs get,list,watch
   keysteward clouds permissions add shop web apps --api-groups apps --resources deployments --verbs '*'
   keysteward clouds permissions add shop web nodes --cluster-wide --resources nodes --verbs get,list`,
@@ -159,8 +161,9 @@ func QuotaKind() kind[wire.ClusterQuota] {
 	metadata := func(q *wire.ClusterQuota) *wire.ObjectMetadata { return &q.Metadata }
 	return kind[wire.ClusterQuota]{
 		one: "cluster quota", parents: cloudParents, verb: "add", past: "added", metadata: metadata, planned: true,
-		examples: "  keysteward clouds quotas add shop web small --hard limits.cpu=4,limits.memory=8Gi --hard pods=20",
-		columns:  describedColumns(metadata, column[wire.ClusterQuota]{"HARD", func(q wire.ClusterQuota) any { return pairs(q.Spec) }}),
+		changeExample: "quotas update shop/web small --hard pods=40 --update",
+		examples:      "  keysteward clouds quotas add shop web small --hard limits.cpu=4,limits.memory=8Gi --hard pods=20",
+		columns:       describedColumns(metadata, column[wire.ClusterQuota]{"HARD", func(q wire.ClusterQuota) any { return pairs(q.Spec) }}),
 		objects: func(c *client.Client, p []string) objects[wire.ClusterQuota] {
 			return c.Quotas(p[0], p[1])
 		},

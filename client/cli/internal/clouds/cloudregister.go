@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
@@ -88,6 +89,9 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 func (f *registerFlags) read() (flat []byte, cluster kubeconfig.Cluster, err error) {
 	path := f.kubeconfig
 	if path == "-" {
+		if runtime.GOOS == "windows" {
+			return nil, cluster, kit.Usagef("--kubeconfig - does not work on Windows: name a file")
+		}
 		path = os.Stdin.Name()
 	}
 	if _, err := os.Stat(path); err != nil {

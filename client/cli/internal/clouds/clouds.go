@@ -70,8 +70,9 @@ func ProjectKind() kind[wire.Project] {
 	metadata := func(p *wire.Project) *wire.ObjectMetadata { return &p.Metadata }
 	return kind[wire.Project]{
 		one: "project", verb: "create", past: "created", metadata: metadata, columns: describedColumns(metadata),
-		examples: "  keysteward clouds projects create shop --description 'the web shop'",
-		objects:  func(c *client.Client, _ []string) objects[wire.Project] { return c.Projects() },
+		changeExample: "projects update shop --description 'the new web shop'",
+		examples:      "  keysteward clouds projects create shop --description 'the web shop'",
+		objects:       func(c *client.Client, _ []string) objects[wire.Project] { return c.Projects() },
 	}
 }
 
@@ -79,6 +80,7 @@ func ProviderKind() kind[wire.ClusterProvider] {
 	metadata := func(p *wire.ClusterProvider) *wire.ObjectMetadata { return &p.Metadata }
 	return kind[wire.ClusterProvider]{
 		one: "cluster provider", verb: "create", past: "created", metadata: metadata, columns: append(describedColumns(metadata), rsyncColumn()),
+		changeExample: "providers update acme --description 'our data centers'",
 		examples: `  keysteward clouds providers create acme
   keysteward clouds providers create edge --via-rsync rsync.emco:9031 --etcd-endpoints emco-etcd.emco:2379`,
 		objects: func(c *client.Client, _ []string) objects[wire.ClusterProvider] {
@@ -96,6 +98,7 @@ func CloudKind() kind[wire.LogicalCloud] {
 		document: func(ctx context.Context, c *client.Client, p []string, l wire.LogicalCloud) (any, error) {
 			return cloudfile.Export(ctx, c, p[0], l)
 		},
+		changeExample: "change shop/web --expiration 30d --update",
 		examples: `  keysteward clouds create shop web --namespace web --user alice --keep-namespace
   keysteward clouds create shop web --namespace web --user alice --label team=web --key-algorithm Ed25519 --expiration 90d`,
 		columns: describedColumns(metadata,

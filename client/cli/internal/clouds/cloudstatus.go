@@ -85,7 +85,7 @@ func cloudStatusTable(g *kit.Grid, s wire.LogicalCloudStatus, withUsers bool) {
 	if s.CommonName != "" {
 		g.Note("user: %s", s.CommonName)
 	}
-	g.Header("REFERENCE", "CLUSTER", "READY", "STEP", "VALID UNTIL", "RENEWED AT", "REASON")
+	g.Header("REFERENCE", "CLUSTER", "READY", "STEP", "VALID UNTIL", "RENEWS AT", "REASON")
 	for _, cluster := range s.Clusters {
 		g.Row(cluster.Reference, cluster.ClusterProvider+"/"+cluster.Cluster, kit.YesNo(cluster.Ready), cluster.Step,
 			kit.TimeText(cluster.Certificate.NotAfter), kit.TimeText(cluster.Certificate.RenewAt), strings.TrimPrefix(because(cluster.Reason), ": "))

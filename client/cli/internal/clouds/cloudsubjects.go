@@ -37,11 +37,12 @@ func subjectCommands(a *kit.App) []*cobra.Command {
 	addRole.Flags().StringSliceVar(&grant.Groups, "groups", nil, "groups of the cloud that get it (default: all users and groups)")
 	addRole.PreRunE = func(cmd *cobra.Command, _ []string) error { return kit.RejectEmptyLimits(cmd, "users", "groups") }
 	return []*cobra.Command{
-		kit.Group("users", "Add and delete users of a logical cloud",
+		kit.Group("users", "Manage users of logical clouds", subjectListCommand(a, "user", usersOf),
 			specCommand(a, "add", "user", addCloudUser), specCommand(a, "delete", "user", deleteCloudUser)),
-		kit.Group("groups", "Add and delete groups of a logical cloud",
+		kit.Group("groups", "Manage groups of logical clouds", subjectListCommand(a, "group", groupsOf),
 			specCommand(a, "add", "group", addCloudGroup), specCommand(a, "delete", "group", deleteCloudGroup)),
-		kit.Group("roles", "Grant existing ClusterRoles in a cloud's namespace", addRole, specCommand(a, "delete", "ClusterRole", deleteGrant)),
+		kit.Group("roles", "Grant existing ClusterRoles in a cloud's namespace", subjectListCommand(a, "role", rolesOf),
+			addRole, specCommand(a, "delete", "ClusterRole", deleteGrant)),
 	}
 }
 

@@ -1,8 +1,10 @@
 package clouds
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -39,12 +41,13 @@ output, or a service-account token if the cluster signs no certificates. The kub
 access token, in ` + UserTokenVariable + `, overrides all other credentials.
 
 The certificate is cached in a file that only you can read, in keysteward/credentials of
-$XDG_CACHE_HOME (or ~/.cache). After --cache-for, the command checks whether the cluster
-has a newer one. While the cluster is unreachable, the cached certificate is used until it
-expires. If the cluster rejects the request, the cached certificate is deleted.
+$XDG_CACHE_HOME (or ~/.cache; macOS: ~/Library/Caches; Windows: %LocalAppData%).
+After --cache-for, the command checks whether the cluster has a newer one. While the
+cluster is unreachable, the cached certificate is used until it expires. If the cluster
+rejects the request, the cached certificate is deleted.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward credential --project shop --cloud web --ref eu --server https://node-1:8443 --token-file token",
+		Example: "  keysteward credential --project shop --cloud web --ref eu --server https://node-1:8200 --token-file token",
 		Args:    kit.NoArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
@@ -134,7 +137,12 @@ func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit
 		return err
 	}
 	defer clear(found.Key)
-	return credential.Write(cmd.OutOrStdout(), found, until)
+	var text bytes.Buffer
+	if err := credential.Write(&text, found, until); err != nil {
+		return err
+	}
+	defer clear(text.Bytes())
+	return kit.PrintDocument(cmd, text.Bytes(), json.RawMessage(text.Bytes()))
 }
 
 func (f *credentialFlags) fetch(ctx context.Context, c *client.Client, wait bool) (credential.Credential, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/internal/emco"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -164,7 +165,8 @@ func (f *importEMCOFlags) report(cmd *cobra.Command, entries []*emco.Entry) (err
 	// The warning is printed even with --quiet, because it prevents data loss.
 	fmt.Fprint(out, "\n"+EMCOWarning)
 	if failed > 0 {
-		return fmt.Errorf("%d of %d objects cannot be imported: correct or create them, then repeat the command", failed, len(entries))
+		return fmt.Errorf("%d of %s cannot be imported: correct or create them, then repeat the command",
+			failed, format.Plural(len(entries), "object"))
 	}
 	return err
 }

@@ -23,6 +23,7 @@ func KeyValuesKind() kind[wire.KeyValues] {
 	metadata := func(k *wire.KeyValues) *wire.ObjectMetadata { return &k.Metadata }
 	return kind[wire.KeyValues]{
 		one: "key-values", parents: cloudParents, verb: "add", past: "added", metadata: metadata,
+		changeExample: "kv update shop/web settings --set region=us",
 		examples: `  keysteward clouds kv add shop web settings --set region=eu --set tier=1
   keysteward clouds kv add shop web settings --file settings.yaml`,
 		columns: describedColumns(metadata, column[wire.KeyValues]{"KEY-VALUES", func(k wire.KeyValues) any {

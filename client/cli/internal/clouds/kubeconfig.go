@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"sigs.k8s.io/yaml"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
@@ -156,11 +157,15 @@ func (f *kubeconfigFlags) deliver(
 	}
 	defer clear(whole)
 	if f.out == "-" {
-		_, err := cmd.OutOrStdout().Write(whole)
-		return err
+		return kit.PrintDocument(cmd, whole, yamlDocument(whole))
 	}
 	return f.write(cmd, whole)
 }
+
+// yamlDocument is a text in YAML that --output can print as JSON.
+type yamlDocument []byte
+
+func (d yamlDocument) MarshalJSON() ([]byte, error) { return yaml.YAMLToJSON(d) }
 
 // tokenExpiry returns the earliest expiry of the tokens in a kubeconfig, or the zero time if there is none.
 func tokenExpiry(text []byte) (first time.Time) {
@@ -209,8 +214,12 @@ func (f *kubeconfigFlags) write(cmd *cobra.Command, text []byte) error {
 	if errors.Is(err, kubefile.ErrOccupied) {
 		return fmt.Errorf("%w: use --merge to add to it, or --force to replace it", err)
 	}
-	if err != nil || f.Quiet {
+	if err != nil {
 		return err
+	}
+	kit.SetResult(cmd, kit.Fields{"files": []string{f.out}})
+	if f.Quiet {
+		return nil
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "kubeconfig written to %s%s\n", f.out, f.secretNote())
 	return nil
@@ -239,8 +248,12 @@ func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *
 		printNotes(cmd, fmt.Sprintf("warning: the name %s is taken and does not lead to this cloud: use kubectl --context %[1]s/%s/%s",
 			name, origin.Project, origin.Cloud))
 	}
-	if err != nil || f.Quiet {
+	if err != nil {
 		return err
+	}
+	kit.SetResult(cmd, kit.Fields{"files": kit.OrEmpty(merged.Files), "contexts": merged.Contexts})
+	if f.Quiet {
+		return nil
 	}
 	if len(merged.Files) == 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: already up to date\n", kit.OneLine(strings.Join(paths, ", ")))

@@ -24,12 +24,14 @@ func kubeconfigRemoveCommand(a *kit.App) *cobra.Command {
 		Short: "Remove the contexts of a logical cloud from a kubeconfig",
 		Long: `Remove the contexts of a logical cloud from a kubeconfig, with their clusters and users
 unless another context uses them. Only entries of "keysteward kubeconfig get" are removed.
+In place of a cloud, you can name contexts as that command prints them.
 The command needs no server and revokes nothing: copies of the credential stay valid.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward kubeconfig remove shop web\n  keysteward kubeconfig remove --kube-context alice@eu",
+		Example: "  keysteward kubeconfig remove shop web\n  keysteward kubeconfig remove alice@eu",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 && len(f.contexts) > 0 {
+			onlyFlag := len(args) == 0 && len(f.contexts) > 0
+			if onlyFlag || areContexts(args) {
 				return nil
 			}
 			return cloudAndMaybeReference(cmd, args)
@@ -45,6 +47,10 @@ The command needs no server and revokes nothing: copies of the credential stay v
 }
 
 func (f *kubeconfigRemoveFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
+	if areContexts(args) {
+		f.contexts = append(f.contexts, args...)
+		args = nil
+	}
 	paths := []string{f.file}
 	if f.file == "" {
 		variable, _ := a.LookupEnv("KUBECONFIG")
@@ -54,8 +60,12 @@ func (f *kubeconfigRemoveFlags) run(cmd *cobra.Command, a *kit.App, args []strin
 		return slices.Equal(args, []string{o.Project, o.Cloud, o.Reference}[:len(args)]) &&
 			(len(f.contexts) == 0 || slices.Contains(f.contexts, name))
 	})
-	if err != nil || f.quiet {
+	if err != nil {
 		return err
+	}
+	kit.SetResult(cmd, kit.Fields{"files": kit.OrEmpty(removed.Files), "contexts": kit.OrEmpty(removed.Contexts)})
+	if f.quiet {
+		return nil
 	}
 	if len(removed.Contexts) == 0 {
 		printNotes(cmd, strings.Join(paths, ", ")+": no such context from keysteward kubeconfig get; nothing removed")
@@ -69,4 +79,9 @@ func (f *kubeconfigRemoveFlags) run(cmd *cobra.Command, a *kit.App, args []strin
 		printNotes(cmd, "the current context was removed: choose another with kubectl config use-context")
 	}
 	return nil
+}
+
+// areContexts reports whether the arguments are names of contexts, such as alice@eu. The name of a project has no @.
+func areContexts(args []string) bool {
+	return len(args) > 0 && !slices.ContainsFunc(args, func(arg string) bool { return !strings.Contains(arg, "@") })
 }

@@ -19,6 +19,7 @@ func kubernetesClustersCommand(a *kit.App) *cobra.Command {
 	register.Example = `  keysteward clouds clusters register acme eu --kubeconfig eu.kubeconfig
   keysteward clouds clusters register acme us --kubeconfig ~/.kube/config --kube-context us-admin --create-account`
 	update := (&registerFlags{replace: true}).command(a, "update PROVIDER CLUSTER --kubeconfig FILE", "Replace a cluster's kubeconfig")
+	update.Example = "  keysteward clouds clusters update acme/eu --kubeconfig eu.kubeconfig"
 	return kit.Group("clusters", "Manage Kubernetes clusters",
 		register, update, checkClusterCommand(a), moveCloudsCommand(a), k.listCommand(a), k.getCommand(a), deleteClusterCommand(a))
 }
@@ -68,7 +69,7 @@ cluster reference names it, or a logical cloud has objects there.
 
 func checkClusterCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
-	cmd := l.Command(a, "check PROVIDER CLUSTER", "Test a Kubernetes cluster", KubernetesClusterKind().arguments(true),
+	cmd := l.Command(a, "check PROVIDER CLUSTER", "Test a Kubernetes cluster", KubernetesClusterKind().arguments(),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			result, err := c.KubernetesClusters(args[0]).Check(ctx, args[1])
 			if err != nil {
@@ -87,7 +88,7 @@ get tokens there. The exit code is 1 if logical clouds cannot use the cluster.
 func moveCloudsCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
 	const short = "Move logical clouds to a Kubernetes cluster that was rebuilt"
-	cmd := l.Command(a, "move-clouds PROVIDER CLUSTER", short, KubernetesClusterKind().arguments(true),
+	cmd := l.Command(a, "move-clouds PROVIDER CLUSTER", short, KubernetesClusterKind().arguments(),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			result, err := c.KubernetesClusters(args[0]).MoveClouds(ctx, args[1])
 			if err != nil {

@@ -27,8 +27,10 @@ type kind[T any] struct {
 	past     string
 	columns  []column[T]
 	examples string
-	metadata func(*T) *wire.ObjectMetadata
-	objects  func(c *client.Client, parents []string) objects[T]
+	// changeExample is the example of the command that changes an object, after "keysteward clouds".
+	changeExample string
+	metadata      func(*T) *wire.ObjectMetadata
+	objects       func(c *client.Client, parents []string) objects[T]
 	// planned is true if changes to such objects reach the Kubernetes clusters only after "clouds update" is run.
 	planned bool
 	// filter adds flags to the list command, and returns the function that applies them. It may be nil.
@@ -78,24 +80,17 @@ func (k kind[T]) commands(a *kit.App, with func() fields[T]) []*cobra.Command {
 	}
 }
 
-// arguments returns a function that checks a command's positional arguments. It expects the names of the object's parents. If
-// "itself" is true, it also expects the object's own name.
-func (k kind[T]) arguments(itself bool) cobra.PositionalArgs {
-	names := k.parents
-	if itself {
-		names = append(slices.Clone(names), k.one)
-	}
-	return namedArguments(names...)
+// arguments returns a function that expects the names of an object's parents, and then its own.
+func (k kind[T]) arguments() cobra.PositionalArgs {
+	return namedArguments(append(slices.Clone(k.parents), k.one)...)
 }
 
-func (k kind[T]) use(verb string, itself bool) string {
+func (k kind[T]) use(verb string) string {
 	words := []string{verb}
 	for _, parent := range k.parents {
 		words = append(words, placeholder(parent))
 	}
-	if itself {
-		words = append(words, "NAME")
-	}
+	words = append(words, "NAME")
 	return strings.Join(words, " ")
 }
 
@@ -120,39 +115,9 @@ func withArticle(what string) string {
 
 func capitalized(word string) string { return strings.ToUpper(word[:1]) + word[1:] }
 
-func (k kind[T]) listCommand(a *kit.App) *cobra.Command {
-	l := &kit.Listing{}
-	hides := func(T) bool { return false }
-	cmd := l.List(a, k.use("list", false), "List "+pluralOf(k.one), k.arguments(false),
-		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-			list, err := k.objects(c, args).List(ctx)
-			if err != nil {
-				return err
-			}
-			list = slices.DeleteFunc(list, hides)
-			shown := make([]any, len(list))
-			for i, object := range list {
-				shown[i], err = k.shown(ctx, c, l, args, object)
-				if err != nil {
-					return err
-				}
-			}
-			return l.Print(cmd.OutOrStdout(), shown, func(g *kit.Grid) {
-				g.Header(kit.Each(k.columns, func(c column[T]) any { return c.title })...)
-				for _, object := range list {
-					g.Row(kit.Each(k.columns, func(c column[T]) any { return c.value(object) })...)
-				}
-			})
-		})
-	if k.filter != nil {
-		hides = k.filter(l, cmd)
-	}
-	return cmd
-}
-
 func (k kind[T]) getCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
-	return l.Command(a, k.use("get", true), "Show "+withArticle(k.one), k.arguments(true),
+	return l.Command(a, k.use("get"), "Show "+withArticle(k.one), k.arguments(),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			parents, name := k.split(args)
 			object, err := k.objects(c, parents).Get(ctx, name)
@@ -188,7 +153,7 @@ func (k kind[T]) createCommand(a *kit.App, with fields[T]) *cobra.Command {
 	l := &kit.Listing{}
 	description := &metadataFlags{}
 	change := &cloudChange{}
-	cmd := l.Command(a, k.use(k.verb, true), capitalized(k.verb)+" "+withArticle(k.one), k.arguments(true),
+	cmd := l.Command(a, k.use(k.verb), capitalized(k.verb)+" "+withArticle(k.one), k.arguments(),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			var object T
 			parents, name := k.split(args)
@@ -239,7 +204,7 @@ func (k kind[T]) updateCommand(a *kit.App, verb string, with fields[T]) *cobra.C
 	l := &kit.Listing{}
 	description := &metadataFlags{}
 	change := &cloudChange{}
-	cmd := l.Command(a, k.use(verb, true), "Change the fields of "+withArticle(k.one)+" that flags name", k.arguments(true),
+	cmd := l.Command(a, k.use(verb), "Change the fields of "+withArticle(k.one)+" that flags name", k.arguments(),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			parents, name := k.split(args)
 			object, err := k.objects(c, parents).Get(ctx, name)
@@ -260,6 +225,7 @@ func (k kind[T]) updateCommand(a *kit.App, verb string, with fields[T]) *cobra.C
 			return change.finish(ctx, cmd, a, c, args, l.Quiet)
 		})
 	cmd.PreRunE = checked(with, false)
+	cmd.Example = "  keysteward clouds " + k.changeExample
 	description.addTo(cmd)
 	with.addTo(cmd)
 	change.addTo(cmd, k.planned)
@@ -279,15 +245,14 @@ func (k kind[T]) deleteCommand(a *kit.App) *cobra.Command {
 	f := &kit.Connection{}
 	change := &cloudChange{}
 	cmd := &cobra.Command{
-		Use: k.use("delete", true), Short: "Delete " + withArticle(k.one), Args: k.arguments(true),
+		Use: k.use("delete"), Short: "Delete " + withArticle(k.one), Args: k.arguments(),
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			parents, name := k.split(args)
 			if err := k.objects(c, parents).Delete(ctx, name); err != nil {
 				return err
 			}
-			if !f.Quiet {
-				fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s %s deleted", k.one, strings.Join(args, "/"))))
-			}
+			path := strings.Join(args, "/")
+			f.Done(cmd, kit.Fields{"deleted": path}, "%s %s deleted", k.one, path)
 			return change.finish(ctx, cmd, a, c, args, f.Quiet)
 		}),
 	}

@@ -78,7 +78,7 @@ configuration. With keystores, give Teku, Prysm and Lodestar the file DIR/propos
 
 func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.pod, "pod", "", "pod name (default: from a projected token)")
+	flags.StringVar(&f.pod, "pod", "", "pod: NAME or NAMESPACE/NAME (default: from a projected token)")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
 	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: from a projected token, or generated and kept in --out)")
 	flags.Int64Var(&f.keys, "keys", 0, "total number of keys for the pod")
@@ -260,6 +260,7 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if err != nil {
 		return err
 	}
+	kit.SetResult(cmd, f.result(set.Allocation, result))
 	if !f.Quiet {
 		f.report(cmd.OutOrStdout(), set.Allocation, result, settingsWritten)
 	}

@@ -100,3 +100,20 @@ func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.R
 	}
 	fmt.Fprintln(w)
 }
+
+// allocated is the JSON output of allocate.
+type allocated struct {
+	wire.Allocation
+	Out              string `json:"out"`
+	Layout           string `json:"layout"`
+	KeystoresWritten int    `json:"keystoresWritten"`
+	KeystoresKept    int    `json:"keystoresKept"`
+	KeystoresRemoved int    `json:"keystoresRemoved"`
+}
+
+func (f *allocateFlags) result(a wire.Allocation, files keystore.Result) allocated {
+	a.Secrets = wire.Sealed{}
+	return allocated{
+		Allocation: a, Out: f.out, Layout: f.layout, KeystoresWritten: files.Written, KeystoresKept: files.Kept, KeystoresRemoved: files.Revoked,
+	}
+}

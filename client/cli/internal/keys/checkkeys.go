@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,10 +62,10 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, key := range first {
-		fmt.Fprintln(cmd.OutOrStdout(), key)
+	report := fmt.Appendf(nil, "%s\n%s in %s can be opened\n", strings.Join(first, "\n"), format.Plural(len(first), "keystore"), dir)
+	if err := kit.PrintDocument(cmd, report, kit.Fields{"keys": first}); err != nil {
+		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s in %s can be opened\n", format.Plural(len(first), "keystore"), dir)
 	for f.every > 0 {
 		select {
 		case <-cmd.Context().Done():

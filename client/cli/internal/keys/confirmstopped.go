@@ -49,6 +49,7 @@ repeat this command.
 For the keys of a stopped pod use keysteward release --confirm-stopped.
 
 ` + kit.ExitHelp,
+		Example: "  keysteward keys confirm-stopped --keys-file stopped.txt",
 	}
 	cmd.RunE = f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 		return f.run(ctx, cmd, a, c, args)
@@ -70,10 +71,9 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	if err != nil {
 		return err
 	}
+	result := kit.Fields{"confirmed": kit.Each(keys, func(k wire.Key) string { return k.Pubkey })}
 	if len(keys) == 0 {
-		if !f.Quiet {
-			fmt.Fprintln(cmd.OutOrStdout(), "nothing to do: no such key is in quarantine")
-		}
+		f.Done(cmd, result, "nothing to do: no such key is in quarantine")
 		return nil
 	}
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
@@ -83,9 +83,7 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	if err != nil {
 		return fmt.Errorf("confirmed %d of %s: %w", done, format.Plural(len(keys), "key"), err)
 	}
-	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s confirmed; free after the usual wait\n", format.Plural(len(keys), "key"))
-	}
+	f.Done(cmd, result, "%s confirmed; free after the usual wait", format.Plural(len(keys), "key"))
 	for _, key := range keys {
 		if key.ActiveEpoch > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s signed in epoch %d, after its last confirmation\n", key.Pubkey, key.ActiveEpoch)

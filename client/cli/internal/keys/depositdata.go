@@ -3,6 +3,7 @@ package keys
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"math"
 	"runtime"
@@ -44,8 +45,9 @@ byte for byte that of the deposit command line tools. Every deposit is verified 
 anything is printed.
 
 Withdrawal credentials have no default, because wrong ones lose the stake.`,
-		Args: kit.NoArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+		Example: `  keysteward deposit-data --mnemonic-file words.txt --network hoodi --count 2 --withdrawal-address "$owner"`,
+		Args:    kit.NoArguments,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
 	f.addTo(cmd, "file with the mnemonic")
 	flags := cmd.Flags()
@@ -95,13 +97,14 @@ func (f *depositDataFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	m.Close()
-	return writeDepositData(cmd, f.outputFile, file.Bytes())
+	files := depositFiles{out: f.outputFile}
+	return files.write(cmd, file.Bytes())
 }
 
 // writeDepositData writes content to a new file, or to standard output if name is empty.
 func writeDepositData(cmd *cobra.Command, name string, content []byte) (err error) {
 	if name == "" {
-		_, err = cmd.OutOrStdout().Write(content)
+		err = kit.PrintDocument(cmd, content, json.RawMessage(content))
 	} else {
 		err = kit.CreateFile(name, content, 0o644)
 	}

@@ -71,6 +71,24 @@ func (d *depositFiles) describe(keys int) string {
 
 // write writes content, which is one deposit_data.json, and splits it if --keys-per-file is given. It never replaces a file.
 func (d *depositFiles) write(cmd *cobra.Command, content []byte) error {
+	var deposits []struct {
+		Pubkey string `json:"pubkey"`
+	}
+	if err := json.Unmarshal(content, &deposits); err != nil {
+		return fmt.Errorf("read back deposit data: %w", err)
+	}
+	if err := d.writeParts(cmd, content); err != nil {
+		return err
+	}
+	keys := make([]string, len(deposits))
+	for i, deposit := range deposits {
+		keys[i] = "0x" + deposit.Pubkey
+	}
+	kit.SetResult(cmd, kit.Fields{"files": d.names(len(keys)), "keys": keys})
+	return nil
+}
+
+func (d *depositFiles) writeParts(cmd *cobra.Command, content []byte) error {
 	if d.perFile == 0 {
 		return writeDepositData(cmd, d.out, content)
 	}

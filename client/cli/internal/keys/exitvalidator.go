@@ -2,7 +2,6 @@ package keys
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -57,6 +56,8 @@ files are kept, so repeating the command adds only the missing ones.
 Signed and submitted exits both count toward the servers' --max-exits-per-day.
 
 ` + kit.ExitHelp,
+		Example: `  keysteward keys exit index:1234
+  keysteward keys exit --pool lido --count 10 --out exits`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, keys []string) error { return f.run(cmd, a, keys) }
 	f.AddTo(cmd, kit.DefaultTimeout)
@@ -167,6 +168,14 @@ func (r *exitRun) skips(err error) bool {
 	return skip
 }
 
+// exitReport is the JSON output of keys exit without --print. It has no signatures, because anyone could submit them.
+type exitReport struct {
+	Keys      []string `json:"keys"`
+	Submitted bool     `json:"submitted"`
+	Out       string   `json:"out,omitempty"`
+	Kept      int      `json:"kept,omitempty"`
+}
+
 func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 	if len(all) == 0 && len(r.skipped) == 0 {
 		return fmt.Errorf("pool %s has no validator that can exit: nothing was signed", r.pool)
@@ -179,14 +188,22 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 		return err
 	}
 	signed := 0
+	report := &exitReport{Keys: []string{}, Submitted: r.request.Submit, Out: r.out, Kept: len(all) - len(wanted)}
+	if !r.print {
+		kit.SetResult(r.cmd, report)
+	}
 	for batch := range slices.Chunk(wanted, r.batchSize()) {
 		exits, err := r.sign(batch)
 		if err != nil && (len(batch) > 1 || !r.skips(err)) {
-			return fmt.Errorf("%d of %d exits signed: %w", signed, len(wanted), err)
+			return fmt.Errorf("%d of %s signed: %w", signed, format.Plural(len(wanted), "exit"), err)
 		}
 		for i, exit := range exits {
-			if err := cmp.Or(r.deliver(batch[i], exit), r.cmd.Context().Err()); err != nil {
-				return fmt.Errorf("%d of %d exits signed: %w", signed, len(wanted), err)
+			err := r.deliver(batch[i], exit)
+			if err == nil {
+				report.Keys = append(report.Keys, batch[i].Pubkey)
+			}
+			if err := cmp.Or(err, r.cmd.Context().Err()); err != nil {
+				return fmt.Errorf("%d of %s signed: %w", signed, format.Plural(len(wanted), "exit"), err)
 			}
 			signed++
 			if r.out != "" {
@@ -338,7 +355,7 @@ func (r *exitRun) deliver(v wire.ExitPreview, exit wire.SignedExit) error {
 	case r.out != "":
 		return r.folder.write(key.String(), signed)
 	case r.print:
-		return json.NewEncoder(r.cmd.OutOrStdout()).Encode(signed)
+		return kit.PrintJSONLine(r.cmd, signed)
 	case !r.Quiet:
 		fmt.Fprintln(r.cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("exit of validator %d (%s) submitted", exit.ValidatorIndex, exit.Pubkey)))
 	}

@@ -51,8 +51,9 @@ is verified first. A line on stderr says which of two kinds the file is:
 The default is --offered for a --pool whose payer is external, and otherwise --paid.
 
 ` + kit.ExitHelp,
-		Args: kit.NoArguments,
-		RunE: f.With(a, f.run),
+		Example: "  keysteward deposits export --pool lido --offered --out deposit_data.json",
+		Args:    kit.NoArguments,
+		RunE:    f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()

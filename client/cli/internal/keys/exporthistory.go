@@ -39,7 +39,8 @@ A key whose holder may still sign is refused, because the file would be outdated
 a key that signs in two places is slashed. Stop its validator and release its keys first.
 
 ` + kit.ExitHelp,
-		RunE: f.With(a, f.run),
+		Example: "  keysteward keys history export index:1234 --out slashing-protection.json",
+		RunE:    f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().StringVar(&f.out, "out", "", "write to this new file (required)")
@@ -75,9 +76,7 @@ func (f *exportHistoryFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 	if err := kit.CreateFile(f.out, data, 0o600); err != nil {
 		return fmt.Errorf("write slashing protection: %w", err)
 	}
-	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "slashing protection of %s written to %s\n", format.Plural(len(keys), "key"), f.out)
-	}
+	f.Done(cmd, kit.Fields{"keys": keys, "out": f.out}, "slashing protection of %s written to %s", format.Plural(len(keys), "key"), f.out)
 	return nil
 }
 

@@ -45,10 +45,11 @@ back, use keysteward keys import.
 func exportKeysCommand(a *kit.App) *cobra.Command {
 	f := &exportKeysFlags{}
 	cmd := &cobra.Command{
-		Use:   "export PUBLICKEY… --out DIR --layout LAYOUT",
-		Short: "Move keys out of the cluster",
-		Long:  exportKeysHelp + kit.ExitHelp,
-		RunE:  func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
+		Use:     "export PUBLICKEY… --out DIR --layout LAYOUT",
+		Short:   "Move keys out of the cluster",
+		Long:    exportKeysHelp + kit.ExitHelp,
+		Example: "  keysteward keys export index:1234 --out ./leaving --layout lighthouse",
+		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
@@ -170,6 +171,11 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 	if err != nil {
 		return fmt.Errorf("%w; the keys are retired, but %s is incomplete: do not use it, and repeat the command with it", err, f.out)
 	}
+	result := kit.Fields{"keys": keys, "out": f.out, "layout": p.layout}
+	if history != nil {
+		result["slashingProtection"] = filepath.Join(f.out, HistoryFileName(p.layout))
+	}
+	kit.SetResult(cmd, result)
 	return nil
 }
 

@@ -222,7 +222,7 @@ func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.P
 	case client.IsType(err, client.TypeOffersUnknown):
 		return nil, fmt.Errorf("%w; repeat with --earlier FILE for each file, or with --no-earlier-files: see --help", err)
 	case err == nil && int64(len(file.keys)) != f.count:
-		return nil, fmt.Errorf("%w: deposit data for %d keys, expected %d", client.ErrAnswer, len(file.keys), f.count)
+		return nil, fmt.Errorf("%w: deposit data for %s, expected %d", client.ErrAnswer, format.Plural(len(file.keys), "key"), f.count)
 	case err != nil && len(file.keys) > 0:
 		return nil, fmt.Errorf("%s was not written: %w; repeating the command continues with the same keys", f.out, err)
 	}

@@ -60,7 +60,7 @@ A pod that lost its keys never signs again: delete it.
 	// Failed attempts are not printed, because the log already reports them.
 	f.Muted.Store(true)
 	flags := cmd.Flags()
-	flags.StringVar(&f.pod, "pod", "", "pod name (default: from a projected token)")
+	flags.StringVar(&f.pod, "pod", "", "pod: NAME or NAMESPACE/NAME (default: from a projected token)")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
 	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: from a projected token)")
 	flags.StringVar(&f.memory, "memory", "", "file that keeps the lease's deadline across restarts (required)")

@@ -47,7 +47,8 @@ Rejected are:
     machine's: they could not sign until then.
 
 ` + kit.ExitHelp,
-		Args: kit.OneArgument("file"),
+		Example: "  keysteward keys history import slashing-protection.json",
+		Args:    kit.OneArgument("file"),
 		RunE: f.Checked(f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			file, err := readHistory(args[0])
 			if err != nil {

@@ -48,11 +48,12 @@ const manyFiles = 1000
 func importCommand(a *kit.App) *cobra.Command {
 	f := &importFlags{}
 	cmd := &cobra.Command{
-		Use:   "import PATH",
-		Short: "Import keys of existing validators",
-		Long:  importHelp + kit.ExitHelp,
-		Args:  kit.OneArgument("folder or file"),
-		RunE:  f.Checked(func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args[0]) }),
+		Use:     "import PATH",
+		Short:   "Import keys of existing validators",
+		Long:    importHelp + kit.ExitHelp,
+		Example: "  keysteward keys import ./validator_keys --password-file password.txt --dry-run",
+		Args:    kit.OneArgument("folder or file"),
+		RunE:    f.Checked(func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args[0]) }),
 	}
 	f.Connection.AddTo(cmd, kit.DefaultTimeout)
 	f.Output.AddTo(cmd)

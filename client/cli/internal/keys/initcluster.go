@@ -48,6 +48,8 @@ one go into quarantine and get no second deposit. Only one cluster at a time may
 mnemonic: first stop the old cluster permanently, with no deposit pending.
 
 ` + kit.ExitHelp,
+		Example: `  keysteward init
+  keysteward init --mnemonic-file words.txt`,
 		Args: kit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
@@ -148,6 +150,7 @@ func (f *initFlags) install(cmd *cobra.Command, c *client.Client, status wire.Se
 		}
 		err := submit(ctx, c, status, seed)
 		if err == nil {
+			kit.SetResult(cmd, kit.Fields{"fingerprint": fingerprint, "changed": true})
 			fmt.Fprintf(cmd.OutOrStdout(), "seed set, with the fingerprint %s\n", fingerprint)
 			if f.file != "" && !f.Quiet {
 				fmt.Fprint(cmd.OutOrStdout(), SearchNote)
@@ -184,9 +187,8 @@ func (f *initFlags) compare(cmd *cobra.Command, status wire.SeedStatus, fingerpr
 	if !strings.EqualFold(status.Fingerprint, fingerprint) {
 		return fmt.Errorf("the cluster has a different seed: its fingerprint is %s, this mnemonic's is %s", status.Fingerprint, fingerprint)
 	}
-	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "nothing to do: the cluster has this seed, with the fingerprint %s\n", fingerprint)
-	}
+	f.Done(cmd, kit.Fields{"fingerprint": fingerprint, "changed": false},
+		"nothing to do: the cluster has this seed, with the fingerprint %s", fingerprint)
 	return nil
 }
 

@@ -34,7 +34,7 @@ type keyUse int
 const (
 	severalKeys keyUse = iota
 	oneKey
-	// shownKey means that the command takes one key, which may be abbreviated. Only read-only commands use it.
+	// shownKey means that the command takes one key, of which the first digits are enough. Only read-only commands use it.
 	shownKey
 )
 
@@ -168,7 +168,7 @@ func splitKeys(text, where string, use keyUse) ([]keyName, error) {
 			n.where += fmt.Sprintf(", item %d", i+1)
 		}
 		_, err := validator.ParsePublicKey(word)
-		if err != nil && !n.isIndex() && (use != shownKey || !shortKey.MatchString(word)) {
+		if err != nil && !n.isIndex() && !use.allowsAbbreviation(word) {
 			hint := "give all of its digits, or a validator index"
 			if use == shownKey {
 				hint = "give all of its digits, or at least the first four, or a validator index"

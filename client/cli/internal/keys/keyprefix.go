@@ -22,6 +22,18 @@ const (
 // shortKey matches a public key in the abbreviated form that tables and the web page show.
 var shortKey = regexp.MustCompile(`^(?:0x)?([0-9a-f]{4,95})(?:(?:…|\.\.\.)([0-9a-f]*))?$`)
 
+// printedKey matches a result of [kit.Abbreviated].
+var printedKey = regexp.MustCompile(`^0x[0-9a-f]{10}(…|\.\.\.)$`)
+
+// allowsAbbreviation reports whether word may stand for the only key that begins so. Commands that change a key accept only
+// what tables print. A mistyped digit of ten is unlikely to select another key, and the dots show that the rest was not lost.
+func (use keyUse) allowsAbbreviation(word string) bool {
+	if use == shownKey {
+		return shortKey.MatchString(word)
+	}
+	return printedKey.MatchString(word)
+}
+
 // keysWithPrefix returns up to a page of the keys that begin with these hex digits.
 func keysWithPrefix(ctx context.Context, c *client.Client, digits string) (keys []wire.Key, more bool, err error) {
 	// Pad the prefix with zeros to get a cursor, which is the public key after which the page begins.

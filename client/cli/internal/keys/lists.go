@@ -21,12 +21,16 @@ import (
 func AssignmentsCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
 	consistency := string(wire.ConsistencyStale)
-	cmd := l.List(a, "assignments", "List the public keys that each pod serves", kit.NoArguments,
-		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	cmd := l.List(a, "assignments [POD]", "List the public keys that each pod serves", kit.OptionalArgument("pod"),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			if !wire.Consistency(consistency).Valid() {
 				return kit.Usagef("--consistency %q: choose one of stale, linearizable", consistency)
 			}
 			list, err := c.Pool(l.OnlyPool).Assignments(ctx, wire.Consistency(consistency))
+			if err != nil {
+				return err
+			}
+			list.Assignments, err = kit.Named(list.Assignments, args, "pod", podNames)
 			if err != nil {
 				return err
 			}
@@ -39,6 +43,8 @@ func AssignmentsCommand(a *kit.App) *cobra.Command {
 	kit.Complete(cmd, "consistency", string(wire.ConsistencyStale), string(wire.ConsistencyLinearizable))
 	return l.ByState(l.ByPod(l.ByPool(cmd)), assignmentStates)
 }
+
+func podNames(a wire.Allocation) []string { return []string{a.Pod, a.Namespace + "/" + a.Pod} }
 
 var assignmentStates = []string{string(wire.KeyStateHeld), string(wire.KeyStateShared), string(wire.KeyStateResting)}
 

@@ -70,9 +70,7 @@ func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
 		}
 		moved += len(batch)
 	}
-	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s moved to pool %s\n", format.Plural(moved, "key"), f.pool)
-	}
+	f.Done(cmd, kit.Fields{"keys": keys, "pool": f.pool}, "%s moved to pool %s", format.Plural(moved, "key"), f.pool)
 	return nil
 }
 

@@ -1,6 +1,8 @@
 package keys
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -21,8 +23,6 @@ const keysPerPause = 1000
 
 type pauseFlags struct {
 	kit.Connection
-
-	output kit.Output
 
 	all, list, confirmStopped bool
 	pools, pods               []string
@@ -47,14 +47,13 @@ Pods that already have keystores sign without the cluster, so this cannot stop t
 command then names them and fails: stop these pods.
 
 ` + kit.ExitHelp,
-		RunE: f.output.Checked(f.With(a, f.pause)),
+		Example: `  keysteward pause --pod staking/validator-0 --reason 'client upgrade'
+  keysteward pause --list`,
+		RunE: f.With(a, f.pause),
 	})
 	cmd.Flags().StringVar(&f.reason, "reason", "", "reason, shown by keysteward status and kept in the audit log (required)")
 	cmd.Flags().BoolVar(&f.list, "list", false, "list the pauses, and change nothing")
 	kit.WithoutVariable(cmd, "list")
-	f.output.AddTo(cmd)
-	cmd.Flags().Lookup("output").Usage += "; for --list"
-	kit.WithoutVariable(cmd, "output")
 	return cmd
 }
 
@@ -65,14 +64,15 @@ func ResumeCommand(a *kit.App) *cobra.Command {
 		Use:   "resume (PUBLICKEY… | --pod POD | --pool POOL | --all)",
 		Short: "End a pause of the remote signer",
 		Long: `End a pause of the remote signer. Name what was paused: --all ends only the pause of
-everything. The pauses that remain are listed.
+everything. The command lists the pauses that have ended, and those that remain.
 
 A key that was paused because it signed outside the cluster needs --confirm-stopped. If
 it signs in two places it is slashed: first stop the other validator client permanently,
 and delete its keystores. A free key then goes into quarantine, like an imported one.
 
 ` + kit.ExitHelp,
-		RunE: f.With(a, f.resume),
+		Example: "  keysteward resume --pod staking/validator-0",
+		RunE:    f.With(a, f.resume),
 	})
 	cmd.Flags().BoolVar(&f.confirmStopped, "confirm-stopped", false, "confirm that the keys no longer run elsewhere")
 	kit.WithoutVariable(cmd, "confirm-stopped")
@@ -95,10 +95,11 @@ func (f *pauseFlags) command(a *kit.App, cmd *cobra.Command) *cobra.Command {
 func (f *pauseFlags) targets(keys []string) (list []wire.PauseTargets, err error) {
 	wide := wire.PauseTargets{All: f.all, Pools: f.pools}
 	for _, pod := range f.pods {
-		if !strings.Contains(pod, "/") {
-			pod = f.namespace + "/" + pod
+		namespace, name, err := kit.CutParent(pod, "namespace")
+		if err != nil {
+			return nil, kit.Usagef("--pod %q: %w", pod, err)
 		}
-		wide.Pods = append(wide.Pods, pod)
+		wide.Pods = append(wide.Pods, cmp.Or(namespace, f.namespace)+"/"+name)
 	}
 	if wide.All || len(wide.Pools)+len(wide.Pods) > 0 {
 		list = append(list, wide)
@@ -122,11 +123,9 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		if err != nil {
 			return err
 		}
-		if f.output.Form != kit.OutputTable {
-			return f.output.Print(cmd.OutOrStdout(), pauses, func(*kit.Grid) {})
-		}
-		printPauses(cmd.OutOrStdout(), pauses)
-		return nil
+		var text bytes.Buffer
+		printPauses(&text, pauses)
+		return kit.PrintDocument(cmd, text.Bytes(), pauses)
 	case err != nil:
 		return err
 	case strings.TrimSpace(f.reason) == "":
@@ -146,19 +145,25 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		sum.KeystoreKeys += answer.KeystoreKeys
 		sum.KeystorePods = append(sum.KeystorePods, answer.KeystorePods...)
 	}
+	kit.SetResult(cmd, &sum)
 	if !f.Quiet {
 		printPauses(cmd.OutOrStdout(), sum)
 	}
 	if sum.KeystoreKeys > 0 {
 		slices.Sort(sum.KeystorePods)
+		sum.KeystorePods = slices.Compact(sum.KeystorePods)
 		return fmt.Errorf("the remote signer is paused, but that cannot stop %s in keystores: stop the pods that have them, such as %s",
-			format.Plural(sum.KeystoreKeys, "key"), strings.Join(slices.Compact(sum.KeystorePods), ", "))
+			format.Plural(sum.KeystoreKeys, "key"), strings.Join(sum.KeystorePods, ", "))
 	}
 	return nil
 }
 
 func (f *pauseFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	targets, err := f.targets(args)
+	if err != nil {
+		return err
+	}
+	before, err := c.Pauses(ctx)
 	if err != nil {
 		return err
 	}
@@ -169,10 +174,44 @@ func (f *pauseFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.C
 			return err
 		}
 	}
+	report := newResumeReport(before, left)
+	kit.SetResult(cmd, report)
 	if !f.Quiet {
-		printPauses(cmd.OutOrStdout(), left)
+		report.print(cmd.OutOrStdout())
 	}
 	return nil
+}
+
+// resumeReport is the JSON output of resume: the pauses that remain, and those that have ended.
+type resumeReport struct {
+	wire.Pauses
+	Resumed []wire.Pause `json:"resumed"`
+	// MoreResumed counts the ended pauses beyond those that the servers list.
+	MoreResumed int `json:"moreResumed,omitempty"`
+}
+
+func newResumeReport(before, left wire.Pauses) resumeReport {
+	remains := map[string]bool{}
+	for _, p := range left.Pauses {
+		remains[pauseTarget(p)] = true
+	}
+	resumed := slices.DeleteFunc(kit.OrEmpty(before.Pauses), func(p wire.Pause) bool { return remains[pauseTarget(p)] })
+	ended := len(before.Pauses) + before.More - len(left.Pauses) - left.More
+	return resumeReport{Pauses: left, Resumed: resumed, MoreResumed: max(0, ended-len(resumed))}
+}
+
+func (r resumeReport) print(out io.Writer) {
+	for _, p := range r.Resumed {
+		fmt.Fprintln(out, kit.OneLine("resumed: "+pauseTarget(p)))
+	}
+	if r.MoreResumed > 0 {
+		fmt.Fprintf(out, "resumed: %s\n", format.Plural(r.MoreResumed, "unlisted pause"))
+	} else if len(r.Resumed) == 0 {
+		fmt.Fprintln(out, "nothing was resumed: no pause has exactly this target")
+	}
+	if len(r.Pauses.Pauses) > 0 {
+		printPauses(out, r.Pauses)
+	}
 }
 
 func printPauses(out io.Writer, list wire.Pauses) {
@@ -187,12 +226,16 @@ func printPauses(out io.Writer, list wire.Pauses) {
 	}
 }
 
-func pauseText(p wire.Pause) string {
+func pauseTarget(p wire.Pause) string {
 	target := strings.TrimSpace(p.Scope + " " + p.Name)
 	if p.Pool != "" {
 		target += " in pool " + p.Pool
 	}
-	return fmt.Sprintf("%s, since %s, by %s: %s", target, p.Since.Local().Format(time.DateTime), p.By, p.Reason)
+	return target
+}
+
+func pauseText(p wire.Pause) string {
+	return fmt.Sprintf("%s, since %s, by %s: %s", pauseTarget(p), p.Since.Local().Format(time.DateTime), p.By, p.Reason)
 }
 
 func dutiesText(d wire.KeyDuties) string {

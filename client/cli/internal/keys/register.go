@@ -40,6 +40,7 @@ used seed. The cluster derives them from its seed again, and waits for their dep
 Keys that it knows do not change, so repeating the command is safe.
 
 ` + kit.ExitHelp,
+		Example: "  keysteward keys register lido-1.json lido-2.json --pool lido",
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, files []string) error {
 			m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 			defer m.Close()
@@ -71,10 +72,13 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		err = deposits.register(ctx, c.Pool(f.pool), m)
 	}
 	m.Close()
-	if err == nil && !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "the cluster knows the %s; new ones are in pool %s\n", format.Plural(len(deposits), "key"), f.pool)
+	if err != nil {
+		return err
 	}
-	return err
+	keys := kit.Each(deposits, func(d filedDeposit) validator.PublicKey { return d.PublicKey })
+	f.Done(cmd, kit.Fields{"keys": keys, "pool": f.pool},
+		"the cluster knows the %s; new ones are in pool %s", format.Plural(len(keys), "key"), f.pool)
+	return nil
 }
 
 // filedDeposit is an entry of a deposit_data.json.

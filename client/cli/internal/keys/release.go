@@ -37,12 +37,13 @@ places is slashed: stop the validator permanently or switch its machine off firs
 flag needs --pod-uid, the UID of the stopped pod: see keysteward assignments.
 
 ` + kit.ExitHelp,
-		Args: kit.NoArguments,
-		RunE: f.With(a, f.run),
+		Example: "  keysteward release --pod staking/validator-0",
+		Args:    kit.NoArguments,
+		RunE:    f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
-	flags.StringVar(&f.pod, "pod", "", "pod name")
+	flags.StringVar(&f.pod, "pod", "", "pod: NAME or NAMESPACE/NAME")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
 	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: the pod that has the name now)")
 	flags.Int64Var(&f.fence, flagFence, 0, "fencing token of the allocation; 0 withdraws a waiting request (default: the current one)")
@@ -90,9 +91,9 @@ func (f *releaseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		}
 	}
 	if nothing {
-		f.print(cmd, f.nothingToDo())
-	} else if !f.Quiet {
-		f.print(cmd, f.outcome(ctx, c, o, before))
+		f.nothingToDo(cmd)
+	} else {
+		f.report(ctx, cmd, c, o, before)
 	}
 	return nil
 }
@@ -103,24 +104,31 @@ func (f *releaseFlags) removeFromPool(ctx context.Context, cmd *cobra.Command, c
 	err := c.Release(ctx, client.ReleaseOptions{Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, Fence: f.fence})
 	switch {
 	case err == nil:
-		f.print(cmd, fmt.Sprintf("pod %s/%s was removed from its shared pool; if it still runs it joins again, so stop or pause it",
-			f.namespace, f.pod))
+		f.Done(cmd, f.result(f.podUID, "removed", nil),
+			"pod %s/%s was removed from its shared pool; if it still runs it joins again, so stop or pause it", f.namespace, f.pod)
 	case f.podUID != "" && client.IsType(err, client.TypeNotFound):
-		f.print(cmd, f.nothingToDo())
+		f.nothingToDo(cmd)
 	default:
 		return err
 	}
 	return nil
 }
 
-func (f *releaseFlags) nothingToDo() string {
-	return fmt.Sprintf("nothing to do: UID %s of pod %s/%s holds no keys", f.podUID, f.namespace, f.pod)
+func (f *releaseFlags) nothingToDo(cmd *cobra.Command) {
+	f.Done(cmd, f.result(f.podUID, "unchanged", nil), "nothing to do: UID %s of pod %s/%s holds no keys", f.podUID, f.namespace, f.pod)
 }
 
-func (f *releaseFlags) print(cmd *cobra.Command, result string) {
-	if !f.Quiet {
-		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(result))
-	}
+// released is the JSON output of release.
+type released struct {
+	Namespace string   `json:"namespace"`
+	Pod       string   `json:"pod"`
+	PodUID    string   `json:"podUid,omitempty"`
+	Outcome   string   `json:"outcome"`
+	Keys      []string `json:"keys"`
+}
+
+func (f *releaseFlags) result(podUID, outcome string, keys []string) released {
+	return released{Namespace: f.namespace, Pod: f.pod, PodUID: podUID, Outcome: outcome, Keys: kit.OrEmpty(keys)}
 }
 
 // releaseOptions selects the allocation or waiting request to release. It always sets the UID, because another pod may
@@ -147,23 +155,27 @@ func (f *releaseFlags) releaseOptions(before wire.PodStatus, fenceGiven bool) cl
 	return o
 }
 
-// outcome describes the state after a successful release.
-func (f *releaseFlags) outcome(ctx context.Context, c *client.Client, o client.ReleaseOptions, before wire.PodStatus) string {
+// report describes the state after a successful release.
+func (f *releaseFlags) report(ctx context.Context, cmd *cobra.Command, c *client.Client, o client.ReleaseOptions, before wire.PodStatus) {
 	pod := fmt.Sprintf("pod %s/%s (UID %s)", o.Namespace, o.Pod, o.PodUID)
 	if o.Fence == 0 {
-		return pod + " no longer waits for keys"
+		f.Done(cmd, f.result(o.PodUID, "withdrawn", nil), "%s no longer waits for keys", pod)
+		return
 	}
-	keys := format.Plural(len(before.Allocation.Keys), "key")
+	keys := before.Allocation.Keys
+	outcome, text := stateAfterRelease(ctx, c, o)
+	f.Done(cmd, f.result(o.PodUID, outcome, keys), "%s of %s: %s", format.Plural(len(keys), "key"), pod, text)
+}
+
+func stateAfterRelease(ctx context.Context, c *client.Client, o client.ReleaseOptions) (outcome, text string) {
 	after, err := c.Allocation(ctx, o.Namespace, o.Pod)
 	switch {
 	case client.IsType(err, client.TypeNotFound), err == nil && after.Allocation.PodUID != o.PodUID:
-		return fmt.Sprintf("%s of %s: free", keys, pod)
+		return "free", "free"
 	case err != nil:
-		return fmt.Sprintf("%s of %s: released; their state is unknown: %v", keys, pod, err)
+		return "released", "released; their state is unknown: " + err.Error()
 	case after.Allocation.State == wire.AllocationStateResting:
-		return fmt.Sprintf("%s of %s: quarantined until %s",
-			keys, pod, cmp.Or(after.Allocation.RestsUntil, "there is proof that the pod is stopped"))
-	default:
-		return fmt.Sprintf("%s of %s: released", keys, pod)
+		return "resting", "quarantined until " + cmp.Or(after.Allocation.RestsUntil, "there is proof that the pod is stopped")
 	}
+	return "released", "released"
 }

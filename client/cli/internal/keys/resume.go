@@ -57,6 +57,7 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		return err
 	}
 	var lines []string
+	resumed := []string{}
 	for _, account := range before.Accounts {
 		notSelected := f.account != "" && !strings.EqualFold(f.account, account.Address)
 		if account.Stop.Reason == "" || notSelected {
@@ -65,6 +66,7 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		if err := c.ResumeDeposits(ctx, account); err != nil {
 			return err
 		}
+		resumed = append(resumed, account.Address)
 		lines = append(lines, "deposits resumed; they were stopped because: "+account.Stop.Reason)
 	}
 	if why := before.Waiting; why.Code != "" && why.Code != reasonStopped {
@@ -73,6 +75,7 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if len(lines) == 0 {
 		lines = []string{"deposits were not stopped"}
 	}
+	kit.SetResult(cmd, kit.Fields{"resumed": resumed})
 	if f.Quiet {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -17,6 +18,8 @@ type retireFlags struct {
 
 	reason string
 	force  bool
+	// retired has the keys that this run has retired so far.
+	retired []wire.Key
 }
 
 func retireCommand(a *kit.App) *cobra.Command {
@@ -46,7 +49,8 @@ Imported keys and keys in use are retired only with --force:
     you exit it.
 
 ` + kit.ExitHelp,
-		RunE: f.With(a, f.run),
+		Example: "  keysteward keys retire index:1234 --reason 'the validator has exited'",
+		RunE:    f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
@@ -86,11 +90,11 @@ func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.
 	if client.IsType(err, client.TypeKeyInUse) || client.IsType(err, client.TypeOnlyCopy) {
 		return fmt.Errorf("%w; see --help for the effects of --force", err)
 	}
-	if err != nil || f.Quiet {
+	if err != nil {
 		return err
 	}
-	fmt.Fprintln(cmd.OutOrStdout(),
-		kit.OneLine(fmt.Sprintf("%s is retired (%s)", key.Pubkey, retirement(key.RetiredReason, key.RetiredDetail))))
+	f.retired = append(f.retired, key)
+	f.Done(cmd, kit.Fields{"retired": f.retired}, "%s is retired (%s)", key.Pubkey, retirement(key.RetiredReason, key.RetiredDetail))
 	return nil
 }
 

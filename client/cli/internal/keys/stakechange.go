@@ -3,7 +3,6 @@ package keys
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -123,7 +122,7 @@ func showStake(cmd *cobra.Command, p wire.StakePreview) {
 // printTransaction prints the transaction, for the validator's owner to send from a wallet. Unless the user asked for this
 // with --print, it also returns an error, so that no script assumes that the change was made.
 func (f *stakeFlags) printTransaction(cmd *cobra.Command, tx wire.WalletTransaction) error {
-	if err := json.NewEncoder(cmd.OutOrStdout()).Encode(tx); err != nil || f.print {
+	if err := kit.PrintJSONLine(cmd, tx); err != nil || f.print {
 		return err
 	}
 	return fmt.Errorf("nothing was sent, because the funding account is not the withdrawal address: send the printed transaction from %s",
@@ -152,6 +151,7 @@ const stakePoll = 500 * time.Millisecond
 // the outcome is known.
 func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Client, s wire.StakeChange) (err error) {
 	for id, shown := s.ID, ""; ; {
+		kit.SetResult(cmd, s)
 		if s.State == wire.StakeChangeStateFailed || s.State == wire.StakeChangeStateUnknown {
 			return fmt.Errorf("%s: %s: %s", id, s.State, s.Reason)
 		}

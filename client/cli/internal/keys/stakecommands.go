@@ -32,6 +32,7 @@ above 32 ETH earns rewards only if the validator is compounding.
 		op.AmountGwei, err = parseETH(amount)
 		return err
 	})
+	cmd.Example = "  keysteward deposits top-up index:1234 --amount-eth 8 --wait"
 	cmd.Flags().StringVar(&amount, "amount-eth", "", "ETH to add, at least 1 (required)")
 	return takeKeys(a, cmd, oneKey)
 }
@@ -53,6 +54,7 @@ validator permanently: keep it running until the exit takes effect.
 		}
 		return err
 	})
+	cmd.Example = "  keysteward deposits withdraw index:1234 --amount-eth 1.5"
 	cmd.Flags().StringVar(&amount, "amount-eth", "", "ETH to withdraw")
 	cmd.Flags().BoolVar(&exit, "exit", false, "exit the validator permanently and withdraw everything")
 	return takeKeys(a, cmd, oneKey)
@@ -76,6 +78,7 @@ must be a compounding validator of this cluster with the same withdrawal address
 		op.Kind = wire.StakeOperationKindConsolidation
 		return nil
 	})
+	cmd.Example = "  keysteward deposits consolidate index:1234 --into index:5678"
 	cmd.Flags().StringVar(&into, "into", "", "public key or index of the validator that gets the stake (required)")
 	return takeKeys(a, cmd, oneKey)
 }
@@ -94,8 +97,8 @@ rewards, and rewards are no longer withdrawn automatically.
 
 func stakeChangesCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
-	cmd := l.List(a, "changes", "List top-ups, withdrawals and consolidations", kit.NoArguments,
-		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	cmd := l.List(a, "changes [CHANGE]", "List top-ups, withdrawals and consolidations", kit.OptionalArgument("ID"),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) (err error) {
 			all := wire.StakeChangePage{Changes: []wire.StakeChange{}}
 			for s, err := range c.StakeChanges(ctx) {
 				if err != nil {
@@ -104,6 +107,10 @@ func stakeChangesCommand(a *kit.App) *cobra.Command {
 				if l.HasState(string(s.State)) {
 					all.Changes = append(all.Changes, s)
 				}
+			}
+			all.Changes, err = kit.Named(all.Changes, args, "change", func(s wire.StakeChange) []string { return []string{s.ID} })
+			if err != nil {
+				return err
 			}
 			slices.SortStableFunc(all.Changes, func(a, b wire.StakeChange) int { return a.PlannedAt.Compare(b.PlannedAt) })
 			return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
@@ -114,6 +121,7 @@ func stakeChangesCommand(a *kit.App) *cobra.Command {
 				}
 			})
 		})
+	cmd.Example = "  keysteward deposits changes --state pending"
 	return l.ByState(cmd, []string{
 		string(wire.StakeChangeStatePlanned), string(wire.StakeChangeStatePending), string(wire.StakeChangeStateFinal),
 		string(wire.StakeChangeStateFailed), string(wire.StakeChangeStateUnknown),

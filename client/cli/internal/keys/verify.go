@@ -46,7 +46,8 @@ differ briefly; they are rechecked for the time of --settle. Failed requests are
 for two minutes. Progress goes to standard error.
 
 ` + kit.ExitHelp,
-		Args: kit.NoArguments,
+		Example: "  keysteward deposits verify --execution-rpc http://127.0.0.1:8545",
+		Args:    kit.NoArguments,
 		RunE: f.Checked(f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 			return f.run(ctx, cmd, a, c)
 		})),

@@ -30,6 +30,15 @@ func OneArgument(what string) cobra.PositionalArgs {
 	}
 }
 
+func OptionalArgument(what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) > 1 {
+			return Usagef("%s takes at most one %s, got %s", CommandPath(cmd), what, Quoted(args))
+		}
+		return nil
+	}
+}
+
 // CommandPath returns the command's path without the program's name.
 func CommandPath(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
@@ -116,9 +125,15 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 			return Usagef("%q needs a subcommand: %s", cmd.CommandPath(), strings.Join(subcommands(cmd), ", "))
 		},
 	}
+	Annotate(g, onlySubcommands, "true")
 	g.AddCommand(commands...)
 	return g
 }
+
+const onlySubcommands = "only-subcommands"
+
+// IsGroup reports whether [Group] has created cmd.
+func IsGroup(cmd *cobra.Command) bool { return cmd.Annotations[onlySubcommands] != "" }
 
 func RequireFlags(cmd *cobra.Command, flags ...string) error {
 	for _, name := range flags {
@@ -127,4 +142,12 @@ func RequireFlags(cmd *cobra.Command, flags ...string) error {
 		}
 	}
 	return nil
+}
+
+// OptionalWords returns the part of a usage line in which each word needs the one before it, such as [PROJECT [CLOUD]].
+func OptionalWords(words []string) string {
+	if len(words) == 0 {
+		return ""
+	}
+	return "[" + strings.Join(words, " [") + strings.Repeat("]", len(words))
 }

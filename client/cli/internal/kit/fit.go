@@ -13,13 +13,13 @@ import (
 // optionalColumns lists the columns that are hidden if a table is too wide. They are hidden in this order until the table fits.
 var optionalColumns = []string{
 	"UID", "FENCE", "RAFT", "API", "FROM", "CREATED", "BY", "ISSUER", "HOSTS", "TRANSACTION", "PLANNED",
-	"AUTHORITY", "REGISTERED", "USER ENDPOINT", "USERS GET", "LABELS", "EXPIRATION", "KEY", "RENEWED AT", "DESCRIPTION",
+	"AUTHORITY", "REGISTERED", "USER ENDPOINT", "USERS GET", "LABELS", "EXPIRATION", "KEY", "RENEWS AT", "DESCRIPTION",
 }
 
 // longHex matches public keys and hashes. It does not match addresses: users send money to those, so they are never abbreviated.
 var longHex = regexp.MustCompile(`(0x[0-9a-f]{10})[0-9a-f]{54,}`)
 
-// Abbreviated shortens public keys to a prefix that completion and the show commands accept.
+// Abbreviated shortens public keys to a prefix that all commands accept.
 func Abbreviated(text string) string {
 	if !strings.Contains(text, "0x") {
 		return text

@@ -1,7 +1,6 @@
 package kit
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -40,7 +39,7 @@ func (l *Listing) Command(a *App, use, short string, args cobra.PositionalArgs, 
 // command also has the flag --watch, which calls run repeatedly.
 func (l *Listing) List(a *App, use, short string, args cobra.PositionalArgs, run clientFunc) *cobra.Command {
 	cmd := l.Watchable(a, l.Command(a, use, short, args, run), run)
-	cmd.PreRunE = func(*cobra.Command, []string) error { return cmp.Or(l.checkState(), l.checkPod()) }
+	cmd.PreRunE = func(*cobra.Command, []string) error { return l.checkState() }
 	l.AddListFlags(cmd)
 	return cmd
 }
@@ -85,21 +84,6 @@ func (l *Listing) checkState() error {
 
 // StateWords maps the API's names of states to the words that the documentation uses, where the two differ.
 var StateWords = map[string]string{string(wire.KeyStateResting): "quarantined", string(wire.DepositStateMined): "included"}
-
-func (l *Listing) checkPod() error {
-	namespace, pod, both := strings.Cut(l.OnlyPod, "/")
-	switch {
-	case !both:
-	case namespace == "" || pod == "":
-		return Usagef("--pod %q: expected NAME or NAMESPACE/NAME", l.OnlyPod)
-	case !l.InNamespace(namespace):
-		return Usagef("--pod %s is not in --namespace %s", l.OnlyPod, l.OnlyNamespace)
-	default:
-		l.OnlyNamespace = namespace
-		l.OnlyPod = pod
-	}
-	return nil
-}
 
 func (l *Listing) HasState(state string) bool { return l.State == "" || l.State == state }
 

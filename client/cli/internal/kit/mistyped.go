@@ -3,6 +3,7 @@ package kit
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 
@@ -17,6 +18,17 @@ func unknownCommand(cmd *cobra.Command, typed string) error {
 		text += ": did you mean " + near + "?"
 	}
 	return BadUsage{errors.New(text)}
+}
+
+// FileOrMistypedSubcommand checks the arguments of a command that takes one file and also has subcommands.
+func FileOrMistypedSubcommand(cmd *cobra.Command, args []string) error {
+	if err := OneArgument("file")(cmd, args); err != nil {
+		return err
+	}
+	if _, err := os.Stat(args[0]); err != nil && nearest(args[0], subcommands(cmd)) != "" {
+		return unknownCommand(cmd, args[0])
+	}
+	return nil
 }
 
 func subcommands(cmd *cobra.Command) (names []string) {

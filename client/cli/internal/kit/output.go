@@ -49,15 +49,14 @@ func (o *Output) forms() []string {
 
 func (o *Output) AddTo(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&o.Form, "output", "o", OutputTable, "output format: "+strings.Join(o.forms(), ", "))
-	_ = cmd.RegisterFlagCompletionFunc("output", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		return o.forms(), cobra.ShellCompDirectiveNoFileComp
-	})
+	Complete(cmd, "output", o.forms()...)
 }
 
 // AddListFlags adds --no-headers and --output name to a list command. Each row of its table must begin with the object's name.
 // Call it after [Output.AddTo].
 func (o *Output) AddListFlags(cmd *cobra.Command) {
 	o.isList = true
+	Complete(cmd, "output", o.forms()...)
 	cmd.Flags().Lookup("output").Usage += ", " + OutputName
 	cmd.Flags().BoolVar(&o.NoHeaders, "no-headers", false, "print only the rows of the table")
 }
@@ -118,7 +117,10 @@ func Counts(byName map[string]int64, order []string) string {
 	return strings.Join(parts, ", ")
 }
 
+// FixedValues is the annotation of a flag that [Complete] sets.
+const FixedValues = "fixed-values"
+
 // Complete sets the values for shell completion of a flag.
 func Complete(cmd *cobra.Command, flag string, values ...string) {
-	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.Flags().SetAnnotation(flag, FixedValues, values)
 }

@@ -18,6 +18,8 @@ const (
 	UsedContext     = "context"
 	UsedLocalDir    = "local-dir"
 	CredentialsFrom = "source"
+	// LoggedOut is set if neither the context nor anything else has credentials.
+	LoggedOut = "logged-out"
 )
 
 func Annotate(cmd *cobra.Command, name, value string) {
@@ -131,6 +133,9 @@ func (n *Connection) useSaved(cmd *cobra.Command) {
 		n.Cert = n.Saved.ClientCert
 		n.Key = n.Saved.ClientKey
 		Annotate(cmd, CredentialsFrom, FlagContext)
+	}
+	if !n.HasCredentials() && !n.Saved.Kubernetes.IsSet() {
+		Annotate(cmd, LoggedOut, "true")
 	}
 }
 

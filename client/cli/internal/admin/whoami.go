@@ -1,0 +1,50 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+)
+
+// identity is the JSON output of whoami and login.
+type identity struct {
+	wire.Session
+	Context string   `json:"context,omitempty"`
+	Servers []string `json:"servers"`
+}
+
+func WhoamiCommand(a *kit.App) *cobra.Command {
+	l := &listing{}
+	return l.Command(a, "whoami", "Show the name, role and limits of your credentials", kit.NoArguments, l.whoami)
+}
+
+func (l *listing) whoami(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	session, err := c.Session(ctx)
+	if client.IsType(err, client.TypeNotFound) {
+		return fmt.Errorf("%w: the server is older than this program: upgrade it", err)
+	}
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), identity{Session: session, Context: l.Saved.Name, Servers: l.Servers}, func(g *kit.Grid) {
+		limit := func(kind string, names []string) {
+			if len(names) > 0 {
+				g.Row("limited to "+kind, strings.Join(names, ", "))
+			}
+		}
+		g.Row("name", session.Name)
+		g.Row("role", session.Role)
+		limit("namespaces", session.Namespaces)
+		limit("pools", session.Pools)
+		limit("projects", session.Projects)
+		g.Row("credential", session.Method)
+		g.Row("context", l.Saved.Name)
+		g.Row("servers", strings.Join(l.Servers, ", "))
+	})
+}
