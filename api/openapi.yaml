@@ -35,6 +35,9 @@ info:
     invalid JSON 422. Lists are complete and sorted by name. Names of fields match in any
     letter case, and with a bearer token a JSON body can have any Content-Type; both except
     for access tokens.
+  license: {name: Apache-2.0, url: "https://www.apache.org/licenses/LICENSE-2.0"}
+servers:
+  - {url: /, description: The node that serves this document.}
 security:
   - bearer: []
   - certificate: []
@@ -62,6 +65,8 @@ tags:
     description: Audit records
 paths:
   /v1/allocations:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: allocate
       tags: [allocations]
@@ -127,6 +132,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/Namespace"}
       - {$ref: "#/components/parameters/PodName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getAllocation
       tags: [allocations]
@@ -179,6 +185,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/Namespace"}
       - {$ref: "#/components/parameters/PodName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: renewLease
       tags: [allocations]
@@ -218,7 +225,9 @@ paths:
               schema: {$ref: "#/components/schemas/Lease"}
         default: {$ref: "#/components/responses/Problem"}
   /assignments:
-    get: &assignments
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
       operationId: assignments
       tags: [allocations]
       summary: List which pod holds which public key
@@ -229,7 +238,7 @@ paths:
         The page has 50 pods at a time. It and JSON show quarantined keys too.
         Stale by default. Needs the role viewer
         unless the server runs with `--assignments-public`.
-      parameters:
+      parameters: &assignmentsParameters
         - name: consistency
           in: query
           schema: {type: string, enum: [linearizable, stale], default: stale}
@@ -242,7 +251,7 @@ paths:
         - &pageOpen {name: open, in: query, schema: {type: string}, description: "Pods whose keys are shown. For the web page only."}
         - &pageAfter {name: after, in: query, schema: {type: string}, description: "Position in the list. For the web page only."}
         - &pageDone {name: done, in: query, schema: {type: string}, description: "The action that was completed. For the web page only."}
-      responses:
+      responses: &assignmentsResponses
         "303": &toSignIn {description: A browser has to sign in.}
         "200":
           description: The assignments.
@@ -264,11 +273,17 @@ paths:
             text/html:
               schema: {type: string}
   /allocations:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
-      <<: *assignments
       operationId: assignmentsToo
+      tags: [allocations]
       summary: Same as /assignments
+      parameters: *assignmentsParameters
+      responses: *assignmentsResponses
   /assignments.csv:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: assignmentsCSV
       tags: [allocations]
@@ -282,6 +297,8 @@ paths:
         "303": *toSignIn
         default: *pageOrProblem
   /v1/keys:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: listKeys
       tags: [keys]
@@ -306,6 +323,7 @@ paths:
   /v1/keys/{pubkey}:
     parameters:
       - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getKey
       tags: [keys]
@@ -322,6 +340,8 @@ paths:
               schema: {$ref: "#/components/schemas/Key"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/import:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: importKeys
       tags: [keys]
@@ -350,6 +370,8 @@ paths:
               schema: {$ref: "#/components/schemas/ImportedKeys"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/missing-deposits:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: missingDeposits
       tags: [keys]
@@ -372,6 +394,8 @@ paths:
               schema: {$ref: "#/components/schemas/PublicKeys"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/export:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: exportKeys
       tags: [keys]
@@ -398,6 +422,8 @@ paths:
               schema: {$ref: "#/components/schemas/ExportedKeys"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/import-history:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: importHistory
       tags: [keys]
@@ -429,6 +455,8 @@ paths:
               schema: {$ref: "#/components/schemas/ImportedHistories"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/export-history:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: exportHistory
       tags: [keys]
@@ -455,6 +483,7 @@ paths:
   /v1/keys/{pubkey}/confirm-stopped:
     parameters:
       - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: confirmStopped
       tags: [keys]
@@ -477,6 +506,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/signing/pauses:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: listPauses
       tags: [keys]
@@ -494,6 +525,8 @@ paths:
               schema: {$ref: "#/components/schemas/Pauses"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/signing/pause:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: pauseSigning
       tags: [keys]
@@ -518,6 +551,8 @@ paths:
               schema: {$ref: "#/components/schemas/Pauses"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/signing/resume:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: resumeSigning
       tags: [keys]
@@ -542,6 +577,7 @@ paths:
   /v1/keys/{pubkey}/exit:
     parameters:
       - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: previewExit
       tags: [keys]
@@ -584,6 +620,7 @@ paths:
   /v1/keys/{pubkey}/retire:
     parameters:
       - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: retireKey
       tags: [keys]
@@ -610,6 +647,8 @@ paths:
               schema: {$ref: "#/components/schemas/Key"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys/move:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: moveKeys
       tags: [pools]
@@ -635,6 +674,8 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/exit-previews:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: previewExits
       tags: [keys]
@@ -654,6 +695,8 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/signed-exits:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: signExits
       tags: [keys]
@@ -671,6 +714,8 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/exit-requests:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: requestExit
       tags: [keys]
@@ -693,6 +738,8 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/pools:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: listPools
       tags: [pools]
@@ -712,6 +759,7 @@ paths:
   /v1/pools/{pool}:
     parameters:
       - &poolName {name: pool, in: path, required: true, schema: {type: string}}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getPool
       tags: [pools]
@@ -751,7 +799,7 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/pools/{pool}/offers:
-    parameters: [*poolName]
+    parameters: [*poolName, {$ref: "#/components/parameters/Forward"}]
     post:
       operationId: offerKeys
       tags: [pools]
@@ -775,7 +823,7 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/pools/{pool}/deposit-data:
-    parameters: [*poolName]
+    parameters: [*poolName, {$ref: "#/components/parameters/Forward"}]
     get:
       operationId: offeredDepositData
       tags: [pools]
@@ -788,7 +836,7 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/pools/{pool}/registrations:
-    parameters: [*poolName]
+    parameters: [*poolName, {$ref: "#/components/parameters/Forward"}]
     post:
       operationId: registerOffers
       tags: [pools]
@@ -810,6 +858,8 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/deposits:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: listDeposits
       tags: [deposits]
@@ -832,6 +882,8 @@ paths:
               schema: {$ref: "#/components/schemas/DepositPage"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/stake-changes:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: listStakeChanges
       tags: [deposits]
@@ -856,6 +908,7 @@ paths:
         required: true
         description: "Chosen by the caller: 1 to 100 letters, digits, dots, hyphens and underscores; the first is a letter or digit."
         schema: {type: string}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getStakeChange
       tags: [deposits]
@@ -896,6 +949,8 @@ paths:
               schema: {$ref: "#/components/schemas/StakeChange"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/stake-preview:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: previewStakeChange
       tags: [deposits]
@@ -918,6 +973,8 @@ paths:
               schema: {$ref: "#/components/schemas/StakePreview"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/deposits/resume:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: resumeDeposits
       tags: [deposits]
@@ -944,6 +1001,7 @@ paths:
   /v1/deposits/{pubkey}:
     parameters:
       - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getDeposit
       tags: [deposits]
@@ -960,6 +1018,8 @@ paths:
               schema: {$ref: "#/components/schemas/Deposit"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/attention:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getAttention
       tags: [cluster]
@@ -977,6 +1037,8 @@ paths:
               schema: {$ref: "#/components/schemas/Attention"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/overview:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getOverview
       tags: [cluster]
@@ -993,6 +1055,8 @@ paths:
               schema: {$ref: "#/components/schemas/Overview"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/events:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: followEvents
       tags: [audit]
@@ -1034,6 +1098,8 @@ paths:
               schema: {type: string}
         default: {$ref: "#/components/responses/Problem"}
   /v1/session:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getSession
       tags: [cluster]
@@ -1072,6 +1138,8 @@ paths:
           description: Done.
         default: {$ref: "#/components/responses/Problem"}
   /v1/session/oidc:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: startOIDC
       tags: [cluster]
@@ -1088,6 +1156,8 @@ paths:
           description: To the provider, or to `/sign-in?error=oidc-unavailable`.
         default: {$ref: "#/components/responses/Problem"}
   /v1/session/oidc/callback:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: finishOIDC
       tags: [cluster]
@@ -1104,6 +1174,8 @@ paths:
           description: To `/sign-in` with `error=oidc-failed` or `error=oidc-no-role`. The node's log has the reason.
         default: {$ref: "#/components/responses/Problem"}
   /v1/audit:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: listAudit
       tags: [audit]
@@ -1143,6 +1215,8 @@ paths:
               schema: {$ref: "#/components/schemas/AuditPage"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/tokens:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: listTokens
       tags: [cluster]
@@ -1181,6 +1255,8 @@ paths:
               schema: {$ref: "#/components/schemas/Token"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/tokens/extend:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: extendTokens
       tags: [cluster]
@@ -1211,6 +1287,7 @@ paths:
         required: true
         description: 16 hex digits.
         schema: {type: string}
+      - {$ref: "#/components/parameters/Forward"}
     delete:
       operationId: revokeToken
       tags: [cluster]
@@ -1231,6 +1308,7 @@ paths:
         required: true
         description: 16 hex digits.
         schema: {type: string}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: confirmToken
       tags: [cluster]
@@ -1248,6 +1326,8 @@ paths:
               schema: {$ref: "#/components/schemas/Token"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/restore:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getRestore
       tags: [cluster]
@@ -1264,6 +1344,8 @@ paths:
               schema: {$ref: "#/components/schemas/Restore"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/restore/confirm:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: confirmRestore
       tags: [cluster]
@@ -1288,6 +1370,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/seed:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getSeed
       tags: [cluster]
@@ -1323,6 +1407,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/seal:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getSeal
       tags: [seal]
@@ -1339,6 +1425,8 @@ paths:
               schema: {$ref: "#/components/schemas/Seal"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/seal/verify:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: verifySeal
       tags: [seal]
@@ -1355,6 +1443,8 @@ paths:
               schema: {$ref: "#/components/schemas/SealVerification"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/seal/rotate:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: rotateSeal
       tags: [seal]
@@ -1369,6 +1459,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/seal/keys:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: addSealKey
       tags: [seal]
@@ -1396,6 +1488,7 @@ paths:
         required: true
         description: Kind, a colon and hex digits, as in `GET /v1/seal`.
         schema: {type: string, example: "file:0123456789abcdef"}
+      - {$ref: "#/components/parameters/Forward"}
     delete:
       operationId: removeSealKey
       tags: [seal]
@@ -1418,6 +1511,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/cluster:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getCluster
       tags: [cluster]
@@ -1435,6 +1530,8 @@ paths:
               schema: {$ref: "#/components/schemas/Cluster"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/snapshot:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getSnapshot
       tags: [backups]
@@ -1451,7 +1548,9 @@ paths:
         "200":
           description: The backup.
           headers:
-            <<: *readHeaders
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+            X-Keysteward-Applied-Index: {$ref: "#/components/headers/AppliedIndex"}
+            X-Keysteward-Age-Ms: {$ref: "#/components/headers/Age"}
             Content-Disposition:
               description: File name.
               schema: {type: string}
@@ -1501,6 +1600,8 @@ paths:
               schema: {$ref: "#/components/schemas/RestoredBackup"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/backups:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getBackups
       tags: [backups]
@@ -1525,6 +1626,8 @@ paths:
               schema: {$ref: "#/components/schemas/Backups"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/backups/{name}/restore:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: restoreStoredBackup
       tags: [backups]
@@ -1561,6 +1664,8 @@ paths:
               schema: {$ref: "#/components/schemas/RestoredBackup"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/cluster/members:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: addMember
       tags: [cluster]
@@ -1588,6 +1693,7 @@ paths:
   /v1/cluster/members/{id}:
     parameters:
       - {$ref: "#/components/parameters/NodeID"}
+      - {$ref: "#/components/parameters/Forward"}
     delete:
       operationId: removeMember
       tags: [cluster]
@@ -1611,6 +1717,7 @@ paths:
   /v1/cluster/members/{id}/promote:
     parameters:
       - {$ref: "#/components/parameters/NodeID"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: promoteMember
       tags: [cluster]
@@ -1625,6 +1732,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/cluster/transfer:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: transferLeadership
       tags: [cluster]
@@ -1648,6 +1757,8 @@ paths:
               schema: {$ref: "#/components/schemas/Transferred"}
         default: {$ref: "#/components/responses/Problem"}
   /v2/projects:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createProject
       tags: [clouds]
@@ -1689,6 +1800,7 @@ paths:
   /v2/projects/{project}:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getProject
       tags: [clouds]
@@ -1735,6 +1847,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v2/cluster-providers:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createClusterProvider
       tags: [clouds]
@@ -1776,6 +1890,7 @@ paths:
   /v2/cluster-providers/{provider}:
     parameters:
       - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getClusterProvider
       tags: [clouds]
@@ -1824,6 +1939,7 @@ paths:
   /v2/cluster-providers/{provider}/clusters:
     parameters:
       - {$ref: "#/components/parameters/ProviderName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createKubernetesCluster
       tags: [clouds]
@@ -1874,6 +1990,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProviderName"}
       - {$ref: "#/components/parameters/ClusterName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getKubernetesCluster
       tags: [clouds]
@@ -1929,6 +2046,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProviderName"}
       - {$ref: "#/components/parameters/ClusterName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: checkKubernetesCluster
       tags: [clouds]
@@ -1952,6 +2070,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProviderName"}
       - {$ref: "#/components/parameters/ClusterName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: moveLogicalClouds
       tags: [clouds]
@@ -1975,6 +2094,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProviderName"}
       - {$ref: "#/components/parameters/ClusterName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createClusterLabel
       tags: [clouds]
@@ -2018,6 +2138,7 @@ paths:
       - {$ref: "#/components/parameters/ProviderName"}
       - {$ref: "#/components/parameters/ClusterName"}
       - {$ref: "#/components/parameters/LabelName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getClusterLabel
       tags: [clouds]
@@ -2067,6 +2188,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProviderName"}
       - {$ref: "#/components/parameters/ClusterName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createClusterKeyValues
       tags: [clouds]
@@ -2110,6 +2232,7 @@ paths:
       - {$ref: "#/components/parameters/ProviderName"}
       - {$ref: "#/components/parameters/ClusterName"}
       - {$ref: "#/components/parameters/KeyValuesName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getClusterKeyValues
       tags: [clouds]
@@ -2157,6 +2280,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v2/controllers:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createController
       tags: [clouds]
@@ -2198,6 +2323,7 @@ paths:
   /v2/controllers/{controller}:
     parameters:
       - {$ref: "#/components/parameters/ControllerName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getController
       tags: [clouds]
@@ -2244,6 +2370,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v2/dtc-controllers:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createTrafficController
       tags: [clouds]
@@ -2285,6 +2413,7 @@ paths:
   /v2/dtc-controllers/{controller}:
     parameters:
       - {$ref: "#/components/parameters/ControllerName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getTrafficController
       tags: [clouds]
@@ -2331,6 +2460,8 @@ paths:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
         default: {$ref: "#/components/responses/Problem"}
   /v2/clm-controllers:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createClusterController
       tags: [clouds]
@@ -2372,6 +2503,7 @@ paths:
   /v2/clm-controllers/{controller}:
     parameters:
       - {$ref: "#/components/parameters/ControllerName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getClusterController
       tags: [clouds]
@@ -2420,6 +2552,7 @@ paths:
   /v2/projects/{project}/logical-clouds:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createLogicalCloud
       tags: [clouds]
@@ -2465,6 +2598,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getLogicalCloud
       tags: [clouds]
@@ -2518,6 +2652,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getLogicalCloudStatus
       tags: [clouds]
@@ -2544,6 +2679,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: instantiateLogicalCloud
       tags: [clouds]
@@ -2565,6 +2701,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: applyLogicalCloud
       tags: [clouds]
@@ -2584,6 +2721,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: stopLogicalCloud
       tags: [clouds]
@@ -2605,6 +2743,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: updateLogicalCloud
       tags: [clouds]
@@ -2630,6 +2769,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: previewTermination
       tags: [clouds]
@@ -2652,6 +2792,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: terminateLogicalCloud
       tags: [clouds]
@@ -2677,6 +2818,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: rotateCloudKey
       tags: [clouds]
@@ -2698,6 +2840,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getCloudKubeconfig
       tags: [clouds]
@@ -2739,6 +2882,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createClusterReference
       tags: [clouds]
@@ -2785,6 +2929,7 @@ paths:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
       - {$ref: "#/components/parameters/ReferenceName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getClusterReference
       tags: [clouds]
@@ -2841,6 +2986,7 @@ paths:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
       - {$ref: "#/components/parameters/ReferenceName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getKubeconfig
       tags: [clouds]
@@ -2882,6 +3028,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createUserPermission
       tags: [clouds]
@@ -2927,6 +3074,7 @@ paths:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
       - {$ref: "#/components/parameters/PermissionName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getUserPermission
       tags: [clouds]
@@ -2978,6 +3126,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createClusterQuota
       tags: [clouds]
@@ -3021,6 +3170,7 @@ paths:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
       - {$ref: "#/components/parameters/QuotaName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getClusterQuota
       tags: [clouds]
@@ -3070,6 +3220,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: listCloudTokens
       tags: [clouds]
@@ -3111,6 +3262,7 @@ paths:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
       - {name: id, in: path, required: true, description: 16 hex digits., schema: {type: string}}
+      - {$ref: "#/components/parameters/Forward"}
     delete:
       operationId: revokeCloudToken
       tags: [clouds]
@@ -3126,6 +3278,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
+      - {$ref: "#/components/parameters/Forward"}
     post:
       operationId: createKeyValues
       tags: [clouds]
@@ -3169,6 +3322,7 @@ paths:
       - {$ref: "#/components/parameters/ProjectName"}
       - {$ref: "#/components/parameters/CloudName"}
       - {$ref: "#/components/parameters/KeyValuesName"}
+      - {$ref: "#/components/parameters/Forward"}
     get:
       operationId: getKeyValues
       tags: [clouds]
@@ -3259,13 +3413,14 @@ paths:
             text/plain:
               schema: {type: string}
         default: {$ref: "#/components/responses/Problem"}
-  /debug/pprof/:
+  /debug/pprof:
     get:
       operationId: listProfiles
       tags: [cluster]
       summary: List Go runtime profiles
       description: Role admin, also on loopback. `go tool pprof` can read the profiles.
       responses:
+        "302": {description: "The page is at `/debug/pprof/`."}
         "200":
           description: A page with a link to each profile.
           content:
@@ -3415,6 +3570,15 @@ components:
       description: Milliseconds since the last contact with the leader, 0 on the leader, -1 if there never was one.
       schema: {type: integer, format: int64}
   parameters:
+    Forward:
+      name: X-Keysteward-Forward
+      in: header
+      description: |
+        Send `true` with every request. A follower then returns the leader's answer instead of
+        a redirect, at which most HTTP clients drop the token and get 401. `false` asks for the
+        redirect. Without the header, the server's `--forward-to-leader` decides. It has no
+        effect on requests that any node answers.
+      schema: {type: boolean, example: true}
     NodeID:
       name: id
       in: path
@@ -3458,38 +3622,56 @@ components:
         a request with the same key and body, the answer is the created object; without
         a key it is 409 `exists`.
       schema: {type: string, minLength: 1, maxLength: 255}
-    ProjectName: &objectName
+    ProjectName:
       name: project
       in: path
       required: true
       schema: {$ref: "#/components/schemas/ObjectName"}
     ProviderName:
-      <<: *objectName
       name: provider
+      in: path
+      required: true
+      schema: {$ref: "#/components/schemas/ObjectName"}
     ClusterName:
-      <<: *objectName
       name: cluster
+      in: path
+      required: true
+      schema: {$ref: "#/components/schemas/ObjectName"}
     CloudName:
-      <<: *objectName
       name: cloud
+      in: path
+      required: true
+      schema: {$ref: "#/components/schemas/ObjectName"}
     ReferenceName:
-      <<: *objectName
       name: reference
+      in: path
+      required: true
+      schema: {$ref: "#/components/schemas/ObjectName"}
     PermissionName:
-      <<: *objectName
       name: permission
+      in: path
+      required: true
+      schema: {$ref: "#/components/schemas/ObjectName"}
     QuotaName:
-      <<: *objectName
       name: quota
+      in: path
+      required: true
+      schema: {$ref: "#/components/schemas/ObjectName"}
     KeyValuesName:
-      <<: *objectName
       name: keyValuesName
+      in: path
+      required: true
+      schema: {$ref: "#/components/schemas/ObjectName"}
     LabelName:
-      <<: *objectName
       name: label
+      in: path
+      required: true
+      schema: {$ref: "#/components/schemas/ObjectName"}
     ControllerName:
-      <<: *objectName
       name: controller
+      in: path
+      required: true
+      schema: {$ref: "#/components/schemas/ObjectName"}
     KubeconfigWait:
       name: wait
       in: query
@@ -3606,7 +3788,12 @@ components:
       type: object
       additionalProperties: false
       required: [kem, ciphertext]
-      description: HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
+      description: |
+        One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+        the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+        `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+        allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+        docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
       properties:
         kem: {type: integer}
         ciphertext: {type: string, format: byte}
@@ -4220,7 +4407,7 @@ components:
       required: [reason]
       properties:
         reason: {type: string, minLength: 1, maxLength: 256, description: "Reason, stored with the key and in the audit log."}
-        force: {type: boolean, default: false, description: "Retire the key even if it is held, quarantined, imported, or has a pending deposit."}
+        force: {type: boolean, description: "Retire the key even if it is held, quarantined, imported, or has a pending deposit."}
     Pod:
       type: object
       additionalProperties: false
@@ -5089,7 +5276,7 @@ components:
       required: [namespace, user]
       properties:
         namespace: {type: string, maxLength: 63, description: "The cloud's primary namespace in each cluster: an RFC 1123 label without the prefix `kube-`."}
-        level: {type: string, default: "1", description: "A cloud of level \"0\" only names clusters: it changes nothing in them, and has no user, quotas or kubeconfig. The level cannot be changed."}
+        level: {type: string, description: "The default is \"1\". A cloud of level \"0\" only names clusters: it changes nothing in them, and has no user, quotas or kubeconfig. The level cannot be changed."}
         labels:
           type: object
           description: "Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`, except those of `pod-security.kubernetes.io`."
@@ -5122,8 +5309,7 @@ components:
     KeyAlgorithm:
       type: string
       enum: [ECDSA-P256, RSA-4096, Ed25519]
-      default: ECDSA-P256
-      description: "Algorithm of the private key, which all clusters of the cloud share."
+      description: "Algorithm of the private key, which all clusters of the cloud share. The default is ECDSA-P256."
     CloudClusterRole:
       type: object
       additionalProperties: false
@@ -5139,7 +5325,7 @@ components:
       required: [userName]
       properties:
         userName: {type: string, maxLength: 128, description: "No control characters, and not the prefix `system:`, which Kubernetes reserves."}
-        type: {type: string, default: certificate, description: "`certificate` only."}
+        type: {type: string, description: "`certificate` only, which is the default."}
     CloudState:
       type: string
       enum: [Created, Instantiating, Instantiated, InstantiateFailed, Terminating, Terminated, TerminateFailed]
@@ -5403,7 +5589,7 @@ components:
       additionalProperties: false
       required: [value]
       properties:
-        value: {nullable: true, x-go-type: json.RawMessage, x-go-type-skip-optional-pointer: true}
+        value: {description: "Any JSON value, including null.", x-go-type: json.RawMessage, x-go-type-skip-optional-pointer: true}
     ClusterLabel:
       type: object
       additionalProperties: false

@@ -148,6 +148,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/livez", httpserver.Public, withoutState, livez),
 		op(get, "/readyz", httpserver.Public, withoutState, s.readyz),
 		op(get, "/metrics", metricsReaders.WithSessions(), withoutState, s.showMetrics),
+		op(get, "/debug/pprof", admins.WithSessions(), withoutState, s.profiles),
 		op(get, "/debug/pprof/", admins.WithSessions(), withoutState, s.profiles),
 		op(get, "/debug/pprof/{profile}", admins.WithSessions(), withoutState, s.profile),
 	}, s.userTokenRoutes()...)

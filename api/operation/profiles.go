@@ -5,6 +5,7 @@ import (
 	"net/http/pprof"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -20,7 +21,11 @@ var snapshotProfiles = []string{"allocs", "block", "goroutine", "heap", "mutex",
 const maxProfileTime = time.Minute
 
 // profiles lists the profiles as an HTML page.
-func (s *Service) profiles(*httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) profiles(c *httpserver.Call) (httpserver.Answer, error) {
+	if !strings.HasSuffix(c.Request().URL.Path, "/") {
+		// The page's links are relative.
+		return httpserver.Answer{Handler: http.RedirectHandler("/debug/pprof/", http.StatusFound)}, nil
+	}
 	return httpserver.Answer{Handler: http.HandlerFunc(pprof.Index)}, nil
 }
 

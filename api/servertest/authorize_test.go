@@ -114,6 +114,7 @@ var routeRights = map[string]rights{
 	"GET /livez":                                   {"anyone", nothing, nothing},
 	"GET /readyz":                                  {"anyone", nothing, nothing},
 	"GET /metrics":                                 {"admin operator viewer", nothing, nothing},
+	"GET /debug/pprof":                             {"admin", nothing, nothing},
 	"GET /debug/pprof/":                            {"admin", nothing, nothing},
 	"GET /debug/pprof/{profile}":                   {"admin", nothing, nothing},
 	"GET /openapi.yaml":                            {"anyone", nothing, nothing},

@@ -96,6 +96,7 @@ func TestProfiles(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, h.do(access.RoleOperator, http.MethodGet, "/debug/pprof/heap", "").Code)
 	require.Contains(t, h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof/", "").Body.String(), "goroutine?debug=1")
 	require.Contains(t, h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof/goroutine?debug=1", "").Body.String(), "goroutine profile:")
+	require.Equal(t, "/debug/pprof/", h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof", "").Header().Get("Location"))
 	w := h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof/heap", "")
 	require.Equal(t, http.StatusOK, w.Code)
 	require.Equal(t, []byte{0x1f, 0x8b}, w.Body.Bytes()[:2], "compressed, as pprof takes it")

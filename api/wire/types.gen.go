@@ -1517,7 +1517,11 @@ type Allocation struct {
 	// RestsUntil What ends the quarantine, as text to follow "until".
 	RestsUntil string `json:"restsUntil,omitempty,omitzero"`
 
-	// Secrets HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
+	// Secrets One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+	// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
 	Secrets Sealed `json:"secrets,omitempty,omitzero"`
 
 	// Shared Only in lists: the keys are this pod's share of a shared pool, and the fence is 0.
@@ -1971,7 +1975,7 @@ type CloudStep string
 
 // CloudUser defines model for CloudUser.
 type CloudUser struct {
-	// Type `certificate` only.
+	// Type `certificate` only, which is the default.
 	Type string `json:"type,omitempty,omitzero"`
 
 	// UserName No control characters, and not the prefix `system:`, which Kubernetes reserves.
@@ -2448,7 +2452,11 @@ type ExportedKeys struct {
 	// Pauses The pauses that cover exported keys. They cannot stop the exported copies.
 	Pauses []Pause `json:"pauses,omitempty,omitzero"`
 
-	// Secrets HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
+	// Secrets One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+	// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
 	Secrets Sealed `json:"secrets"`
 }
 
@@ -2661,7 +2669,7 @@ type Key struct {
 	WithdrawalCredentials string `json:"withdrawalCredentials,omitempty,omitzero"`
 }
 
-// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share.
+// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share. The default is ECDSA-P256.
 type KeyAlgorithm string
 
 // KeyDuties What the chain recorded of a validator during the present leadership. Like pause, only in the answer about one key.
@@ -2759,6 +2767,7 @@ type KeyUses struct {
 
 // KeyValue defines model for KeyValue.
 type KeyValue struct {
+	// Value Any JSON value, including null.
 	Value json.RawMessage `json:"value"`
 }
 
@@ -2885,13 +2894,13 @@ type LogicalCloudSpec struct {
 	// KeepNamespace No removal of the cloud deletes its namespace. It holds at once, without `update`. Needs feature level 8.
 	KeepNamespace bool `json:"keepNamespace,omitempty,omitzero"`
 
-	// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share.
+	// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share. The default is ECDSA-P256.
 	KeyAlgorithm KeyAlgorithm `json:"keyAlgorithm,omitempty,omitzero"`
 
 	// Labels Kubernetes labels of the namespace, not in `kubernetes.io` or `keysteward.io`, except those of `pod-security.kubernetes.io`.
 	Labels map[string]string `json:"labels,omitempty,omitzero"`
 
-	// Level A cloud of level "0" only names clusters: it changes nothing in them, and has no user, quotas or kubeconfig. The level cannot be changed.
+	// Level The default is "1". A cloud of level "0" only names clusters: it changes nothing in them, and has no user, quotas or kubeconfig. The level cannot be changed.
 	Level string `json:"level,omitempty,omitzero"`
 
 	// Namespace The cloud's primary namespace in each cluster: an RFC 1123 label without the prefix `kube-`.
@@ -3906,7 +3915,11 @@ type SealVerified struct {
 	Ok bool   `json:"ok"`
 }
 
-// Sealed HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
+// Sealed One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
 type Sealed struct {
 	Ciphertext []byte `json:"ciphertext"`
 	Kem        int    `json:"kem"`
@@ -3920,7 +3933,11 @@ type SealedKeys struct {
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
 	Recipient Recipient `json:"recipient"`
 
-	// Sealed HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
+	// Sealed One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+	// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
 	Sealed Sealed `json:"sealed"`
 }
 
@@ -3929,7 +3946,11 @@ type SealedSeed struct {
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.
 	Recipient Recipient `json:"recipient"`
 
-	// Sealed HPKE in base mode with HKDF-SHA256 and AES-256-GCM; encapsulated key, then ciphertext.
+	// Sealed One HPKE message in base mode with HKDF-SHA256 and AES-256-GCM, without associated data:
+	// the encapsulated key (32 bytes for KEM 32, 1120 for KEM 25722), then the ciphertext. HPKE's
+	// `info` is a series of texts, each preceded by its length in 4 bytes, big endian. For an
+	// allocation they are `keysteward/v1/allocation-secrets`, cluster ID, namespace, pod and UID.
+	// docs/reference/encrypted-keys.md has the other uses, the plaintexts and a test vector.
 	Sealed Sealed `json:"sealed"`
 }
 

@@ -16,3 +16,4 @@ output-options:
   prefer-skip-optional-pointer-with-omitzero: true
   # Only browsers call these operations.
   exclude-tags: [page]
+  overlay: {path: scripts/tools/codegen/overlay.yaml}
