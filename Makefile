@@ -55,8 +55,8 @@ test-more: setup ## the long tests (root, Linux): crashes, chaos, upgrades, Kube
 	@scripts/test/more $(STEPS)
 
 .PHONY: test-release
-test-release: ## what a release must pass beyond CI (root, Linux): chaos for DURATION (30m), crash, fuzz, e2e, model, elections, chaos-broken
-	@$(MAKE) --no-print-directory -j1 chaos crash fuzz e2e model elections chaos-broken DURATION='$(or $(DURATION),30m)'
+test-release: ## what a release must pass beyond CI (root, Linux): chaos for DURATION (30m), crash, fuzz, e2e, test-clients, model, elections, chaos-broken
+	@$(MAKE) --no-print-directory -j1 chaos crash fuzz e2e test-clients model elections chaos-broken DURATION='$(or $(DURATION),30m)'
 
 .PHONY: lint
 lint: setup ## check scripts, generated code, go.mod, style and architecture; vet, and type-check for macOS, Windows and without cgo
@@ -166,6 +166,10 @@ node-down: ## stop it and delete its data; NODE_DIR=folder
 .PHONY: e2e
 e2e: setup ## test with a real validator client, then with the chart on a real Kubernetes; E2E_DIR=folder keeps it
 	@scripts/test/e2e $(if $(E2E_DIR),'$(E2E_DIR)')
+
+.PHONY: test-clients
+test-clients: setup ## test a generated TypeScript client, Go without cgo, and the Windows program under Wine (root, Linux); ARGS=-v
+	@go test -tags e2e -vet=off -count 1 -parallel 1 -timeout 60m $(ARGS) ./cluster/test/clients
 
 # ./cluster/test/devnet reads these.
 devnet devnet-test: export DEVNET_CLIENTS = $(CLIENTS)
