@@ -91,7 +91,7 @@ func (c *localCluster) apiClient(ctx context.Context) (*client.Client, error) {
 	return awaitFeatureLevel(ctx, client.Config{Servers: f.servers(), TokenFile: f.AdminTokenFile, CAFile: f.CAFile})
 }
 
-// awaitFeatureLevel returns a client once the cluster has the feature level of this program.
+// awaitFeatureLevel returns a client once the cluster has raised its feature level. --bin may have an earlier release.
 func awaitFeatureLevel(ctx context.Context, config client.Config) (*client.Client, error) {
 	config.UserAgent = "keysteward-bench"
 	api, err := client.New(config)
@@ -100,7 +100,7 @@ func awaitFeatureLevel(ctx context.Context, config client.Config) (*client.Clien
 	}
 	return api, poll(ctx, startTimeout, func() bool {
 		status, err := api.Cluster(ctx)
-		return err == nil && status.FeatureLevel >= fsm.FeatureLevel
+		return err == nil && status.FeatureLevel >= fsm.PoolLevel
 	})
 }
 
