@@ -10,7 +10,11 @@ import (
 // A large import is followed by a quiet time, which gives Pebble no reason to compact, and overwrites no write-ahead log.
 func TestDeletedEntriesLeaveTheDisk(t *testing.T) {
 	t.Parallel()
-	const imported, perRound, rounds = 20_000, 10, 8
+	const (
+		imported = 20_000
+		perRound = 10
+		rounds   = 8
+	)
 	dir := t.TempDir()
 	s := open(t, dir)
 	require.NoError(t, s.SetUint64([]byte(KeyCurrentTerm), 2))

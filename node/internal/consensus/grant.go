@@ -33,6 +33,7 @@ func (w *watch) interceptPreVote(rpc raft.RPC, q *raft.RequestPreVoteRequest) (a
 		w.raft.queueTestWrite(rpc)
 	default:
 		if w.allowsElectionBy(asker) {
+			w.noteRival(asker, position{q.LastLogTerm, q.LastLogIndex})
 			return false
 		}
 		respond(rpc, well, false)
@@ -90,12 +91,36 @@ func (w *watch) prefers(asker raft.ServerID, theirs position) bool {
 // allowsElectionBy reports whether the library may answer its own pre-vote. It would grant one that only spoils an election.
 func (w *watch) allowsElectionBy(asker raft.ServerID) bool {
 	cannotVote := w.raft.waits.delay().pending >= w.timeout
-	// If our pre-votes lead to no election, they must not block the library's for good.
-	stuck := !w.leader.downSince.IsZero() && time.Since(w.leader.downSince) > abandonFor*w.timeout
-	hasChosen := w.yields() && w.leader.yieldedTo != asker && !stuck
+	hasChosen := w.yields() && w.leader.yieldedTo != asker && !w.isStuck()
 	noBetter := w.hasAbandoned() && asker == w.leader.server.ID
-	electing := w.isStanding() || w.raft.stable.writing.Load()
+	electing := w.isStanding() || w.raft.stable.wroteWithin(w.timeout/2)
 	return !cannotVote && !hasChosen && !electing && !noBetter
+}
+
+// isStuck reports whether our pre-votes have led to no election. They must not block the library's for good.
+func (w *watch) isStuck() bool {
+	return !w.leader.downSince.IsZero() && time.Since(w.leader.downSince) > abandonFor*w.timeout
+}
+
+// noteRival notes the library's pre-vote of a voter that comes before this node, by its log or else by its ID.
+func (w *watch) noteRival(asker raft.ServerID, theirs position) {
+	own := w.lastEntry()
+	winsTie := own == theirs && string(asker) < w.raft.cfg.ID
+	if winsTie || theirs.newerThan(own) {
+		w.leader.rivalAt = time.Now()
+	}
+}
+
+// isOvertaken reports whether this node has supported another one while it waited for the answer to a pre-vote of the library. If
+// two such requests cross, both nodes would stand, and split the vote. It takes the mutex itself.
+func (w *watch) isOvertaken(q *raft.RequestPreVoteRequest, sent time.Time) bool {
+	if slices.Contains([]string{leaderDownAddress, abandonAddress, doubtAddress, testWriteAddress}, string(q.Addr)) {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	hasChosen := w.yields() && !w.isStuck()
+	return hasChosen || w.leader.rivalAt.After(sent)
 }
 
 func (p *preVote) yieldTo(voter raft.ServerID) {

@@ -44,6 +44,8 @@ type preVote struct {
 	// yieldedTo is the last voter that got this node's pre-vote, or asked for its vote.
 	yieldedTo raft.ServerID
 	yieldedAt time.Time
+	// rivalAt is when a voter that comes before this node last sent a pre-vote of the library.
+	rivalAt time.Time
 }
 
 // ballot is a voter's answer to a pre-vote. Its verdict is well if the asking node would be no better.

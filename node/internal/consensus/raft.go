@@ -122,6 +122,7 @@ func New(cfg Config) (_ *Raft, err error) {
 	r.stable = &stableStore{VoteStore: cfg.Stable, log: r.entries, waits: r.waits}
 	r.trans = newTransport(cfg, r.waits, r.watch.intercept)
 	r.trans.stalledLately = r.processor.stalledLately
+	r.trans.isOvertaken = r.watch.isOvertaken
 	r.trans.awaitDisk = r.entries.await
 	r.trans.absences.replicates = r.replicates
 	config := r.raftConfig()

@@ -267,3 +267,11 @@ func (e edit) source(t *testing.T) string {
 	require.Equal(t, 1, strings.Count(string(text), e.from), "%q in %s", e.from, e.file)
 	return strings.Replace(string(text), e.from, e.to, 1)
 }
+
+// Whether two pre-votes cross depends on the library's random timeouts, so the history is repeated.
+func TestElectionBetweenDistantSitesSplitsNoVote(t *testing.T) {
+	t.Parallel()
+	for range 25 {
+		play(t, history{size: 3, want: termsAtMost(1), steps: []step{{roundTrips(90 * ms), calmLength}, {freeze(theLeader), 4 * time.Second}}})
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"runtime"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -32,6 +33,7 @@ type stableStore struct {
 	newTerm atomic.Uint64
 	// writing is true during a write, so while this node takes part in an election.
 	writing atomic.Bool
+	wroteAt atomic.Pointer[time.Time]
 	// voteTerm waits for its candidate. Raft sets the two in a row, and counts or grants the vote only after both.
 	voteTerm uint64
 }
@@ -70,6 +72,7 @@ func (s *stableStore) SetUint64(name []byte, v uint64) error {
 func (s *stableStore) write(operation func() error) {
 	s.writing.Store(true)
 	defer s.writing.Store(false)
+	defer func() { s.wroteAt.Store(new(time.Now())) }()
 	if s.log.awaitAll() != nil || s.waits.timed(stableSyncs, operation) != nil {
 		runtime.Goexit() // The failed store has already reported the error.
 	}
@@ -77,3 +80,12 @@ func (s *stableStore) write(operation func() error) {
 
 // newestTerm is ahead of CurrentTerm while a new term is being stored.
 func (r *Raft) newestTerm() uint64 { return r.stable.newTerm.Load() }
+
+// wroteWithin reports whether this node stores a term or a vote, or has just done so. The election may then be about to succeed.
+func (s *stableStore) wroteWithin(d time.Duration) bool {
+	if s.writing.Load() {
+		return true
+	}
+	at := s.wroteAt.Load()
+	return at != nil && time.Since(*at) < d
+}

@@ -41,6 +41,8 @@ type transport struct {
 	absences absences
 	// intercept reports whether it has answered a request. It does not block.
 	intercept func(raft.RPC) bool
+	// isOvertaken reports whether the answer to a pre-vote must not count.
+	isOvertaken func(q *raft.RequestPreVoteRequest, sent time.Time) bool
 	// silenced is the last term in which this node gave up leadership because its disk hung, or 0.
 	silenced atomic.Uint64
 	waits    *diskWaits
@@ -76,7 +78,8 @@ func newTransport(cfg Config, waits *diskWaits, intercept func(raft.RPC) bool) *
 		}),
 		rpcs: make(chan raft.RPC), closed: make(chan struct{}), pipelines: make(map[*pipeline]bool),
 		awaitDisk: func(uint64) error { return nil }, intercept: intercept,
-		waits: waits, timeout: timeout, heartbeatTimeout: cfg.HeartbeatTimeout,
+		isOvertaken: func(*raft.RequestPreVoteRequest, time.Time) bool { return false },
+		waits:       waits, timeout: timeout, heartbeatTimeout: cfg.HeartbeatTimeout,
 	}
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.absences.log = cfg.Logger
@@ -249,7 +252,10 @@ func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft
 func (t *transport) RequestPreVote(
 	id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse,
 ) error {
-	return t.NetworkTransport.RequestPreVote(id, t.at(id, to), q, a)
+	sent := time.Now()
+	err := t.NetworkTransport.RequestPreVote(id, t.at(id, to), q, a)
+	a.Granted = a.Granted && !t.isOvertaken(q, sent)
+	return err
 }
 
 // InstallSnapshot implements raft.Transport.
