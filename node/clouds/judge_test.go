@@ -41,7 +41,9 @@ func (s *scene) promiseOf(kube *kubetest.Cluster, row *fsmpb.Certificate) ([]byt
 	cloud := cloudOf(s.View(), row)
 	p := kubetest.Promise{User: cloud.GetUser(), LogsInAs: cloud.GetUser() + ":", Namespace: cloud.GetNamespace()}
 	for _, g := range cloud.GetPlan().GetPermissions() {
-		rule := rbac.PolicyRule{APIGroups: g.GetApiGroups(), Resources: g.GetResources(), Verbs: g.GetVerbs(), ResourceNames: g.GetResourceNames()}
+		rule := rbac.PolicyRule{
+			APIGroups: g.GetApiGroups(), Resources: g.GetResources(), Verbs: g.GetVerbs(), ResourceNames: g.GetResourceNames(),
+		}
 		if len(rule.APIGroups) == 0 {
 			rule.APIGroups = []string{""}
 		}

@@ -31,7 +31,8 @@ func TestPageOfACloud(t *testing.T) {
 	cloud.Users = []string{"bob"}
 	cloud.ClusterRoles = []*fsmpb.ClusterRoleGrant{{Name: "edit", Users: []string{"bob"}}}
 	cloud.Annotations = map[string]string{"contact": markup}
-	quota := &fsmpb.ClusterQuota{Project: "retail", Cloud: "cache", Metadata: &fsmpb.Metadata{Name: "q"}, Hard: map[string]string{"pods": "20"}}
+	quota := &fsmpb.ClusterQuota{Project: "retail", Cloud: "cache", Metadata: &fsmpb.Metadata{Name: "q"}}
+	quota.Hard = map[string]string{"pods": "20"}
 	for _, put := range []*fsmpb.PutObject{
 		{Object: &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: cloud}}, Replace: true},
 		{Object: &fsmpb.Object{Kind: &fsmpb.Object_Quota{Quota: quota}}},
