@@ -46,6 +46,7 @@ func testRsyncOwnNamespace(t *testing.T, s emco) {
 	s.update()
 	require.NotContains(t, s.requireNamespace().Annotations, "contact")
 	require.Equal(t, "y", s.requireNamespace().Annotations["other"])
+	s.change(func(c *fsmpb.LogicalCloud) { c.Annotations = nil })
 	stop()
 	for _, id := range s.contexts() { // late calls
 		require.NoError(t, s.rsync.Queue(id, true))
