@@ -204,7 +204,7 @@ func (c *checker) checkQuarantineSinceImport(k *fsmpb.Key) {
 	waitRuns := quarantineEnds(k) && freeAt(k) > c.meta.GetClusterTimeMs()
 	waits := WaitsForDeposit(k) || IsUnplaced(k) || waitRuns
 	inUse := k.GetHolder() != nil || k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED
-	idleWithWait := k.GetFreeAtMs() != 0 && !inUse
+	idleWithWait := k.GetFreeAtMs() != 0 && !inUse && !isExported(k)
 	if !waits && (k.GetProof() != nil || idleWithWait) {
 		c.failf("key %x (%v) is free at %d ms, it is %d, by the proof %v",
 			k.GetPubkey(), k.GetState(), k.GetFreeAtMs(), c.meta.GetClusterTimeMs(), k.GetProof())

@@ -128,6 +128,9 @@ func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning)
 		w.quarantineAfterOtherSigner(k, until, c.GetCheckChain())
 	case k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED:
 		k.FreeAtMs = until
+	case isExported(k) && w.follows(restoresRememberKeystores):
+		// The key is retired, but can be exported again.
+		k.FreeAtMs = until
 	case k.GetHolder() != nil:
 		k.FreeAtMs = until
 		w.prolongWait(copyAllocation(w.allocation(k.GetHolder())), until)

@@ -85,6 +85,7 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check f
 	k.RetiredDetail = ""
 	k.Fence = w.nextFence()
 	k.ProofFence = 0
+	k.FreeAtMs = 0
 	if PoolID(old) != pool {
 		w.noteMove(k)
 	}

@@ -20,6 +20,7 @@ var brokenRules = map[string]brokenRule{
 	"pauses carry over":        {"restore_blocks.go", "w.mergePause(p)", "_ = p"},
 	"bans carry over":          {"restore_rewind.go", "w.keepKeystoreBans(old)", ""},
 	"stops carry over":         {"restore_rewind.go", "w.keepAccounts(old)", ""},
+	"a further export waits":   {"key_activity.go", "case isExported(k) &&", "case false &&"},
 	"the barrier":              {"key_gate.go", "g.meta.GetRestore().GetBarrierMs()", "0"},
 	"exports wait":             {"key_gate.go", "return refuseExportWaits(hexName(k.GetPubkey()))", "return nil"},
 	"the watermark":            {"restore_watermark.go", "!r.GetQuietEpoch()", "false"},

@@ -78,6 +78,13 @@ func (w *world) hide() {
 // stranger includes another party's transaction from the funding account.
 func (w *world) stranger() { w.chain = append(w.chain, &transaction{nonce: w.nextNonce()}) }
 
+// stopAccount stops payments for another party's pending transaction, which then vanishes.
+func (w *world) stopAccount() {
+	a := w.account()
+	stop := &fsmpb.Stop{Reason: "a stranger", Nonce: a.GetNextNonce() + 1}
+	w.stopped = w.accepts(&fsmpb.StopAccount{ChainId: 1, Account: a.GetAddress(), Stop: stop}) || w.stopped
+}
+
 // replace raises the fees of all pending transactions.
 func (w *world) replace() {
 	higher := func(attempts []*fsmpb.Attempt) *fsmpb.Attempt {

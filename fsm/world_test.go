@@ -26,6 +26,7 @@ var (
 
 func TestRestoresInAnyHistory(t *testing.T) {
 	t.Parallel()
+	playRareHistories(t)
 	reached := map[string]int{}
 	for i := range *worldHistories {
 		seed := *firstHistory + i
@@ -47,17 +48,29 @@ func TestRestoresInAnyHistory(t *testing.T) {
 	}
 }
 
-// A key that lacks its pool is paused by one restore, and resumed after another. Random histories reach that too rarely.
-func TestResumedKeyStillPreventsADeposit(t *testing.T) {
-	t.Parallel()
-	const history = "ask-a lead mine backup total-loss lead confirm-stopped backup restore-any restore-last confirm resume ask-a lead"
-	for seed := range uint64(100) {
-		random := rand.New(rand.NewPCG(seed, 1))
-		var steps []step
-		for name := range strings.FieldsSeq(history) {
-			steps = append(steps, step{name, random.Uint64()})
+// rareHistories are those that random ones reach too rarely.
+var rareHistories = []string{
+	// A key that lacks its pool is paused by one restore, and resumed after another.
+	"ask-a lead mine backup total-loss lead confirm-stopped backup restore-any restore-last confirm resume ask-a lead",
+	// The backup has a key as exported that has since returned, and gone to a pod.
+	"remote lead mine lead export backup import confirm-stopped wait ask-b restore-last confirm wait resume export",
+	// No nonce shows the restored cluster that its account was stopped.
+	"backup stop-account restore-last confirm ask-a lead",
+}
+
+func playRareHistories(t *testing.T) {
+	t.Helper()
+	for _, history := range rareHistories {
+		for seed := range uint64(100) {
+			random := rand.New(rand.NewPCG(seed, 1))
+			var steps []step
+			for name := range strings.FieldsSeq(history) {
+				steps = append(steps, step{name, random.Uint64()})
+			}
+			if f := play(t, FeatureLevel, seed, steps).fault; f != nil {
+				t.Fatal("rare", shortest(t, FeatureLevel, seed, steps, f.harm))
+			}
 		}
-		require.Nil(t, play(t, FeatureLevel, seed, steps).fault, "seed %d", seed)
 	}
 }
 
@@ -142,7 +155,7 @@ var actions = map[string]func(*world){
 	"ask-customer": (*world).askForCustomer,
 
 	"lead": (*world).lead, "plan": (*world).generate, "mine": (*world).mine, "replace": (*world).replace, "top-up": (*world).topUp,
-	"stranger": (*world).stranger, "hide": (*world).hide, "resume-deposits": (*world).resumeDeposits,
+	"stranger": (*world).stranger, "hide": (*world).hide, "resume-deposits": (*world).resumeDeposits, "stop-account": (*world).stopAccount,
 
 	"backup":        (*world).backup,
 	"restore-last":  func(w *world) { w.restore(w.latestBackup(0)) },
