@@ -8,9 +8,10 @@ import (
 const (
 	// maxBatch is the maximum number of calls per request. go-ethereum allows 1,000.
 	maxBatch = 100
-	// smallBatch is the size up to which a single rate limit does not shrink a batch. If the service counts requests instead of
-	// calls, smaller batches would make things worse.
-	smallBatch = 10
+	// A batch of up to smallBatch calls shrinks only if it still meets a rate limit after pausesBeforeSplit pauses. If the service
+	// counts requests instead of calls, smaller batches would make things worse.
+	smallBatch        = 10
+	pausesBeforeSplit = 2
 	// A reduced size is kept for statedLimitLife if the service has blamed the batch. Otherwise the refusal may have had
 	// another cause, and the size is kept only for guessedLimitLife.
 	statedLimitLife  = time.Hour
@@ -22,8 +23,8 @@ type batchSize struct {
 	mu         sync.Mutex
 	limit      int
 	limitUntil time.Time
-	// suspect is the size of the last request that met a rate limit. It is 0 once a request of that size was answered.
-	suspect int
+	// pauses counts the rate limits since a request of at least suspect calls was answered.
+	pauses, suspect int
 }
 
 // size returns the size to try. An outdated limit grows by doubling, so that one refusal finds it again if it still holds.
@@ -33,7 +34,9 @@ func (b *batchSize) size() int {
 	if b.limit == 0 {
 		return maxBatch
 	}
-	if time.Now().After(b.limitUntil) {
+	if b.limit < maxBatch && time.Now().After(b.limitUntil) {
+		b.pauses = pausesBeforeSplit
+		b.suspect = min(b.limit+1, smallBatch)
 		b.limit = min(2*b.limit, maxBatch)
 		b.limitUntil = time.Now().Add(guessedLimitLife)
 	}
@@ -44,6 +47,7 @@ func (b *batchSize) keepSize(size int, life time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.limit = size
+	b.suspect = size
 	b.limitUntil = time.Now().Add(life)
 }
 
@@ -51,15 +55,15 @@ func (b *batchSize) keepSize(size int, life time.Duration) {
 func (b *batchSize) noteRateLimited(count int) (tooLarge bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	again := b.suspect > 0
+	b.pauses++
 	b.suspect = count
-	return count > 1 && (again || count > smallBatch)
+	return count > 1 && (b.pauses > pausesBeforeSplit || count > smallBatch)
 }
 
 func (b *batchSize) noteAnswered(count int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if count >= b.suspect {
-		b.suspect = 0
+		b.pauses = 0
 	}
 }

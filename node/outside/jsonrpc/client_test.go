@@ -41,11 +41,8 @@ func (p *provider) client(t *testing.T) *Client {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		var batch []message
-		isBatch := json.Unmarshal(body, &batch) == nil
+		_ = json.Unmarshal(body, &batch)
 		if len(batch) > p.limit {
-			if !isBatch {
-				_ = json.Unmarshal(fmt.Appendf(nil, "[%s]", body), &batch)
-			}
 			p.refused.Add(1)
 			if p.refuse != nil {
 				p.refuse(w, batch)
@@ -128,8 +125,8 @@ func TestUnansweredCallsFailTheBatch(t *testing.T) {
 		c := p.client(t)
 		calls, _ := newCalls(8)
 		require.ErrorContains(t, c.Batch(t.Context(), calls), says)
-		require.LessOrEqual(t, p.refused.Load(), int64(5), says)
-		require.Equal(t, says == "rate limit reached", c.size() < maxBatch, says)
+		require.LessOrEqual(t, p.refused.Load(), int64(4), says)
+		require.Equal(t, maxBatch, c.size(), says)
 	}
 }
 
@@ -161,6 +158,7 @@ func TestSmallBatchShrinksOnlyIfAPauseDoesNotHelp(t *testing.T) {
 	require.False(t, b.noteRateLimited(smallBatch))
 	b.noteAnswered(smallBatch)
 	require.False(t, b.noteRateLimited(smallBatch))
+	require.False(t, b.noteRateLimited(smallBatch))
 	b.noteAnswered(1)
 	require.True(t, b.noteRateLimited(smallBatch))
 }
@@ -175,4 +173,14 @@ func TestBatchesGrowAgain(t *testing.T) {
 			<-time.After(guessedLimitLife + time.Second)
 		}
 	})
+}
+
+func TestSmallBatchPassesALowLimitAtItsNextAttempt(t *testing.T) {
+	t.Parallel()
+	p := &provider{limit: 3, refuse: with(429, "")}
+	c := p.client(t)
+	calls, results := newCalls(smallBatch)
+	require.ErrorContains(t, c.Batch(t.Context(), calls), "rate limit reached")
+	require.NoError(t, c.Batch(t.Context(), calls))
+	require.IsIncreasing(t, results)
 }
