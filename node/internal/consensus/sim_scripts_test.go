@@ -152,7 +152,7 @@ var scripts = map[string]script{
 		edit{"prevote.go", "|| w.majorityAgrees()", "|| true"},
 	},
 	"terms without a leader lengthen the timeouts": {
-		3, repair,
+		3, lose(theLeader, follower2, 1), // The slow voter lacks entries, so it cannot win itself.
 		[]change{together(crash(theLeader), syncs(follower2, 250*ms)), unchanged, unchanged, unchanged},
 		servedAtLast,
 		edit{"backoff.go", "min(2*b.factor, maxBackoff)", "1"},
