@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -130,7 +131,8 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 		"{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync", "{pool}", "default")
 	for _, r := range routes() {
 		// In tests of their own.
-		if r.Method != http.MethodGet || r.Path == "/" || r.Path == "/v1/snapshot" || strings.Contains(r.Path, "/oidc") ||
+		if r.Method != http.MethodGet || slices.Contains([]string{"/", "/v1/snapshot", "/debug/pprof"}, r.Path) ||
+			strings.Contains(r.Path, "/oidc") ||
 			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" || strings.HasSuffix(r.Path, "/deposit-data") {
 			continue
 		}
