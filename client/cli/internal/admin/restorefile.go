@@ -53,7 +53,7 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore {FILE | --stored NAME}", Short: "Replace the cluster state with a backup",
 		Long: restoreHelp + kit.ExitHelp, Args: kit.FileOrMistypedSubcommand,
-		Example: "  keysteward restore monday.backup",
+		Example: "  keysteward restore ./monday.ksbackup",
 		RunE: f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			return f.run(ctx, cmd, a, c, args[0])
 		}),
