@@ -57,12 +57,7 @@ func TestChartsWorkTwiceAsDependenciesWithoutUserIDs(t *testing.T) {
 	text, err := renderParent(t)
 	require.NoError(t, err, text)
 	objects := parse(t, text)
-	var names []string
-	for _, o := range objects {
-		name := o.GetKind() + "/" + o.GetName()
-		require.NotContains(t, names, name)
-		names = append(names, name)
-	}
+	names := uniqueNames(t, text)
 	require.Subset(t, names, []string{"Deployment/staking", "Deployment/west", "StatefulSet/staking-red", "CronJob/staking-blue-renew"})
 	for name, pod := range templates(t, objects) {
 		security := pod.Spec.SecurityContext
@@ -75,16 +70,21 @@ func TestChartsWorkTwiceAsDependenciesWithoutUserIDs(t *testing.T) {
 	}
 }
 
-func TestCopiesOfTheValidatorsChartMustNotShareAnObject(t *testing.T) {
+func TestCopiesOfTheValidatorsChartNeverCollide(t *testing.T) {
 	t.Parallel()
-	for values, says := range map[string]string{
-		"west.fullnameOverride=":          "both have the Deployment staking",
-		"west.serviceAccount.create=true": "both have the ServiceAccount validator",
-	} {
-		text, err := renderParent(t, "--set", values)
-		require.Error(t, err)
-		require.Contains(t, text, says)
+	text, err := renderParent(t, "--set", "west.fullnameOverride=,west.serviceAccount.create=true")
+	require.NoError(t, err, text)
+	require.Subset(t, uniqueNames(t, text), []string{"Deployment/staking", "Deployment/staking-east", "ServiceAccount/validator"})
+}
+
+func uniqueNames(t *testing.T, manifests string) (names []string) {
+	t.Helper()
+	for _, o := range parse(t, manifests) {
+		name := o.GetKind() + "/" + o.GetName()
+		require.NotContains(t, names, name)
+		names = append(names, name)
 	}
+	return names
 }
 
 // After helm upgrade --reuse-values the value is missing, and the volumes still belong to this user.

@@ -1,5 +1,11 @@
+{{- /* A second copy of this chart in a release gets its alias appended, because Helm would silently install only one. */ -}}
 {{- define "validators.fullname" -}}
-{{- .Values.fullnameOverride | default .Release.Name -}}
+{{- $name := .Values.fullnameOverride | default .Release.Name -}}
+{{- if include "validators.claim" (dict "root" . "object" (print "Deployment " $name)) -}}
+{{- $name -}}
+{{- else -}}
+{{- printf "%s-%s" $name (lower .Chart.Name | replace "_" "-") | trunc 63 | trimSuffix "-" -}}
+{{- end -}}
 {{- end -}}
 
 {{- /* The value is absent after `helm upgrade --reuse-values` from an earlier chart. Helm then also keeps fields that are null. */ -}}
@@ -14,15 +20,12 @@
 {{- toJson $context -}}
 {{- end -}}
 
-{{- /*
-Fails if another copy of this chart in the release has the same object, because Helm would silently install only one of them.
-The copies share no data but .Release.
-*/ -}}
+{{- /* "true" unless another copy of this chart in the release has claimed the object. The copies share no data but .Release. */ -}}
 {{- define "validators.claim" -}}
 {{- $key := printf "keysteward-validators: %s" .object -}}
 {{- $owner := get .root.Release $key | default .root.Template.BasePath -}}
-{{- if ne $owner .root.Template.BasePath -}}
-{{- fail (printf "%s and %s both have the %s: %s" (dir $owner) (dir .root.Template.BasePath) .object .remedy) -}}
-{{- end -}}
 {{- $_ := set .root.Release $key $owner -}}
+{{- if eq $owner .root.Template.BasePath -}}
+true
+{{- end -}}
 {{- end -}}

@@ -5,10 +5,8 @@
 {{- $pool := required "set pool to the name of a shared pool" .Values.pool }}
 {{- $_ := required "set feeRecipient to an address, in quotes" .Values.feeRecipient }}
 {{- $name := include "validators.fullname" . }}
-{{- include "validators.claim" (dict "root" . "object" (print "Deployment " $name) "remedy" "give each its own fullnameOverride") }}
 {{- $labels := dict "app.kubernetes.io/name" "validators" "app.kubernetes.io/instance" $name | toJson }}
-{{- if .Values.serviceAccount.create }}
-{{- include "validators.claim" (dict "root" . "object" (print "ServiceAccount " .Values.serviceAccount.name) "remedy" "set serviceAccount.create to false in all but one") }}
+{{- if and .Values.serviceAccount.create (include "validators.claim" (dict "root" . "object" (print "ServiceAccount " .Values.serviceAccount.name))) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
