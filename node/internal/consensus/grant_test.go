@@ -50,11 +50,14 @@ func TestLibraryGrantsNoPreVoteDuringAnElectionOrWithoutADisk(t *testing.T) {
 			defer m.watch.mu.Unlock()
 			return m.watch.allowsElectionBy("n3")
 		}
+		<-time.After(m.cfg.HeartbeatTimeout)
 		require.True(t, allows())
 		m.stable.write(func() error {
 			require.False(t, allows())
 			return nil
 		})
+		require.False(t, allows(), "the candidate may be about to win")
+		<-time.After(m.cfg.HeartbeatTimeout / 2)
 		require.NoError(t, m.waits.timed(1, func() error {
 			require.True(t, allows())
 			<-time.After(m.cfg.HeartbeatTimeout)
