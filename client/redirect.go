@@ -21,13 +21,13 @@ var errLoop = errors.New("servers redirect to each other")
 
 // Windows has its own numbers for ECONNRESET and ECONNREFUSED. No other system uses them.
 const (
-	windowsReset   syscall.Errno = 10054
-	windowsRefused syscall.Errno = 10061
+	errWindowsReset   syscall.Errno = 10054
+	errWindowsRefused syscall.Errno = 10061
 )
 
 func isRefusedOrReset(err error) bool {
 	number, _ := errors.AsType[syscall.Errno](err)
-	return slices.Contains([]syscall.Errno{syscall.ECONNREFUSED, syscall.ECONNRESET, windowsRefused, windowsReset}, number)
+	return slices.Contains([]syscall.Errno{syscall.ECONNREFUSED, syscall.ECONNRESET, errWindowsRefused, errWindowsReset}, number)
 }
 
 // sendAndFollow sends a request to one server and follows redirects to the leader.

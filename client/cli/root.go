@@ -88,7 +88,7 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 	addGroup(root, "access", "Access", admin.WhoamiCommand(a), admin.LogoutCommand(a), admin.TokensCommand(a),
 		admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a))
 	root.AddCommand(admin.VersionCommand(a))
-	addConventions(a, root)
+	addConventions(root)
 	return root
 }
 
@@ -104,7 +104,7 @@ func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command)
 }
 
 // addConventions adds aliases, --context, --output, paths and examples to all commands below parent.
-func addConventions(a *kit.App, parent *cobra.Command) {
+func addConventions(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		addAliases(cmd)
 		kit.AddContextFlag(cmd)
@@ -114,7 +114,7 @@ func addConventions(a *kit.App, parent *cobra.Command) {
 		if depth := pathDepth(cmd); depth > 1 {
 			kit.TakePaths(cmd, depth)
 		}
-		addConventions(a, cmd)
+		addConventions(cmd)
 		addExample(cmd)
 	}
 }

@@ -23,23 +23,23 @@ const (
 
 // measureOverload asks for more signatures than the cluster can make.
 func measureOverload(ctx context.Context, b *bench) error {
-	return withShortEpochs(ctx, b, "overload", func(o *shortEpochs) error {
-		if err := b.add(o.measureApart(ctx)); err != nil {
+	return withShortEpochs(ctx, b, "overload", func(s *shortEpochs) error {
+		if err := b.add(s.measureApart(ctx)); err != nil {
 			return err
 		}
-		return b.add(o.measure(ctx, "overload, all share the cores: "))
+		return b.add(s.measure(ctx, "overload, all share the cores: "))
 	})
 }
 
 // measureApart gives the nodes half of the cores, and the pods the other half. On shared cores, the requests that the proxies
 // refuse take processor time from the nodes.
-func (o *shortEpochs) measureApart(ctx context.Context) (_ []figure, err error) {
+func (s *shortEpochs) measureApart(ctx context.Context) (_ []figure, err error) {
 	cores, _ := usableCores(ctx)
 	if len(cores) < 2 {
-		o.leftOut = append(o.leftOut, "overload of nodes with cores of their own, which needs taskset and two cores")
+		s.leftOut = append(s.leftOut, "overload of nodes with cores of their own, which needs taskset and two cores")
 		return nil, nil
 	}
-	nodes, pods, err := o.processIDs()
+	nodes, pods, err := s.processIDs()
 	if err != nil {
 		return nil, err
 	}
@@ -49,25 +49,25 @@ func (o *shortEpochs) measureApart(ctx context.Context) (_ []figure, err error) 
 	if err := errors.Join(confine(ctx, nodes, cores[:half]), confine(ctx, pods, cores[half:])); err != nil {
 		return nil, err
 	}
-	return o.measure(ctx, "overload, nodes apart from pods: ")
+	return s.measure(ctx, "overload, nodes apart from pods: ")
 }
 
 // measure takes the highest rate before and after the overload, because the speed of a virtual machine drifts within a minute.
-func (o *shortEpochs) measure(ctx context.Context, name string) ([]figure, error) {
+func (s *shortEpochs) measure(ctx context.Context, name string) ([]figure, error) {
 	logProgress("  " + name + "the highest rate")
-	rateBefore, err := o.highestRate(ctx)
+	rateBefore, err := s.highestRate(ctx)
 	if err != nil {
 		return nil, err
 	}
-	before, err := o.cluster.termOfAll(ctx)
+	before, err := s.cluster.termOfAll(ctx)
 	if err != nil {
 		return nil, err
 	}
 	logProgress("  twice that rate")
 	var blocks clientResult
 	var proposing sync.WaitGroup
-	proposing.Go(func() { blocks, err = attestInOwnProcess(ctx, o.blocks(1)) })
-	asked, signed := o.flood(ctx, 2*rateBefore)
+	proposing.Go(func() { blocks, err = attestInOwnProcess(ctx, s.blocks(1)) })
+	asked, signed := s.flood(ctx, 2*rateBefore)
 	proposing.Wait()
 	if err != nil {
 		return nil, err
@@ -77,17 +77,17 @@ func (o *shortEpochs) measure(ctx context.Context, name string) ([]figure, error
 			logProgress(fmt.Sprintf("  the block of second %d took %s", second, took.Round(time.Millisecond)))
 		}
 	}
-	after, err := o.cluster.termOfAll(ctx)
+	after, err := s.cluster.termOfAll(ctx)
 	if err != nil {
 		return nil, err
 	}
 	logProgress("  the highest rate again")
-	rateAfter, err := o.highestRate(ctx)
+	rateAfter, err := s.highestRate(ctx)
 	if err != nil {
 		return nil, err
 	}
 	highest := (rateBefore + rateAfter) / 2
-	o.troubled = o.troubled || after > before || blocks.Missed > 0
+	s.troubled = s.troubled || after > before || blocks.Missed > 0
 	return []figure{
 		{Name: name + "highest rate before it", Unit: "per second", Value: rateBefore},
 		{Name: name + "highest rate after it", Unit: "per second", Value: rateAfter},
@@ -103,16 +103,16 @@ func (o *shortEpochs) measure(ctx context.Context, name string) ([]figure, error
 
 // highestRate lets all keys attest again and again for half of overloadTime, a slot's duties at a time. The waits for another
 // epoch do not count.
-func (o *shortEpochs) highestRate(ctx context.Context) (float64, error) {
+func (s *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 	var signed int
 	var took time.Duration
 	for took < overloadTime/2 {
 		if err := sleep.For(ctx, shortEpoch); err != nil {
 			return 0, err
 		}
-		list := o.next(o.signingKeys)
+		list := s.next(s.signingKeys)
 		begin := time.Now()
-		if _, err := o.conns.attestAll(ctx, list, slotDuties, time.Hour); err != nil {
+		if _, err := s.conns.attestAll(ctx, list, slotDuties, time.Hour); err != nil {
 			return 0, err
 		}
 		took += time.Since(begin)
@@ -123,20 +123,20 @@ func (o *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 
 // flood asks for attestations at a rate, without waiting for the answers. It returns the rates that it has reached
 // until its last request.
-func (o *shortEpochs) flood(ctx context.Context, perSecond float64) (asked, signed float64) {
+func (s *shortEpochs) flood(ctx context.Context, perSecond float64) (asked, signed float64) {
 	var signatures atomic.Int64
-	defer o.conns.closeIdle()
+	defer s.conns.closeIdle()
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	open := make(chan struct{}, int(perSecond*overloadBacklog.Seconds()))
 	begin := time.Now()
 	for end := overloadStep; end <= overloadTime && ctx.Err() == nil; end += overloadStep {
-		for _, d := range o.next(int(perSecond * overloadStep.Seconds())) {
+		for _, d := range s.next(int(perSecond * overloadStep.Seconds())) {
 			asked++
 			open <- struct{}{}
 			requests.Go(func() {
 				defer func() { <-open }()
-				if o.conns.sign(ctx, d) == nil {
+				if s.conns.sign(ctx, d) == nil {
 					signatures.Add(1)
 				}
 			})

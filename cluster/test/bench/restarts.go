@@ -142,7 +142,7 @@ func (n agedNode) attestUntilSnapshot(ctx context.Context) error {
 		}
 	}
 	err := n.cmd.Process.Kill()
-	<-ended
+	<-ended //nolint:errcheck // the call fails, because the process was killed
 	return err
 }
 

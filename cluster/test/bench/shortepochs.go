@@ -66,9 +66,9 @@ func withShortEpochs(ctx context.Context, b *bench, name string, measure func(*s
 }
 
 // createHistories lets every key attest for the first time, which must be for the present epoch.
-func (o *shortEpochs) createHistories(ctx context.Context) error {
-	for o.used < o.signingKeys {
-		if _, missed, err := o.conns.attest(ctx, o.next(min(slotDuties, o.signingKeys-o.used))); missed > 0 {
+func (s *shortEpochs) createHistories(ctx context.Context) error {
+	for s.used < s.signingKeys {
+		if _, missed, err := s.conns.attest(ctx, s.next(min(slotDuties, s.signingKeys-s.used))); missed > 0 {
 			return err
 		}
 	}
@@ -76,23 +76,23 @@ func (o *shortEpochs) createHistories(ctx context.Context) error {
 }
 
 // next returns attestations of the present slot for the next keys.
-func (o *shortEpochs) next(count int) []duty {
-	message := o.chain.Attestation(o.chain.Slot(time.Now()), 0)
+func (s *shortEpochs) next(count int) []duty {
+	message := s.chain.Attestation(s.chain.Slot(time.Now()), 0)
 	list := make([]duty, count)
 	for i := range list {
-		list[i] = duty{validatorKey: o.votes.keys[o.used%len(o.votes.keys)], message: message}
-		o.used++
+		list[i] = duty{validatorKey: s.votes.keys[s.used%len(s.votes.keys)], message: message}
+		s.used++
 	}
 	return list
 }
 
 // blocks returns blocks for each slot of overloadTime. The pods take turns.
-func (o *shortEpochs) blocks(perSlot int) []duty {
-	first := o.chain.Slot(time.Now())
+func (s *shortEpochs) blocks(perSlot int) []duty {
+	first := s.chain.Slot(time.Now())
 	list := make([]duty, perSlot*int(overloadTime/time.Second))
 	for i := range list {
 		list[i] = duty{
-			validatorKey: o.votes.keys[i%len(o.votes.keys)], message: o.chain.Block(first+int64(i/perSlot), 0),
+			validatorKey: s.votes.keys[i%len(s.votes.keys)], message: s.chain.Block(first+int64(i/perSlot), 0),
 			due: time.Duration(i) * time.Second / time.Duration(perSlot),
 		}
 	}

@@ -20,18 +20,18 @@ const (
 
 // measureBlocksDuringSnapshots measures blocks under a steady load, and counts the snapshots that the nodes take meanwhile.
 func measureBlocksDuringSnapshots(ctx context.Context, b *bench) error {
-	return withShortEpochs(ctx, b, "steady", func(o *shortEpochs) error {
+	return withShortEpochs(ctx, b, "steady", func(s *shortEpochs) error {
 		snapshots := map[string]bool{}
-		addSnapshots(snapshots, o.cluster.dir)
+		addSnapshots(snapshots, s.cluster.dir)
 		before := len(snapshots)
 		var running sync.WaitGroup
-		running.Go(func() { o.flood(ctx, steadyAttestations) })
+		running.Go(func() { s.flood(ctx, steadyAttestations) })
 		running.Go(func() {
 			for begin := time.Now(); time.Since(begin) < overloadTime && sleep.For(ctx, overloadTime/12) == nil; {
-				addSnapshots(snapshots, o.cluster.dir)
+				addSnapshots(snapshots, s.cluster.dir)
 			}
 		})
-		blocks, err := attestInOwnProcess(ctx, o.blocks(steadyBlocks))
+		blocks, err := attestInOwnProcess(ctx, s.blocks(steadyBlocks))
 		running.Wait()
 		if err != nil {
 			return err
