@@ -8,7 +8,12 @@
 // [StateMachine.Apply] means that this node cannot continue, because the entry is damaged or unknown to this version, or
 // because the node has diverged from the others.
 //
-// Start reading at commands.go, which lists all commands. Three files cover the hard parts, and each begins with an overview
-// of its states, transitions and invariants: key_assign.go for the assignment of keys, signing.go for the signing decision,
-// and restore_finish.go for restores. DESIGN.md gives the reasons for the design.
+// Start reading at commands.go, which lists all commands. Four files cover the hard parts, and each begins with an overview:
+//
+//   - key_assign.go has the states of a key, and how requests get keys.
+//   - key_gate.go decides whether a key may sign, become a keystore or be exported.
+//   - signing.go decides whether a block or an attestation is signed.
+//   - restore_finish.go restores a backup.
+//
+// The scripts in testdata/rules show the safety rules as commands with their results. DESIGN.md gives the reasons for the design.
 package fsm

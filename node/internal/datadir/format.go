@@ -90,7 +90,7 @@ func (f *Folder) verifyStable(inLog raftlog.Found) error {
 // openStable opens the stable store, which holds the term and the vote. The folder must have been verified.
 //
 // The log store has a copy of both values. The stable store is rebuilt from that copy if the two differ. That can happen after
-// the previous release has run on the folder, or after a crash between the writes to the two stores.
+// version 0.1.0 has run on the folder, or after a crash between the writes to the two stores.
 //
 // A folder of format 1 has no stable store yet, so openStable creates one from the copy. It writes the format file last. After
 // a crash before that step, the next start ignores the new store and creates it again.
