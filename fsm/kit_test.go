@@ -92,8 +92,14 @@ func (r *replica) apply(commands ...*fsmpb.Command) []Result {
 
 func (r *replica) do(body proto.Message) Result {
 	r.t.Helper()
+	return r.doIn(r.term, body)
+}
+
+// doIn applies a command that was decided in this leadership session.
+func (r *replica) doIn(session uint64, body proto.Message) Result {
+	r.t.Helper()
 	r.wall++
-	c := command(r.term, r.wall, body)
+	c := command(session, r.wall, body)
 	c.KeyringRestore = r.View().Meta().GetRestore().GetNumber()
 	return r.apply(c)[0]
 }
