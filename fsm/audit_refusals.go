@@ -49,7 +49,7 @@ func (w *entryTxn) describeRefusal(refusal *Refusal) (leftOut, detail string) {
 	if !w.follows(refusalsAreCodes) {
 		return describeInSentences(refusal, w.meta.GetAuditLeftOut())
 	}
-	return "left-out=" + valueText(w.meta.GetAuditLeftOut()) + " ", refusal.Detail
+	return audit.LeftOut(w.meta.GetAuditLeftOut()), refusal.Detail
 }
 
 // isInternal reports whether a member or a controller proposed the command.

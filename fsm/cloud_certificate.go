@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -313,7 +314,7 @@ func (w *entryTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 	row.NotBeforeWallMs = from
 	row.NotAfterWallMs = to
 	row.RenewWallMs = max(from+(to-from)/3*2, o.GetRenewWallMs())
-	w.record("certificate.issue", certificatePath(row), fmt.Sprintf("%s, serial number %s, until %d ms", detail, row.GetSerial(), to))
+	w.record("certificate.issue", certificatePath(row), fmt.Sprintf("%s, serial number %s, until %s", detail, row.GetSerial(), audit.Time(to)))
 	return nil
 }
 

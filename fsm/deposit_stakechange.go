@@ -3,12 +3,12 @@ package fsm
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"iter"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
@@ -52,7 +52,8 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	if w.follows(stakeChangesHaveVerdicts) {
 		s.Earlier = c.GetEarlier()
 	}
-	w.putStakeChange(s, "stake.plan", fmt.Sprintf("%v gwei=%d target=%x", op.GetKind(), op.GetAmountGwei(), op.GetTarget()))
+	detail := audit.StakePlan{ID: s.GetId(), Kind: op.GetKind().String(), AmountGwei: op.GetAmountGwei(), Target: op.GetTarget()}
+	w.putStakeChange(s, audit.ActionPlanStake, detail.String())
 	return Result{Value: s}
 }
 
@@ -100,7 +101,7 @@ func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	s = proto.CloneOf(s)
 	s.State = fsmpb.StakeChange_STATE_PENDING
 	s.Attempts = append(s.GetAttempts(), a)
-	w.putStakeChange(s, "stake.sign", hexName(a.GetTxHash()))
+	w.putStakeChange(s, "stake.sign", s.GetId()+": "+hexName(a.GetTxHash()))
 	return Result{}
 }
 
@@ -141,7 +142,8 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 		s.Verdict = fsmpb.Verdict_VERDICT_AWAITED
 	}
 	dropSignedBytes(s.GetAttempts())
-	w.putStakeChange(s, "stake.finish", fmt.Sprintf("%v transaction=%x %s", s.GetState(), s.GetTxHash(), s.GetReason()))
+	detail := audit.StakeResult{ID: s.GetId(), State: s.GetState().String(), TxHash: s.GetTxHash(), Reason: s.GetReason()}
+	w.putStakeChange(s, audit.ActionFinishStake, detail.String())
 	if s.GetState() == fsmpb.StakeChange_STATE_UNKNOWN {
 		w.recordStop(w.account(s.GetChainId(), s.GetAccount()), s.GetReason(), s.GetAttempts()[0].GetNonce()+1)
 	}
@@ -155,14 +157,15 @@ func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChang
 	s = proto.CloneOf(s)
 	s.Reason = truncate(c.GetReason())
 	s.Verdict = c.GetVerdict()
+	detail := s.GetId() + ": " + s.GetReason()
 	switch s.GetVerdict() {
 	case fsmpb.Verdict_VERDICT_ACCEPTED:
-		w.putStakeChange(s, "stake.accepted", s.GetReason())
+		w.putStakeChange(s, "stake.accepted", detail)
 	case fsmpb.Verdict_VERDICT_IGNORED:
 		s.State = fsmpb.StakeChange_STATE_FAILED
-		w.putStakeChange(s, "stake.ignored", s.GetReason())
+		w.putStakeChange(s, "stake.ignored", detail)
 	case fsmpb.Verdict_VERDICT_UNKNOWN:
-		w.putStakeChange(s, "stake.unverified", s.GetReason())
+		w.putStakeChange(s, "stake.unverified", detail)
 	default:
 		return Result{Refusal: refuseStakeChangeInvalid(s.GetId())}
 	}
@@ -216,7 +219,7 @@ func (w *entryTxn) stakeChange(id string) *fsmpb.StakeChange {
 
 func (w *entryTxn) putStakeChange(s *fsmpb.StakeChange, action, detail string) {
 	mustInsert(w.txn, tableStakeChanges, s)
-	w.record(action, hexName(s.GetOperation().GetPubkey()), s.GetId()+": "+detail)
+	w.record(action, hexName(s.GetOperation().GetPubkey()), detail)
 }
 
 const (

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -144,11 +145,11 @@ func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) 
 // recordRetirement writes the audit record of a retirement. The record includes the key's last holder, because the state no
 // longer stores that pod, and its validator client may still be running.
 func (w *entryTxn) recordRetirement(was, k *fsmpb.Key) {
-	detail := k.GetRetiredReason() + ": " + k.GetRetiredDetail()
+	detail := audit.Retirement{Reason: k.GetRetiredReason(), Text: k.GetRetiredDetail()}
 	if h := was.GetHolder(); h != nil {
-		detail += "; held by " + podName(h) + " with UID " + h.GetUid()
+		detail.Holder = &audit.Pod{Namespace: h.GetNamespace(), Name: h.GetName(), UID: h.GetUid()}
 	}
-	w.record("key.retire", hexName(k.GetPubkey()), detail)
+	w.record(audit.ActionRetire, hexName(k.GetPubkey()), detail.String())
 }
 
 // dropRetired removes retired keys from the requests and allocations that list them.

@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"iter"
 	"math"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
@@ -166,20 +166,16 @@ func (w *entryTxn) putPool(c *fsmpb.PutPool) Result {
 	if refusal := w.storePool(c.GetName(), s); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	detail := fmt.Sprintf(
-		"external=%t credentials=%x gwei=%d fee-recipient=%x gas-limit=%d max-keys=%d copies=%d keys=%d pause-on-slashing=%t namespaces=%s",
-		s.GetExternal(), CredentialsOf(s), s.GetAmountGwei(), s.GetFeeRecipient(), s.GetGasLimit(), s.GetMaxKeys(), s.GetCopies(),
-		s.GetSharedKeys(), s.GetPauseOnSlashing(), strings.Join(s.GetNamespaces(), ","))
+	detail := audit.Pool{
+		External: s.GetExternal(), Credentials: CredentialsOf(s), AmountGwei: s.GetAmountGwei(),
+		FeeRecipient: s.GetFeeRecipient(), GasLimit: s.GetGasLimit(), Graffiti: s.GetGraffiti(),
+		MaxKeys: uint64(s.GetMaxKeys()), Copies: uint64(s.GetCopies()), SharedKeys: uint64(s.GetSharedKeys()),
+		PauseOnSlashing: s.GetPauseOnSlashing(), Namespaces: s.GetNamespaces(), Groups: s.GetGroups(),
+	}
 	if s.GetNoKeystores() || old.GetSettings().GetNoKeystores() {
-		detail = fmt.Sprintf("keystores=%t %s", !s.GetNoKeystores(), detail)
+		detail.Keystores = new(!s.GetNoKeystores())
 	}
-	if len(s.GetGroups()) > 0 {
-		detail += " groups=" + strings.Join(s.GetGroups(), ",")
-	}
-	if s.GetGraffiti() != "" {
-		detail += " graffiti=" + s.GetGraffiti()
-	}
-	w.record("pool.put", c.GetName(), truncate(detail))
+	w.record(audit.ActionPutPool, c.GetName(), truncate(detail.String()))
 	if paymentsHeld(w.meta) {
 		w.correctHeldDeposits(poolByName(w.txn, c.GetName()))
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -85,7 +86,8 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb.Pod) bool) {
 	var freed []*fsmpb.Key
 	for _, old := range keys {
-		w.record("key.move", hexName(old.GetPubkey()), w.view().PoolOf(old)+" to "+cmp.Or(pool.GetName(), DefaultPool))
+		detail := audit.Move{From: w.view().PoolOf(old), To: cmp.Or(pool.GetName(), DefaultPool)}
+		w.record(audit.ActionMove, hexName(old.GetPubkey()), detail.String())
 		k := copyKey(w.key(old.GetPubkey()))
 		setPool(k, pool.GetId())
 		w.putKey(k)

@@ -2,8 +2,9 @@ package fsm
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
+
+	"github.com/keysteward/keysteward/fsm/audit"
 )
 
 // Code says why a command was refused. The values must never change. They go into a hash that must be equal on all members,
@@ -132,7 +133,7 @@ func (why reason) refuse(values ...any) *Refusal {
 	detail.WriteString(why.name)
 	for i, argument := range strings.Fields(why.arguments) {
 		if argument != "_" {
-			detail.WriteString(" " + argument + "=" + valueText(values[i])) //nolint:gosec // TestReasonsHaveWords counts them
+			detail.WriteString(audit.Argument(argument, values[i])) //nolint:gosec // TestReasonsHaveWords counts them
 		}
 	}
 	refusal := &Refusal{Code: why.code, Detail: detail.String()}
@@ -178,23 +179,4 @@ func reason5(code Code, name, arguments, text string) func(a, b, c, d, e any) *R
 func reason6(code Code, name, arguments, text string) func(a, b, c, d, e, f any) *Refusal {
 	why := newReason(code, name, arguments, text, 6)
 	return func(a, b, c, d, e, f any) *Refusal { return why.refuse(a, b, c, d, e, f) }
-}
-
-// valueText formats an argument of a refusal. The text is hashed with the audit record, so it must be the same in every
-// version of this program and of Go. Enumerated values are therefore written as numbers, and everything outside ASCII is
-// escaped.
-func valueText(value any) string {
-	switch v := value.(type) {
-	case []byte:
-		return hexName(v)
-	case bool:
-		return strconv.FormatBool(v)
-	case string:
-		if v == "" || strings.ContainsFunc(v, func(r rune) bool { return r <= ' ' || r == '"' || r == '\\' || r > '~' }) {
-			return strconv.QuoteToASCII(v)
-		}
-		return v
-	default:
-		return fmt.Sprintf("%d", v)
-	}
 }

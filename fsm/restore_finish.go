@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -233,12 +234,12 @@ func (w *entryTxn) keepMembership(old *entryTxn) {
 // recordRestore writes the audit record of the restore. The record states where the audit logs of the backup and of the
 // discarded state ended.
 func (w *entryTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
-	head := auditHead(w.txn, w.meta)
-	lost := auditHead(old.txn, old.meta)
-	w.record("restore.finish", w.meta.GetClusterId(), fmt.Sprintf(
-		"restore %d of the backup of index %d, made at %d ms; its audit log ended at %s; cluster %s is given up at index %d, "+
-			"its audit log ended at %s",
-		w.meta.GetRestore().GetNumber(), c.GetIndex(), c.GetMadeWallMs(), head, old.meta.GetClusterId(), w.index-1, lost))
+	detail := audit.Restore{
+		Number:      w.meta.GetRestore().GetNumber(),
+		BackupIndex: c.GetIndex(), BackupTime: audit.Time(c.GetMadeWallMs()), BackupHead: auditHead(w.txn, w.meta),
+		ReplacedCluster: old.meta.GetClusterId(), ReplacedIndex: w.index - 1, ReplacedHead: auditHead(old.txn, old.meta),
+	}
+	w.record(audit.ActionRestore, w.meta.GetClusterId(), detail.String())
 }
 
 // beginRestore records the restore, which is unconfirmed from now on.

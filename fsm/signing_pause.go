@@ -71,6 +71,24 @@ func TargetName(t *fsmpb.PauseTarget) string {
 	return strings.TrimSuffix(scope+" "+t.GetName(), " ")
 }
 
+// ParseTarget reverses [TargetName]. For any other text, the target's scope is unspecified.
+func ParseTarget(text string) *fsmpb.PauseTarget {
+	scope, name, _ := strings.Cut(text, " ")
+	t := &fsmpb.PauseTarget{Name: name}
+	switch scope {
+	case "all":
+		t.Scope = fsmpb.PauseTarget_SCOPE_ALL
+	case "pool":
+		t.Scope = fsmpb.PauseTarget_SCOPE_POOL
+	case "pod":
+		t.Scope = fsmpb.PauseTarget_SCOPE_POD
+		t.Name, t.Pool, _ = strings.Cut(name, " in pool ")
+	case "key":
+		t.Scope = fsmpb.PauseTarget_SCOPE_KEY
+	}
+	return t
+}
+
 func pauseKey(t *fsmpb.PauseTarget) []byte {
 	key := append([]byte{byte(t.GetScope())}, t.GetName()...) //nolint:gosec // there are few scopes
 	if t.GetPool() != "" {

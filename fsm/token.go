@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
@@ -167,7 +168,7 @@ func (w *entryTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
 			t.ExpiresWallMs = expires
 			t.ExtendedWallMs = w.cmd.GetWallMs()
 			mustInsert(w.txn, tableTokens, t)
-			w.record("token.extend", id, fmt.Sprintf("%s; was until %d ms", tokenText(t), old))
+			w.record("token.extend", id, fmt.Sprintf("%s; was until %s", tokenText(t), audit.Time(old)))
 		}
 		tokens[i] = t
 	}
@@ -208,7 +209,7 @@ func tokenText(t *fsmpb.Token) string {
 		text += " for pod " + t.GetPod() + " with at most " + plural(int(t.GetMaxKeys()), "key")
 	}
 	if t.GetExpiresWallMs() != 0 {
-		text += fmt.Sprintf(" until %d ms", t.GetExpiresWallMs())
+		text += fmt.Sprintf(" until %s", audit.Time(t.GetExpiresWallMs()))
 	}
 	return truncate(text)
 }

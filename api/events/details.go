@@ -2,125 +2,111 @@ package events
 
 import (
 	"cmp"
-	"encoding/hex"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// detailOf returns the detail of an audit record as readable text. Some records store a NAME=VALUE list, which is converted to
-// sentences here. The stored format cannot change, because it is hashed.
+// detailOf returns the detail of an audit record as readable text.
 func detailOf(a *fsmpb.Audit) string {
-	switch {
-	case refusalOf(a) != "":
-		return refusaltext.Of(a.GetDetail())
-	case a.GetAction() == "pool.put":
-		return poolSentences(a.GetDetail())
-	case a.GetAction() == "stake.plan", a.GetAction() == "stake.finish":
-		return stakeSentence(a.GetDetail())
+	detail := a.GetDetail()
+	if refusalOf(a) != "" {
+		return refusaltext.Of(detail)
 	}
-	return timeInDetail.ReplaceAllStringFunc(a.GetDetail(), readableTime)
-}
-
-// timeInDetail matches a Unix time in milliseconds in the detail of an audit record.
-var timeInDetail = regexp.MustCompile(`\b\d{13} ms\b`)
-
-func readableTime(text string) string {
-	ms, _ := strconv.ParseInt(strings.TrimSuffix(text, " ms"), 10, 64)
-	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04 UTC")
-}
-
-// valuesOf parses the NAME=VALUE pairs in the detail of an audit record. It returns all other words separately.
-func valuesOf(detail string) (values map[string]string, words []string) {
-	values = map[string]string{}
-	for word := range strings.FieldsSeq(detail) {
-		if name, value, isValue := strings.Cut(word, "="); isValue {
-			values[name] = value
-		} else {
-			words = append(words, word)
+	switch a.GetAction() {
+	case audit.ActionPutPool:
+		if pool, ok := audit.ParsePool(detail); ok {
+			return poolSentences(pool)
+		}
+	case audit.ActionPlanStake:
+		if plan, ok := audit.ParseStakePlan(detail); ok {
+			return planSentence(plan)
+		}
+	case audit.ActionFinishStake:
+		if result, ok := audit.ParseStakeResult(detail); ok {
+			return resultSentence(result)
 		}
 	}
-	return values, words
+	return audit.ReplaceTimes(detail, readableTime)
 }
 
-// poolSentences turns the pool settings in an audit record's detail into sentences. It skips settings that are unset, or that
-// are missing because the detail was truncated.
-func poolSentences(detail string) string {
-	detail, graffiti, _ := strings.Cut(detail, " graffiti=")
-	values, _ := valuesOf(detail)
+func readableTime(t audit.Time) string {
+	return time.UnixMilli(int64(t)).UTC().Format("2006-01-02 15:04 UTC")
+}
+
+// poolSentences describes the settings that are set.
+func poolSentences(p audit.Pool) string {
 	payer := "The cluster"
-	if values["external"] == "true" {
+	if p.External {
 		payer = "Another party"
 	}
-	sentences := []string{fmt.Sprintf("%s pays %s ETH for each key.", payer, inETH(values["gwei"]))}
-	add := func(sentence, value string) {
-		if value != "" && value != "0" {
-			sentences = append(sentences, fmt.Sprintf(sentence, value))
+	sentences := []string{fmt.Sprintf("%s pays %s ETH for each key.", payer, inETH(p.AmountGwei))}
+	addIf := func(isSet bool, sentence string, values ...any) {
+		if isSet {
+			sentences = append(sentences, fmt.Sprintf(sentence, values...))
 		}
 	}
-	add("Stakes return to %s.", addressIn(values["credentials"]))
-	add("Fees go to %s.", addressIn(values["fee-recipient"]))
-	add("The gas limit is %s.", values["gas-limit"])
-	add("The limit of keys is %s.", values["max-keys"])
-	if copies, _ := strconv.Atoi(values["copies"]); copies > 0 {
-		add("Each key is shared by %s.", format.Plural(copies, "pod"))
+	owner := addressIn(p.Credentials)
+	recipient := addressIn(p.FeeRecipient)
+	addIf(owner != "", "Stakes return to %s.", owner)
+	addIf(recipient != "", "Fees go to %s.", recipient)
+	addIf(p.GasLimit > 0, "The gas limit is %d.", p.GasLimit)
+	addIf(p.MaxKeys > 0, "The limit of keys is %d.", p.MaxKeys)
+	addIf(p.Copies > 0, "Each key is shared by %s.", format.Plural(int(p.Copies), "pod")) //nolint:gosec // at most fsm.MaxCopies
+	addIf(p.SharedKeys > 0, "The number of shared keys to pay for is %d.", p.SharedKeys)
+	addIf(len(p.Groups) > 0, "Groups: %s.", strings.Join(p.Groups, ", "))
+	addIf(len(p.Namespaces) > 0, "Namespaces: %s.", strings.Join(p.Namespaces, ", "))
+	if p.Keystores != nil {
+		addIf(*p.Keystores, "Keystores are allowed.")
+		addIf(!*p.Keystores, "Keystores are forbidden.")
 	}
-	add("The number of shared keys to pay for is %s.", values["keys"])
-	add("Groups: %s.", strings.ReplaceAll(values["groups"], ",", ", "))
-	add("Namespaces: %s.", strings.ReplaceAll(values["namespaces"], ",", ", "))
-	add("Keystores are %s.", map[string]string{"true": "allowed", "false": "forbidden"}[values["keystores"]])
-	if values["pause-on-slashing"] == "true" {
-		sentences = append(sentences, "A slashing pauses the pool.")
-	}
-	add("The graffiti is %q.", graffiti)
+	addIf(p.PauseOnSlashing, "A slashing pauses the pool.")
+	addIf(p.Graffiti != "", "The graffiti is %q.", p.Graffiti)
 	return strings.Join(sentences, " ")
 }
 
-// addressIn formats the last 20 bytes of a hex string as an Ethereum address. It returns "" if the string is invalid or too
-// short.
-func addressIn(digits string) string {
-	var address [20]byte
-	bytes, err := hex.DecodeString(digits)
-	if err != nil || len(bytes) < len(address) {
+// addressIn formats the last 20 bytes as an Ethereum address. It returns "" if there are fewer.
+func addressIn(bytes []byte) string {
+	const length = 20
+	if len(bytes) < length {
 		return ""
 	}
-	copy(address[:], bytes[len(bytes)-len(address):])
-	return validator.FormatAddress(address)
+	return validator.FormatAddress([length]byte(bytes[len(bytes)-length:]))
 }
 
-func inETH(gwei string) string {
-	amount, _ := strconv.ParseFloat(gwei, 64)
-	return strconv.FormatFloat(amount/1e9, 'f', -1, 64)
-}
+func inETH(gwei uint64) string { return strconv.FormatFloat(float64(gwei)/1e9, 'f', -1, 64) }
 
-// stakeSentence turns the audit detail of a stake change into a sentence. The detail has the form "ID: KIND_TOP_UP gwei=…
-// target=…" or "ID: STATE_FINAL transaction=… REASON".
-func stakeSentence(detail string) string {
-	id, rest, _ := strings.Cut(detail, ": ")
-	values, words := valuesOf(rest)
-	if len(words) == 0 {
-		return detail
+func planSentence(p audit.StakePlan) string {
+	sentence := "Change " + p.ID + ": " + enumWord(p.Kind)
+	if p.AmountGwei > 0 {
+		sentence += " of " + inETH(p.AmountGwei) + " ETH"
 	}
-	_, what, _ := strings.Cut(strings.ToLower(words[0]), "_")
-	sentence := "Change " + id + ": " + cmp.Or(strings.ReplaceAll(what, "_", "-"), words[0])
-	if gwei := values["gwei"]; gwei != "" && gwei != "0" {
-		sentence += " of " + inETH(gwei) + " ETH"
-	}
-	if target := values["target"]; target != "" {
-		sentence += " into 0x" + target
-	}
-	if hash := values["transaction"]; hash != "" {
-		sentence += " in transaction 0x" + hash
-	}
-	if len(words) > 1 {
-		sentence += ": " + strings.Join(words[1:], " ")
+	if len(p.Target) > 0 {
+		sentence += fmt.Sprintf(" into %#x", p.Target)
 	}
 	return sentence
+}
+
+func resultSentence(r audit.StakeResult) string {
+	sentence := "Change " + r.ID + ": " + enumWord(r.State)
+	if len(r.TxHash) > 0 {
+		sentence += fmt.Sprintf(" in transaction %#x", r.TxHash)
+	}
+	if words := strings.Fields(r.Reason); len(words) > 0 {
+		sentence += ": " + strings.Join(words, " ")
+	}
+	return sentence
+}
+
+// enumWord turns the name of a protobuf value, such as "KIND_TOP_UP", into "top-up".
+func enumWord(name string) string {
+	_, word, _ := strings.Cut(strings.ToLower(name), "_")
+	return cmp.Or(strings.ReplaceAll(word, "_", "-"), name)
 }

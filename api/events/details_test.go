@@ -23,6 +23,7 @@ func TestDetailsAreSentences(t *testing.T) {
 		{"stake.plan", "c1: KIND_TOP_UP gwei=1500000000 target=", "Change c1: top-up of 1.5 ETH"},
 		{"stake.plan", "c2: KIND_CONSOLIDATION gwei=0 target=ab", "Change c2: consolidation into 0xab"},
 		{"stake.finish", "c1: STATE_FAILED transaction=cd it was reverted", "Change c1: failed in transaction 0xcd: it was reverted"},
+		{"stake.finish", "c1: STATE_FAILED transaction= have gwei=5", "Change c1: failed: have gwei=5"},
 		{"token.extend", "ci; was until 1798761600000 ms", "ci; was until 2027-01-01 00:00 UTC"},
 		{"key.retire", "operator: a=b", "operator: a=b"},
 	} {

@@ -2,7 +2,6 @@ package overview
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -39,10 +38,8 @@ func (h *history) read(view *fsm.View, now time.Time) {
 		case a.GetAction() == "session.begin":
 			l := wire.Leadership{Node: a.GetObject(), Term: httpserver.Int(a.GetTerm()), Since: httpserver.Time(a.GetWallMs())}
 			h.leaders = slices.Insert(h.leaders[:min(len(h.leaders), maxLeaders-1)], 0, l)
-		case a.GetAction() == "key.retire" && strings.HasPrefix(a.GetDetail(), fsm.RetiredSlashed+":"):
-			h.events = append(h.events, slashedItem(view, a))
-		case a.GetAction() == "key.retire" && isFrontRun(a.GetDetail()):
-			h.events = append(h.events, frontRunItem(view, a))
+		case a.GetAction() == audit.ActionRetire:
+			h.events = append(h.events, retirementItems(view, a)...)
 		case a.GetAction() == "stake.ignored":
 			h.events = append(h.events, ignoredItem(a))
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -36,41 +37,44 @@ func slashedItems(view *fsm.View) (items []item) {
 	return items
 }
 
-func slashedItem(view *fsm.View, a *fsmpb.Audit) item {
-	return item{
-		code: "validator-slashed", object: a.GetObject(), title: slashedTitle, since: httpserver.Time(a.GetWallMs()),
-		concerns: formerHolder(view, a),
-		text:     withReason("Key "+a.GetObject()+" is retired", a.GetDetail()), action: slashedAction, command: listRetired,
+// retirementItems returns an item if the record says that a key was retired after a slashing or a front-run deposit.
+func retirementItems(view *fsm.View, a *fsmpb.Audit) []item {
+	r, _ := audit.ParseRetirement(a.GetDetail())
+	var it item
+	switch {
+	case r.Reason == fsm.RetiredSlashed:
+		it = item{
+			code: "validator-slashed", title: slashedTitle, action: slashedAction,
+			text: withReason("Key "+a.GetObject()+" is retired", a.GetDetail()),
+		}
+	case strings.HasPrefix(r.Text, fsm.FrontRun):
+		it = item{
+			code: "key-front-run", title: "A deposit went to another owner", action: frontRunAction,
+			text: withReason("The key is retired", a.GetDetail()),
+		}
+	default:
+		return nil
 	}
-}
-
-// formerHolder returns a filter for the callers that may see the retirement of a key. A caller needs access to the key's
-// pool, or to the namespace of the pod that last held the key.
-func formerHolder(view *fsm.View, a *fsmpb.Audit) func(*access.Caller) bool {
 	pubkey, _ := hex.DecodeString(strings.TrimPrefix(a.GetObject(), "0x"))
-	// Parsing the text is safe, because the texts of audit records never change.
-	_, holder, found := strings.Cut(a.GetDetail(), "; held by ")
-	namespace, _, _ := strings.Cut(holder, "/")
-	pool := view.PoolOf(view.Key(pubkey))
-	return func(c *access.Caller) bool { return c.HasPool(pool) || (found && c.Sees(namespace, "")) }
+	k := view.Key(pubkey)
+	it.concerns = seesRetirement(r, k, view.PoolOf(k))
+	it.object = a.GetObject()
+	it.since = httpserver.Time(a.GetWallMs())
+	it.command = listRetired
+	return []item{it}
 }
 
-// isFrontRun reports whether a key was retired because its deposit went to another owner. The argument is the detail of the
-// audit record, which has the form "REASON: TEXT".
-func isFrontRun(detail string) bool {
-	_, rest, _ := strings.Cut(detail, ": ")
-	return strings.HasPrefix(rest, fsm.FrontRun)
+// seesRetirement returns a filter for the callers with access to the key's pool, or to the namespace of its last holder.
+func seesRetirement(r audit.Retirement, k *fsmpb.Key, pool string) func(*access.Caller) bool {
+	// If the texts differ, what looks like a holder may be a part of an operator's text.
+	if r.Holder == nil || r.Text != k.GetRetiredDetail() {
+		return hasPool(pool)
+	}
+	return func(c *access.Caller) bool { return c.HasPool(pool) || c.Sees(r.Holder.Namespace, "") }
 }
 
 const frontRunAction = "Another party had the key's secret, and probably has the seed. " +
 	"Find out who before you pay for more keys of this seed."
-
-func frontRunItem(view *fsm.View, a *fsmpb.Audit) item {
-	return item{
-		code: "key-front-run", object: a.GetObject(), title: "A deposit went to another owner", since: httpserver.Time(a.GetWallMs()),
-		text: withReason("The key is retired", a.GetDetail()), action: frontRunAction, command: listRetired, concerns: formerHolder(view, a),
-	}
-}
 
 func ignoredItem(a *fsmpb.Audit) item {
 	return item{

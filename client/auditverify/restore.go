@@ -3,20 +3,12 @@ package auditverify
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/fsm/audit"
 )
-
-// restoreAction is the action in the audit record that a restore writes. That record continues the backup's hash chain.
-const restoreAction = "restore.finish"
-
-// restoreDetail matches the Detail field of a restore's audit record. The detail is part of the hash, so its format never changes.
-var restoreDetail = regexp.MustCompile(`^restore (\d+) of .*; cluster (\S*) is given up at index \d+, its audit log ended at (\S+)$`)
 
 // restore is the record of a restore.
 type restore struct {
@@ -28,17 +20,11 @@ type restore struct {
 }
 
 func restoreOf(r audit.Record) (_ restore, ok bool) {
-	if r.Action != restoreAction {
+	if r.Action != audit.ActionRestore {
 		return restore{}, false
 	}
-	m := restoreDetail.FindStringSubmatch(r.Detail)
-	if m == nil {
-		// This record describes a restore that was refused.
-		return restore{}, false
-	}
-	number, err := strconv.ParseUint(m[1], 10, 64)
-	replaced, invalid := audit.ParseMark(m[3])
-	return restore{r, number, replaced, m[2] == r.Object}, err == nil && invalid == nil
+	detail, ok := audit.ParseRestore(r.Detail) // It fails for a restore that was refused.
+	return restore{r, detail.Number, detail.ReplacedHead, detail.ReplacedCluster == r.Object}, ok
 }
 
 func (r restore) head() audit.Head { return audit.Head{Seq: r.Seq, Hash: r.Hash} }
@@ -104,7 +90,7 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 // the records that are newer than the backup, and the caller's saved hashes (heads) may refer to those records. The hint names
 // the most recent such restore. The result is still an error, because otherwise a restore could remove records unnoticed.
 func explainByRestore(ctx context.Context, source Source, heads []audit.Head, cause error) error {
-	page, err := source.AuditPage(ctx, client.AuditFilter{Action: restoreAction}, 0)
+	page, err := source.AuditPage(ctx, client.AuditFilter{Action: audit.ActionRestore}, 0)
 	if err != nil {
 		return cause
 	}

@@ -18,7 +18,7 @@ import (
 func restoredLog(number int, cluster string, replaced audit.Head) *clienttest.AuditLog {
 	l := clienttest.NewAuditLog(9)
 	r := &l.Records[5]
-	r.Action = restoreAction
+	r.Action = audit.ActionRestore
 	r.Object = "c"
 	r.Detail = fmt.Sprintf("restore %d of the backup of index 15, made at 1 ms; its audit log ended at %s; "+
 		"cluster %s is given up at index 30, its audit log ended at %s",

@@ -252,6 +252,7 @@ var words = map[string]string{ //nolint:gosec // no credentials
 		"until its first deposit is final",
 	"key-requested": "pod {pod} has a pending request that concerns key {key}: wait for it, or withdraw it with keysteward release",
 	"key-shared":    "the pods of a shared pool sign with key {key}: move it to a pool that is not shared first, or use force",
+	// Released proxies recognize this refusal by its first two words.
 	"lost-race":     "lost race: another pod of the pool has had a different message signed for this duty of key {key}",
 	"offer-differs": "batch {batch} exists with {count} keys of {gwei} gwei: repeat it with these values, or name another batch",
 	"offer-invalid": "invalid batch {batch}",

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
@@ -15,37 +14,24 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// parseTarget parses a pause target in the form that [fsm.TargetName] produces.
-func parseTarget(object string) (t *fsmpb.PauseTarget, named wire.PauseTargets) {
-	scope, name, _ := strings.Cut(object, " ")
-	t = &fsmpb.PauseTarget{Name: name}
-	switch scope {
-	case "all":
-		t.Scope = fsmpb.PauseTarget_SCOPE_ALL
-		named.All = true
-	case "pool":
-		t.Scope = fsmpb.PauseTarget_SCOPE_POOL
-		named.Pools = []string{name}
-	case "pod":
-		t.Scope = fsmpb.PauseTarget_SCOPE_POD
-		t.Name, t.Pool, _ = strings.Cut(name, " in pool ")
-		named.Pods = []string{t.GetName()}
-	case "key":
-		t.Scope = fsmpb.PauseTarget_SCOPE_KEY
-		named.Pubkeys = []string{name}
-	}
-	return t, named
-}
-
 // MayResume reports whether the caller's limits allow it to end the signing pause of the given target.
 func MayResume(c access.Caller, view *fsm.View, object string) bool {
-	t, _ := parseTarget(object)
-	return validators.MayResume(c, view, t)
+	return validators.MayResume(c, view, fsm.ParseTarget(object))
 }
 
 func pauseTarget(r Request) (*fsmpb.PauseTarget, wire.PauseTargets, error) {
-	t, named := parseTarget(r.Object)
-	if t.GetScope() == fsmpb.PauseTarget_SCOPE_UNSPECIFIED {
+	t := fsm.ParseTarget(r.Object)
+	var named wire.PauseTargets
+	switch t.GetScope() {
+	case fsmpb.PauseTarget_SCOPE_ALL:
+		named.All = true
+	case fsmpb.PauseTarget_SCOPE_POOL:
+		named.Pools = []string{t.GetName()}
+	case fsmpb.PauseTarget_SCOPE_POD:
+		named.Pods = []string{t.GetName()}
+	case fsmpb.PauseTarget_SCOPE_KEY:
+		named.Pubkeys = []string{t.GetName()}
+	default:
 		return nil, named, problem.New(problem.NotFound, "no such key, pod or pool")
 	}
 	if !validators.MayPause(r.Caller, r.View, t) {

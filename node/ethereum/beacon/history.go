@@ -79,16 +79,15 @@ func (h *history) add(a *fsmpb.Audit, at time.Time) {
 		// If the audit log no longer has the start of this pause, the span starts at the zero time.
 		h.ended[object] = append(h.ended[object], Span{h.began[object], at})
 		delete(h.began, object)
-	case "pool.put":
-		_, rest, _ := strings.Cut(a.GetDetail(), " fee-recipient=")
-		digits, _, _ := strings.Cut(rest, " ")
-		h.setRecipient(object, recipient{at, digits})
+	case audit.ActionPutPool:
+		pool, _ := audit.ParsePool(a.GetDetail())
+		h.setRecipient(object, recipient{at, hex.EncodeToString(pool.FeeRecipient)})
 	case "key.free":
 		h.freed[keyNamed(object)] = at
-	case "key.move":
-		from, _, _ := strings.Cut(a.GetDetail(), " to ")
+	case audit.ActionMove:
+		moved, _ := audit.ParseMove(a.GetDetail())
 		key := keyNamed(object)
-		h.moves[key] = append(h.moves[key], move{at, from})
+		h.moves[key] = append(h.moves[key], move{at, moved.From})
 	}
 }
 

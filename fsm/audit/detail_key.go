@@ -1,0 +1,67 @@
+package audit
+
+import (
+	"regexp"
+	"strings"
+)
+
+const (
+	// ActionRetire is the action of a record whose detail is a [Retirement].
+	ActionRetire = "key.retire"
+	// ActionMove is the action of a record whose detail is a [Move].
+	ActionMove = "key.move"
+)
+
+// Retirement says why a key was taken out of use.
+type Retirement struct {
+	// Reason is a code, such as "slashed".
+	Reason string
+	// Text explains the reason. An operator may have written it.
+	Text string
+	// Holder is the pod that held the key, or nil.
+	Holder *Pod
+}
+
+// Pod identifies a pod. No field contains a slash.
+type Pod struct{ Namespace, Name, UID string }
+
+// String returns the stored form.
+func (r Retirement) String() string {
+	detail := r.Reason + ": " + r.Text
+	if h := r.Holder; h != nil {
+		detail += "; held by " + h.Namespace + "/" + h.Name + " with UID " + h.UID
+	}
+	return detail
+}
+
+var textWithHolder = regexp.MustCompile(`(?s)^(.*); held by ([^/]+)/([^/]+) with UID ([^/]+)$`)
+
+// ParseRetirement reverses [Retirement.String]. The text is stored without quotes, so if the key had no holder, the end of the
+// text can pose as one. Compare Text with the key's own copy before you grant access because of Holder.
+func ParseRetirement(detail string) (_ Retirement, ok bool) {
+	reason, text, found := strings.Cut(detail, ": ")
+	if !found {
+		return Retirement{}, false
+	}
+	r := Retirement{Reason: reason, Text: text}
+	if m := textWithHolder.FindStringSubmatch(text); m != nil {
+		r.Text = m[1]
+		r.Holder = &Pod{Namespace: m[2], Name: m[3], UID: m[4]}
+	}
+	return r, true
+}
+
+// Move names the pools between which a key was moved. The API allows no spaces in these names.
+type Move struct{ From, To string }
+
+// String returns the stored form.
+func (m Move) String() string { return m.From + " to " + m.To }
+
+// ParseMove reverses [Move.String].
+func ParseMove(detail string) (_ Move, ok bool) {
+	from, to, found := strings.Cut(detail, " to ")
+	if !found {
+		return Move{}, false
+	}
+	return Move{From: from, To: to}, true
+}
