@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/internal/datadir"
 )
 
@@ -46,7 +47,8 @@ func (n *Node) DiskHangs() error {
 	if !hangs {
 		return nil
 	}
-	return fmt.Errorf("disk of %s hangs: no answer for %v (docs/runbook.md#a-disk-hangs)", n.cfg.DataDir, waited.Round(100*time.Millisecond))
+	return fmt.Errorf("disk of %s"+format.DiskHangs+"no answer for %v (docs/runbook.md#a-disk-hangs)",
+		n.cfg.DataDir, waited.Round(100*time.Millisecond))
 }
 
 // FolderLost returns an error that wraps [ErrFolderLost] if the data folder was replaced

@@ -111,11 +111,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 	if status == http.StatusUnauthorized { // Some clients send their password only after this challenge.
 		w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
 	}
-	answerJSON(w, status, struct {
-		Code    int    `json:"code"`
-		Message string `json:"message"`
-		Error   string `json:"error"` // Nimbus reads this field.
-	}{status, err.Error(), err.Error()})
+	answerJSON(w, status, wire.SignerFailure{Code: status, Message: err.Error(), Error: err.Error(), Reason: f.Reason})
 }
 
 // limitOf returns the name of the limit that a request has exceeded, or "" if it failed for another reason.

@@ -20,8 +20,10 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/apitest"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/refusaltext"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -200,6 +202,7 @@ func TestStatusCodes(t *testing.T) {
 				Code    int
 				Message string
 				Error   string
+				Reason  string
 			}
 			require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
 			require.Equal(t, c.want, answer.Code)
@@ -207,9 +210,21 @@ func TestStatusCodes(t *testing.T) {
 			require.Equal(t, answer.Message, answer.Error, "for Nimbus")
 			require.Len(t, h.signer.failed, 1)
 			require.Equal(t, "p", h.signer.failed[0].Pod.GetName())
-			require.NotEmpty(t, h.signer.failed[0].Reason)
+			require.NotEmpty(t, answer.Reason)
+			require.Equal(t, h.signer.failed[0].Reason, answer.Reason)
 		})
 	}
+}
+
+func TestProxiesOfEveryVersionRecognizeALostRace(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.signer.err = fmt.Errorf("%w: %w", signer.ErrRefused, fsm.Refused(fsm.LostRace))
+	w := h.do(http.MethodPost, "/api/v1/eth2/sign/"+heldKey, syncMessage)
+	var answer wire.SignerFailure
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
+	require.Equal(t, wire.ReasonLostRace, answer.Reason)
+	require.Contains(t, refusaltext.Of("lost-race key=0x01"), wire.LostRacePhrase)
 }
 
 // One malformed request is an attention item, and Prysm cancels requests at the end of a slot.

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/api/wire"
 )
 
 // logEvery rate-limits the log. It is the minimum time between two lines about responses with the same HTTP status, or about
@@ -24,17 +27,19 @@ type failureCount struct {
 	logged time.Time
 }
 
-// failure is the JSON body of an error response. Nimbus reads Error, and the other clients read Message.
-type failure struct {
-	Code    int    `json:"code"`
-	Message string `json:"message"`
-	Error   string `json:"error"`
+func failureIn(body []byte) wire.SignerFailure {
+	f := wire.SignerFailure{Message: string(body)}
+	_ = json.Unmarshal(body, &f) // If the body is not JSON, all of it is the message.
+	return f
 }
 
-func reasonIn(body []byte) string {
-	f := failure{Message: string(body)}
-	_ = json.Unmarshal(body, &f) // If the body is not JSON, all of it is the message.
-	return f.Message
+func reasonIn(body []byte) string { return failureIn(body).Message }
+
+func isLostRace(f wire.SignerFailure) bool {
+	if f.Reason == "" { // The node has an older version.
+		return strings.Contains(f.Message, wire.LostRacePhrase)
+	}
+	return f.Reason == wire.ReasonLostRace
 }
 
 // fail logs an error of the proxy itself and sends it to the validator client.
@@ -42,7 +47,8 @@ func (p *Proxy) fail(w http.ResponseWriter, r *http.Request, status int, err err
 	p.logFailure(r, status, err.Error())
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(failure{status, err.Error(), err.Error()}) //nolint:errchkjson // the client disconnected
+	body := wire.SignerFailure{Code: status, Message: err.Error(), Error: err.Error()}
+	_ = json.NewEncoder(w).Encode(body) //nolint:errchkjson // the client disconnected
 }
 
 // logFailure logs a failed request, at most once per logEvery for each status. Some validator clients do not log the

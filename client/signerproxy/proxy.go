@@ -9,7 +9,6 @@
 package signerproxy
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -204,7 +203,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	a, err := p.askInTurn(ctx, r, body, m)
 	signed := err == nil && a.status == http.StatusOK
 	refused := err == nil && a.status == http.StatusPreconditionFailed
-	lostRace := refused && bytes.Contains(a.body, []byte("lost race"))
+	lostRace := refused && isLostRace(failureIn(a.body))
 	if p.sharer != nil && r.Method == http.MethodPost {
 		p.sharer.sawRequest(clientRequest{
 			key: "0x" + strings.TrimPrefix(strings.ToLower(r.PathValue("identifier")), "0x"), kind: m.kind, slot: m.slot,

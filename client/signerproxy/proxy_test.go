@@ -84,8 +84,8 @@ func TestSigningRequestsAreCountedByResult(t *testing.T) {
 	t.Parallel()
 	for result, answer := range map[string]http.HandlerFunc{
 		"signed":     status(http.StatusOK, "0x01"),
-		"lost-race":  status(http.StatusPreconditionFailed, "lost race"),
-		"412":        status(http.StatusPreconditionFailed, "slashable"),
+		"lost-race":  status(http.StatusPreconditionFailed, `{"reason":"lost-race","message":"any words"}`),
+		"412":        status(http.StatusPreconditionFailed, `{"reason":"slashable","message":"not a lost race"}`),
 		"unanswered": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 	} {
 		t.Run(result, func(t *testing.T) {

@@ -176,9 +176,8 @@ func (s clusterState) state(node wire.Node) string {
 	add("unreachable", node.Silent)
 	add("no-answer", !answered && !node.Silent && node.Lag < 0 && node.AgeMs == 0)
 	add(NodeSealed, node.Sealed || failed[NodeUnsealed] != "")
-	// Match the detail text, because nothing else says why the disk check failed.
-	add("disk-full", node.LowDisk || strings.Contains(failed[diskCheck], "nearly full"))
-	add("disk-hangs", strings.Contains(failed[diskCheck], " hangs: "))
+	add("disk-full", node.LowDisk || strings.Contains(failed[diskCheck], format.DiskFull))
+	add("disk-hangs", strings.Contains(failed[diskCheck], format.DiskHangs))
 	add("lagging", node.Lag > laggingEntries)
 	add("not-ready", answered && !own.Ready && len(states) == 0)
 	return strings.Join(states, ",")
