@@ -55,13 +55,14 @@ linters:
             - "${config-path}/client/**.go"
             - "!${config-path}/client/clienttest/*.go"
             - "!${config-path}/client/signerproxy/sim*_test.go" # runs the proxy against the leader's real code
-            - "${config-path}/api/wire/*.go"
+            - "${config-path}/api/{attention,wire}/*.go"
             - "${config-path}/node/{atomicfile,format,logqueue,outside,redial,reload,sleep,textfile}/**.go"
             - "${config-path}/node/backup/*.go"
             - "${config-path}/node/ethereum/{signinghistory,validator}/**.go"
             - "${config-path}/node/kubernetes/kubeconfig/*.go"
           allow:
             - github.com/keysteward/keysteward/client
+            - github.com/keysteward/keysteward/api/attention
             - github.com/keysteward/keysteward/api/wire
             - github.com/keysteward/keysteward/fsm/audit
             - github.com/keysteward/keysteward/fsm/refusaltext

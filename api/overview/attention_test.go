@@ -2,6 +2,7 @@ package overview
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"testing"
 
@@ -11,15 +12,22 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-func TestEveryCodeIsDocumented(t *testing.T) {
+// The compiler checks that a kind is declared, but not that an item has one.
+func TestEveryItemBeginsWithItsKind(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/operate/monitoring.md")
+	files, err := filepath.Glob("*.go")
 	require.NoError(t, err)
-	rows := regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (critical|warning) ").FindAllStringSubmatch(string(text), -1)
-	require.Len(t, rows, len(kinds))
-	for _, row := range rows {
-		require.EqualValues(t, row[2], kinds[row[1]].severity, row[1])
+	firstField := regexp.MustCompile(`\bitem\{[{\s]*(\w+):`)
+	found := 0
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, literal := range firstField.FindAllStringSubmatch(string(source), -1) {
+			require.Equal(t, "kind", literal[1], file)
+			found++
+		}
 	}
+	require.Positive(t, found)
 }
 
 func TestNamesInCommandsStayText(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
@@ -63,7 +64,7 @@ func (s *snapshot) signersOf(view *fsm.View, slot uint64) (pods []*fsmpb.PoolPod
 }
 
 func lostBlockItem(p *fsmpb.Pod, lost []beacon.Proposal) item {
-	it := podItem("block-lost", p, lost[0].At)
+	it := podItem(attention.BlockLost, p, lost[0].At)
 	it.title = it.object + " loses blocks"
 	it.text = fmt.Sprintf("The chain lacks %s signed for this pod, the last in slot %d. Other pods cannot propose once it was signed.",
 		format.Plural(len(lost), "block"), lost[len(lost)-1].Slot)
@@ -102,7 +103,7 @@ func (s *snapshot) mispaidItems() (items []item) {
 			continue
 		}
 		named[b.Holder] = true
-		it := holderItem("block-paid-elsewhere", b.Holder, b.At, "pays fees to another address")
+		it := holderItem(attention.BlockPaidElsewhere, b.Holder, b.At, "pays fees to another address")
 		it.text = fmt.Sprintf("Its block of slot %d paid %s instead of %s, the fee recipient of pool %s.", b.Slot, b.PaidTo, b.OwedTo, b.Pool)
 		it.action = "Correct the fee recipient in the validator client, its beacon node and its builder, before the next block."
 		items = append(items, it)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 )
 
 const renewalAdvice = "With the chart, the renewal has failed: see docs/start/kubernetes.md#certificates."
@@ -21,7 +22,7 @@ func (s *snapshot) certificateItems(callers []access.CallerCertificate) []item {
 			state = " has expired"
 		}
 		it := item{
-			code: "caller-certificate", object: c.Serial, since: c.Notice(), concerns: c.IsOf,
+			kind: attention.CallerCertificate, object: c.Serial, since: c.Notice(), concerns: c.IsOf,
 			title:  "Certificate of " + string(c.Role) + " " + c.Name + state,
 			text:   "Its holder has no access after " + timeText(c.Expires) + ". It was last used at " + timeText(c.Last) + ".",
 			action: "Issue a new one with " + access.RenewCertificate + ".",

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -46,7 +47,7 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 	}
 	if next.chain != nil && next.chain.Problem != "" {
 		items = append(items, item{
-			code: "duties-unknown", title: "Duties cannot be read from the chain", grace: s.cfg.Epoch,
+			kind: attention.DutiesUnknown, title: "Duties cannot be read from the chain", grace: s.cfg.Epoch,
 			text: withReason("Missed duties and keys that run elsewhere can go unnoticed, and imported keys can stay in quarantine",
 				next.chain.Problem),
 			action: "Check that the beacon node serves blocks, committees and proposer duties.",

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -26,7 +27,7 @@ var missTexts = map[wire.MissReason]string{
 }
 
 func missingItem(p *fsmpb.Pod, text string) item {
-	it := podItem("duties-missed", p, time.Time{})
+	it := podItem(attention.DutiesMissed, p, time.Time{})
 	it.title = it.object + " misses duties"
 	it.text = text
 	it.action = checkClient
@@ -45,7 +46,7 @@ func (s *snapshot) missedText(g beacon.Group, why wire.MissReason) string {
 
 func (s *snapshot) stoppedItem(pool beacon.Group) item {
 	return item{
-		code: "pool-stopped", object: pool.Pool, concerns: hasPool(pool.Pool), title: "Pool " + pool.Pool + " has stopped attesting",
+		kind: attention.PoolStopped, object: pool.Pool, concerns: hasPool(pool.Pool), title: "Pool " + pool.Pool + " has stopped attesting",
 		text: fmt.Sprintf("The chain lacks all %d of its attestations of epoch %d. Its validators lose stake, and miss their blocks.",
 			pool.MissedAttestations, s.chain.Epoch),
 		action:  "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
@@ -54,9 +55,9 @@ func (s *snapshot) stoppedItem(pool beacon.Group) item {
 }
 
 func (s *snapshot) syncItem(g beacon.Group) item {
-	it := item{code: "duties-missed", object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool}
+	it := item{kind: attention.DutiesMissed, object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool}
 	if g.Pod != "" {
-		it = podItem("duties-missed", &fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, time.Time{})
+		it = podItem(attention.DutiesMissed, &fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, time.Time{})
 		it.title = it.object
 	}
 	it.title += " misses sync committee duties"
@@ -95,13 +96,13 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 			// 9b7ab5f5 counts paused keys as failing.
 		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
 			items = append(items, item{
-				code: "duties-missed", object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool + " misses duties",
+				kind: attention.DutiesMissed, object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool + " misses duties",
 				text:   s.missedText(g, why),
 				action: "Check that the validator clients of its pods run, and reach a synced beacon node.", command: "keysteward assignments",
 			})
 		case g.Pod == "":
 			items = append(items, item{
-				code: "keys-idle", object: g.Pool, concerns: hasPool(g.Pool), title: "Active validators have no pod",
+				kind: attention.KeysIdle, object: g.Pool, concerns: hasPool(g.Pool), title: "Active validators have no pod",
 				text: fmt.Sprintf("%s of pool %s missed two epochs, up to epoch %d, and lose stake.",
 					format.Plural(int(g.Failing), "validator"), g.Pool, s.chain.Epoch),
 				action: "Allocate the keys to a pod, or exit the validators.", command: "keysteward keys list --state free",
@@ -128,7 +129,7 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 
 func manyElsewhereItem(keys int, epoch uint64, target ...string) item {
 	return item{
-		code: "key-runs-elsewhere", title: "Many keys seem to run elsewhere",
+		kind: attention.KeyRunsElsewhere, title: "Many keys seem to run elsewhere",
 		text: fmt.Sprintf("%d keys signed in epoch %d, but not through this cluster. None was paused: the beacon node can be wrong.",
 			keys, epoch),
 		action:  "Check them with another beacon node. If they do sign, pause signing and stop the other validator client.",
@@ -153,7 +154,8 @@ func contradictedItem(pool string, keys []*fsmpb.Key) item {
 		more = fmt.Sprintf(" So did %d more.", n)
 	}
 	return item{
-		code: "key-runs-elsewhere", title: "Imported keys still run elsewhere", concerns: hasPool(pool), command: "keysteward keys show " + key,
+		kind: attention.KeyRunsElsewhere, title: "Imported keys still run elsewhere", concerns: hasPool(pool),
+		command: "keysteward keys show " + key,
 		text: fmt.Sprintf("Key %s signed in epoch %d, after it was confirmed to be stopped.%s Such keys stay in quarantine.",
 			key, k.GetProof().GetActiveEpoch(), more),
 		action: stopOther + "Then run keysteward keys confirm-stopped again.",

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -43,14 +44,14 @@ func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 	}
 	name := row.GetProject() + "/" + row.GetCloud()
 	it := item{
-		code: "cloud-waiting", object: name, title: "Cloud " + name + " waits in " + row.GetCluster(),
+		kind: attention.CloudWaiting, object: name, title: "Cloud " + name + " waits in " + row.GetCluster(),
 		since: cmp.Or(httpserver.Time(row.GetSinceWallMs()), c.taken),
 		text:  withReason("Reason "+row.GetCode(), row.GetDetail()), action: "Remove the cause. The leader retries automatically.",
 		command:  "keysteward clouds status " + shell(row.GetProject(), row.GetCloud()),
 		concerns: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
 	}
 	if failed {
-		it.code = "cloud-failed"
+		it.kind = attention.CloudFailed
 		it.title = "Cloud " + name + " has failed in " + row.GetCluster()
 		it.text = withReason("The Kubernetes cluster issued no certificate",
 			row.GetDetail())
@@ -74,14 +75,14 @@ func (c *census) checkKubernetesClusters(view *fsm.View) {
 			c.found = append(c.found, refusesUsersItem(k))
 		case h.GetCode() != "" && c.lasted(h.GetSinceWallMs(), cloudGrace):
 			c.found = append(c.found, item{
-				code: "kubernetes-cluster", object: name, title: "Kubernetes cluster " + name + " is not usable",
+				kind: attention.KubernetesCluster, object: name, title: "Kubernetes cluster " + name + " is not usable",
 				since:  httpserver.Time(h.GetSinceWallMs()),
 				text:   withReason("Its clouds are not updated and their certificates not renewed", cmp.Or(h.GetDetail(), h.GetCode())),
 				action: "Repair the cluster, or replace its kubeconfig.", command: "keysteward clouds clusters check " + shell(provider, cluster),
 			})
 		case !expires.IsZero() && expires.Sub(c.taken) < credentialNotice:
 			c.found = append(c.found, item{
-				code: "kubernetes-credential", object: name, title: "Credential of " + name + " expires", since: expires.Add(-credentialNotice),
+				kind: attention.KubernetesCredential, object: name, title: "Credential of " + name + " expires", since: expires.Add(-credentialNotice),
 				text:   "After " + expires.Format("2 January 15:04 MST") + " its clouds are not updated and their certificates not renewed.",
 				action: "Replace its kubeconfig.", command: "keysteward clouds clusters update " + shell(provider, cluster) + " --kubeconfig FILE",
 			})
@@ -95,7 +96,7 @@ func refusesUsersItem(k *fsmpb.KubernetesCluster) item {
 	name := k.GetProvider() + "/" + k.GetMetadata().GetName()
 	arguments := shell(k.GetProvider(), k.GetMetadata().GetName())
 	it := item{
-		code: "kubernetes-cluster", object: name, title: "Users cannot log in to " + name, since: httpserver.Time(h.GetSinceWallMs()),
+		kind: attention.KubernetesCluster, object: name, title: "Users cannot log in to " + name, since: httpserver.Time(h.GetSinceWallMs()),
 		text:   withReason("No kubeconfigs are served for it", h.GetDetail()),
 		action: "Register the API server's own address.", command: "keysteward clouds clusters update " + arguments + " --kubeconfig FILE",
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -29,7 +30,7 @@ func (s *snapshot) leaderItems(status node.Status) []item {
 		return nil
 	}
 	it := item{
-		code: "no-leader", title: "No leader", concerns: everybody, command: clusterStatus,
+		kind: attention.NoLeader, title: "No leader", concerns: everybody, command: clusterStatus,
 		text:   "Nothing can be changed, and the remote signer signs no blocks or attestations. A majority of the nodes must reach each other.",
 		action: "Start the stopped nodes, or repair the network between them. If addresses have changed, give all nodes the new --peers.",
 	}
@@ -68,7 +69,7 @@ func (s *snapshot) memberItems() (items []item) {
 		}
 		if m.Lag > maxLag {
 			items = append(items, item{
-				code: "member-lagging", object: m.ID, title: m.Name + " lags behind", grace: memberGrace,
+				kind: attention.MemberLagging, object: m.ID, title: m.Name + " lags behind", grace: memberGrace,
 				text:   fmt.Sprintf("It lacks %d log entries and cannot lead until it has caught up.", m.Lag),
 				action: "Check its disk, processor and network.", command: clusterStatus,
 			})
@@ -76,7 +77,7 @@ func (s *snapshot) memberItems() (items []item) {
 		r := s.reports[m.ID]
 		if r.CertificateWarning != "" {
 			items = append(items, item{
-				code: "certificate-expiring", object: m.ID, title: m.Name + " needs a new certificate", grace: memberGrace,
+				kind: attention.CertificateExpiring, object: m.ID, title: m.Name + " needs a new certificate", grace: memberGrace,
 				text:   withReason("Clients cannot connect to a node whose certificate has expired", r.CertificateWarning),
 				action: "Replace the files. The node reloads them. " + renewalAdvice,
 			})
@@ -96,7 +97,7 @@ func (s *snapshot) unreachableItem(m wire.MemberFigures) item {
 		return lostDiskItem(m)
 	}
 	it := item{
-		code: "member-unreachable", object: m.ID, title: m.Name + " is unreachable", since: m.Heard, grace: electionGrace,
+		kind: attention.MemberUnreachable, object: m.ID, title: m.Name + " is unreachable", since: m.Heard, grace: electionGrace,
 		text: "The cluster stops if another node fails.", command: clusterStatus,
 		action: "Start the node, or repair its network. If it has a new address, run keysteward cluster join with that address.",
 	}
@@ -116,36 +117,36 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 	switch name {
 	case unsealedCheck:
 		return item{
-			code: "member-sealed", object: m.ID, title: m.Name + " is sealed", grace: electionGrace,
+			kind: attention.MemberSealed, object: m.ID, title: m.Name + " is sealed", grace: electionGrace,
 			text:   withReason("It cannot lead or sign", detail),
 			action: "Make one of its key-encryption keys available.", command: "keysteward seal verify",
 		}
 	case AuthoritiesCheck:
 		return item{
-			code: "certificate-authority", object: m.ID, title: m.Name + " has an unsuitable certificate authority",
+			kind: attention.CertificateAuthority, object: m.ID, title: m.Name + " has an unsuitable certificate authority",
 			text:   withReason("A new cluster would refuse its TLS files", detail),
 			action: "Replace the files as docs/runbook.md#a-certificate-authority-is-unsuitable describes. The node reloads them.",
 		}
 	case processorCheck:
 		return item{
-			code: "member-starved", object: m.ID, title: m.Name + " lacks processor time", grace: memberGrace,
+			kind: attention.MemberStarved, object: m.ID, title: m.Name + " lacks processor time", grace: memberGrace,
 			text:   withReason("Its signatures can be late", detail),
 			action: "Raise its CPU request, remove its CPU limit, or move other work off its machine.",
 		}
 	case diskSpeedCheck:
 		return item{
-			code: "member-slow-disk", object: m.ID, title: m.Name + " has a slow disk", grace: memberGrace,
+			kind: attention.MemberSlowDisk, object: m.ID, title: m.Name + " has a slow disk", grace: memberGrace,
 			text:   withReason("Signatures and elections that need it are late", detail),
 			action: "Give it a faster volume, or move other work off its disk.",
 		}
 	case diskCheck:
 		return item{
-			code: "member-disk", object: m.ID, title: m.Name + " has a disk problem", text: withReason("It is not ready", detail),
+			kind: attention.MemberDisk, object: m.ID, title: m.Name + " has a disk problem", text: withReason("It is not ready", detail),
 			action: "Check the volume; if it is full, enlarge it or free space. Delete nothing in the data folder.",
 		}
 	}
 	return item{
-		code: "member-check", object: m.ID, title: m.Name + " fails the check " + name, grace: memberGrace,
+		kind: attention.MemberCheck, object: m.ID, title: m.Name + " fails the check " + name, grace: memberGrace,
 		text: withReason("Its /readyz reports", detail), action: "Read the node's log.",
 	}
 }
@@ -154,13 +155,13 @@ func (s *snapshot) backupItems() (items []item) {
 	b := s.cluster.Backups
 	if b.Failures > 0 {
 		items = append(items, item{
-			code: "backup-failing", title: "Backups fail", text: withReason("The last backup to "+b.To+" failed", b.Reason.Detail),
+			kind: attention.BackupFailing, title: "Backups fail", text: withReason("The last backup to "+b.To+" failed", b.Reason.Detail),
 			action: "Repair the destination. The leader retries automatically.", command: "keysteward backup status",
 		})
 	}
 	if b.Ahead != "" {
 		items = append(items, item{
-			code: "state-rolled-back", title: "The cluster runs with outdated data",
+			kind: attention.StateRolledBack, title: "The cluster runs with outdated data",
 			text: "Its own backup " + b.Ahead + " was ahead of its state, so the data folders were rolled back, as by volume snapshots. " +
 				"It can sign twice and give one keystore to two pods.",
 			action:  "Restore that backup now. Only keysteward cluster recover is a safe way to start from a copy of a data folder.",
@@ -175,7 +176,7 @@ func restoreItems(view *fsm.View) []item {
 		return nil
 	}
 	return []item{{
-		code: "restore-unconfirmed", title: "Restore is not confirmed", since: httpserver.Time(view.Meta().GetRestore().GetWallMs()),
+		kind: attention.RestoreUnconfirmed, title: "Restore is not confirmed", since: httpserver.Time(view.Meta().GetRestore().GetWallMs()),
 		concerns: everybody,
 		text:     "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
 		action: "Stop the old cluster and every validator with a keystore that the assignments do not list for it, then confirm. " +

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/format"
@@ -65,7 +66,7 @@ func (s *snapshot) confirmationItems() (items []item) {
 	}
 	for host, v := range differing {
 		items = append(items, item{
-			code: "beacon-node-differs", object: host, title: "Beacon node " + host + " sees another chain", grace: beaconGrace,
+			kind: attention.BeaconNodeDiffers, object: host, title: "Beacon node " + host + " sees another chain", grace: beaconGrace,
 			text:   fmt.Sprintf("It has source %s and target %s, unlike another beacon node.", v.Source, v.Target),
 			action: "Find out which chain is right, and repair the beacon node or execution client that is wrong.",
 		})
@@ -76,7 +77,7 @@ func (s *snapshot) confirmationItems() (items []item) {
 			parts = append(parts, strings.Join(bySettings[settings], ", ")+": "+settings)
 		}
 		items = append(items, item{
-			code: "confirmation-differs", title: "Members confirm attestations differently", grace: settingsGrace,
+			kind: attention.ConfirmationDiffers, title: "Members confirm attestations differently", grace: settingsGrace,
 			text:   withReason("A vote that one member refuses can be signed by another", strings.Join(parts, "; ")),
 			action: "Give all members the same --confirm-attestations and --confirm-mode, and as many beacon nodes.",
 		})
@@ -87,7 +88,7 @@ func (s *snapshot) confirmationItems() (items []item) {
 func doubtItems(member string, r beacon.ConfirmReport) (items []item) {
 	if d := r.Unconfirmed; d.Count > 0 {
 		items = append(items, item{
-			code: "attestation-unconfirmed", object: member, title: member + " signs attestations without confirmation",
+			kind: attention.AttestationUnconfirmed, object: member, title: member + " signs attestations without confirmation",
 			since: d.First, grace: beaconGrace,
 			text:   withReason("Too few beacon nodes answered for "+format.Plural(d.Count, "attestation"), d.Detail),
 			action: "Repair the beacon nodes. Until then, nothing keeps the validators from voting for an invalid chain.",
@@ -95,7 +96,7 @@ func doubtItems(member string, r beacon.ConfirmReport) (items []item) {
 	}
 	if d := r.Disputed; d.Count > 0 {
 		items = append(items, item{
-			code: "attestation-unconfirmed", object: member, title: member + " signs attestations that beacon nodes dispute", since: d.First,
+			kind: attention.AttestationUnconfirmed, object: member, title: member + " signs attestations that beacon nodes dispute", since: d.First,
 			text:   withReason("--confirm-mode enforce would have refused "+format.Plural(d.Count, "attestation"), d.Detail),
 			action: "Find out which chain is right, and pause signing if the validators are on the wrong one.",
 		})

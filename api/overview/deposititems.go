@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -54,7 +55,7 @@ func awaitsSetup(view *fsm.View, network string) bool {
 
 func (c *census) seedItem(text string) item {
 	return item{
-		code: "seed-missing", title: "The cluster has no seed", text: text, concerns: c.podsWait,
+		kind: attention.SeedMissing, title: "The cluster has no seed", text: text, concerns: c.podsWait,
 		action:  "If this cluster replaces a lost one, restore a backup. Otherwise set the seed and keep its mnemonic, or import keys.",
 		command: "keysteward init",
 	}
@@ -62,7 +63,7 @@ func (c *census) seedItem(text string) item {
 
 func (c *census) stopItem(a *fsmpb.Account, stop *fsmpb.Stop) item {
 	it := item{
-		code: "deposits-stopped", object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped",
+		kind: attention.DepositsStopped, object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped",
 		since: httpserver.Time(stop.GetSinceWallMs()), concerns: c.podsWait, command: "keysteward deposits resume",
 	}
 	switch reason := stop.GetReason(); {
@@ -109,7 +110,7 @@ func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
 	code := waiting.Code(status.GetCode())
 	f := status.GetFunds()
 	it := item{
-		code: "deposits-waiting", title: "Deposits wait", since: httpserver.Time(status.GetSinceWallMs()), concerns: c.podsWait,
+		kind: attention.DepositsWaiting, title: "Deposits wait", since: httpserver.Time(status.GetSinceWallMs()), concerns: c.podsWait,
 		text: withReason("Reason "+string(code), status.GetDetail()), grace: cmp.Or(depositAdvice[code].grace, 30*time.Second),
 		action: cmp.Or(depositAdvice[code].action, "Remove the cause. Deposits then continue automatically."), command: depositsList,
 	}
@@ -117,7 +118,7 @@ func (c *census) waitingItem(status *fsmpb.DepositStatus) item {
 		return it
 	}
 	it.object = httpserver.Hex(f.GetAccount())
-	it.code = "funds-low"
+	it.kind = attention.FundsLow
 	it.title = "Funding account is low"
 	it.grace = 0
 	it.action = "Send ETH to the funding account. Deposits then continue automatically."

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 )
@@ -44,7 +45,7 @@ func (g tokenGroup) item(now time.Time) item {
 	first := g[0]
 	expired := !now.Before(first.Expires)
 	it := item{
-		code: "token-expiring", object: first.Caller.Credential, since: first.Notice, concerns: g.concerns,
+		kind: attention.TokenExpiring, object: first.Caller.Credential, since: first.Notice, concerns: g.concerns,
 		title:  g.subject() + g.choose(" expires soon", " expire soon"),
 		text:   g.choose("It expires", "The first of "+g.names()+" expires") + " at " + timeText(first.Expires) + ".",
 		action: g.action(), command: g.command(expired),
@@ -56,7 +57,7 @@ func (g tokenGroup) item(now time.Time) item {
 	}
 	switch {
 	case first.StopsDuties:
-		it.code = "token-expired"
+		it.kind = attention.TokenExpired
 		it.text += " Validators still send " + g.choose("it", "them") + ", and miss their duties."
 	case first.Caller.Pod != nil:
 		it.text += " A pod cannot sign without a valid token."
@@ -166,7 +167,7 @@ func (s *snapshot) clientCertificateItems() (items []item) {
 	}
 	for _, c := range bySerial {
 		items = append(items, item{
-			code: "client-certificate", object: c.Serial, title: "Validator client " + c.Name + " needs a new certificate",
+			kind: attention.ClientCertificate, object: c.Serial, title: "Validator client " + c.Name + " needs a new certificate",
 			text:   "Its client certificate is valid until " + timeText(c.Expires) + ". It gets no signatures after that.",
 			action: "Issue a new one, for example with keysteward tls client, and replace the files. signer-proxy reloads them.",
 		})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
@@ -22,7 +23,7 @@ func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
 			continue
 		}
 		items = append(items, item{
-			code: "fork-unknown", object: f.Name, concerns: everybody, title: "This version does not know the fork " + f.Name,
+			kind: attention.ForkUnknown, object: f.Name, concerns: everybody, title: "This version does not know the fork " + f.Name,
 			text: fmt.Sprintf("It applies from epoch %d, on %s. The signer refuses new kinds of messages, and duties may be misread.",
 				f.Epoch, f.At.Format(forkTimeLayout)),
 			action: "Upgrade Keysteward and the validator clients to versions that support the fork.",
@@ -34,7 +35,7 @@ func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
 			when = "From " + change.At.Format(forkTimeLayout)
 		}
 		items = append(items, item{
-			code: "slot-length", concerns: everybody, title: "The chain changes the length of its slots",
+			kind: attention.SlotLength, concerns: everybody, title: "The chain changes the length of its slots",
 			text: fmt.Sprintf("%s a slot lasts %d ms, but the cluster assumes %d ms. With shorter slots, it stops signing duties.",
 				when, change.ToMs, change.FromMs),
 			action: "Upgrade Keysteward to a version that supports the change. On a custom network, check --seconds-per-slot.",
@@ -42,7 +43,7 @@ func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
 	}
 	if o.Finality.IsStalled() {
 		items = append(items, item{
-			code: "chain-not-finalizing", concerns: everybody, title: "The beacon chain does not finalize",
+			kind: attention.ChainNotFinalizing, concerns: everybody, title: "The beacon chain does not finalize",
 			text: fmt.Sprintf("In epoch %d, the last finalized epoch is %d. Deposits wait, and each missed attestation costs more than usual.",
 				o.Finality.Present, o.Finality.Finalized),
 			action: "Compare with a beacon node of another client, because yours may be on a minority chain. Keep the validators running.",
@@ -50,7 +51,7 @@ func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
 	}
 	if o.Problem != "" {
 		items = append(items, item{
-			code: "duties-unknown", title: "Forks, finality or queued deposits cannot be read", grace: 2 * epoch,
+			kind: attention.DutiesUnknown, title: "Forks, finality or queued deposits cannot be read", grace: 2 * epoch,
 			text:   withReason("What status says about them can be outdated", o.Problem),
 			action: "Check that the beacon node serves its configuration, its finality checkpoints and its pending deposits.",
 		})
@@ -63,7 +64,7 @@ func (s *snapshot) outlookItems(epoch time.Duration) (items []item) {
 func (s *snapshot) outdatedItems(view *fsm.View, epoch time.Duration) (items []item) {
 	named := make(map[string]bool)
 	add := func(p *fsmpb.Pod, since time.Time, predicate, text string) {
-		it := podItem("client-outdated", p, since)
+		it := podItem(attention.ClientOutdated, p, since)
 		if _, serves := poolOfPod(view, p); !serves || named[it.object] {
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -25,8 +26,8 @@ const (
 	conflictGrace = time.Minute
 )
 
-func podItem(code string, p *fsmpb.Pod, since time.Time) item {
-	return item{code: code, object: p.GetNamespace() + "/" + p.GetName(), since: since, concerns: seesPod(p.GetNamespace(), p.GetName())}
+func podItem(kind *attention.Kind, p *fsmpb.Pod, since time.Time) item {
+	return item{kind: kind, object: p.GetNamespace() + "/" + p.GetName(), since: since, concerns: seesPod(p.GetNamespace(), p.GetName())}
 }
 
 func (c *census) checkQuarantine(a *fsmpb.Allocation) {
@@ -35,7 +36,7 @@ func (c *census) checkQuarantine(a *fsmpb.Allocation) {
 		return
 	}
 	p := a.GetPod()
-	it := podItem("quarantine-unproven", p, httpserver.Time(a.GetSinceWallMs()))
+	it := podItem(attention.QuarantineUnproven, p, httpserver.Time(a.GetSinceWallMs()))
 	it.title = "Keys of " + it.object + " stay in quarantine"
 	it.text = withReason(format.Plural(len(a.GetKeys()), "key")+" cannot be reassigned without proof that the pod has terminated",
 		a.GetDetail())
@@ -53,7 +54,7 @@ func (c *census) checkRequest(r *fsmpb.Request) {
 	if !c.lasted(r.GetSinceWallMs(), requestGrace) {
 		return
 	}
-	it := podItem("pod-waiting", r.GetPod(), httpserver.Time(r.GetSinceWallMs()))
+	it := podItem(attention.PodWaiting, r.GetPod(), httpserver.Time(r.GetSinceWallMs()))
 	it.title = it.object + " waits for keys"
 	it.text = fmt.Sprintf("Keys ready: %d of %d.", r.GetReady(), r.GetWant())
 	it.action = "Check why deposits wait."
@@ -71,7 +72,7 @@ func (c *census) unconfirmedItems() []item {
 		return nil
 	}
 	return []item{{
-		code: "keys-unconfirmed", title: "Keys wait for a confirmation",
+		kind: attention.KeysUnconfirmed, title: "Keys wait for a confirmation",
 		text:    format.Plural(c.unconfirmed, "imported or adopted key") + " cannot be assigned: another validator may still sign.",
 		action:  "Stop that validator permanently, then run keysteward keys confirm-stopped. If it still runs, the keys are slashed.",
 		command: "keysteward keys list --state resting",
@@ -107,7 +108,7 @@ func (s *snapshot) conflictItems() (items []item) {
 }
 
 func conflictItem(c Conflict) item {
-	it := podItem("signature-refused", &fsmpb.Pod{Namespace: c.Namespace, Name: c.Pod}, c.First)
+	it := podItem(attention.SignatureRefused, &fsmpb.Pod{Namespace: c.Namespace, Name: c.Pod}, c.First)
 	if c.Pod == "" { // The pod has no allocation and gave only its UID.
 		it.object = c.UID
 	}

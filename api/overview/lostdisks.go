@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
 )
@@ -46,7 +47,7 @@ func (s *snapshot) blameDisks(it *item) {
 
 func lostDiskItem(m wire.MemberFigures) item {
 	return item{
-		code: "member-unreachable", object: m.ID, title: m.Name + " has lost its disk", since: m.Heard, grace: electionGrace,
+		kind: attention.MemberUnreachable, object: m.ID, title: m.Name + " has lost its disk", since: m.Heard, grace: electionGrace,
 		text:   "It runs with an empty data folder, and cannot vote until a leader has added it again.",
 		action: `If its volume is only unmounted, put it back. Otherwise see "A disk is lost" in docs/runbook.md.`, command: clusterStatus,
 	}

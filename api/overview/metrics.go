@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
@@ -23,11 +24,11 @@ func (collector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
-	counts := make(map[string]float64)
+	counts := make(map[*attention.Kind]float64)
 	last := c.service.snapshot(0)
-	last.eachItem(&access.Caller{}, func(it *item) { counts[it.code]++ })
-	for code, k := range kinds {
-		gauge.To(ch)(descAttention, counts[code], code, string(k.severity))
+	last.eachItem(&access.Caller{}, func(it *item) { counts[it.kind]++ })
+	for _, k := range attention.All() {
+		gauge.To(ch)(descAttention, counts[k], k.Code(), string(k.Severity()))
 	}
 	for _, t := range last.tokens {
 		gauge.To(ch)(descTokenExpiry, float64(t.Expires.Unix()), t.Caller.Credential, t.Caller.Name, string(t.Caller.Role))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -39,7 +40,7 @@ func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
 
 func exitLimitItem(pool string, limit uint32) item {
 	return item{
-		code: "exit-limit", object: pool, concerns: hasPool(pool), title: "Pool " + pool + " has reached its daily limit of exits",
+		kind: attention.ExitLimit, object: pool, concerns: hasPool(pool), title: "Pool " + pool + " has reached its daily limit of exits",
 		text: fmt.Sprintf("Exits were signed or requested for %s within 24 hours. Further ones are refused.",
 			format.Plural(int(limit), "validator")),
 		action:  "If you did not expect them, revoke the token that the audit log names. Otherwise wait, or raise --max-exits-per-day.",
@@ -49,7 +50,7 @@ func exitLimitItem(pool string, limit uint32) item {
 
 func keystoresAllowedItem(pool *fsmpb.Pool) item {
 	it := item{
-		code: "keystores-allowed", object: pool.GetName(), concerns: hasPool(pool.GetName()),
+		kind: attention.KeystoresAllowed, object: pool.GetName(), concerns: hasPool(pool.GetName()),
 		since: httpserver.Time(pool.GetKeystoresAllowedWallMs()), title: "The ban on keystores of pool " + pool.GetName() + " was lifted",
 		text:    pool.GetKeystoresAllowedBy() + " changed spec.keystores from false, so secrets can leave the cluster.",
 		action:  "If that was not intended, apply the pool with keystores: false, and check the audit log. This item ends after a day.",
@@ -69,7 +70,7 @@ func broadGrantItem(g access.BroadGrant) item {
 		pools += fmt.Sprintf(" and %d more", len(g.Pools)-maxNamed)
 	}
 	it := item{
-		code: "access-spans-pools", object: cmp.Or(g.Rule, g.Namespace),
+		kind: attention.AccessSpansPools, object: cmp.Or(g.Rule, g.Namespace),
 		title:  "The rule " + g.Rule + " of --pods reaches several pools",
 		text:   "Its pods can take keys of the pools " + pools + ", and have stakes paid where the cluster pays.",
 		action: "Add :pool=NAME to the rule, and restart the servers one by one.",
@@ -100,7 +101,7 @@ func (s *snapshot) refusedExitItems() (items []item) {
 	}
 	for _, r := range latest {
 		it := item{
-			code: "exit-refused", object: cmp.Or(r.Key, r.Pool), since: r.First, title: "An exit request was refused",
+			kind: attention.ExitRefused, object: cmp.Or(r.Key, r.Pool), since: r.First, title: "An exit request was refused",
 			text:   withReason("The ejector's webhook refused "+format.Plural(r.Count, "request"), r.Detail),
 			action: "Remove the cause: the ejector repeats its request. Lido fines an exit that is late.",
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -42,7 +43,7 @@ func pauseItems(view *fsm.View) (items []item) {
 func pauseItem(p *fsmpb.Pause) item {
 	name := fsm.TargetName(p.GetTarget())
 	return item{
-		code: "signing-paused", object: name, since: httpserver.Time(p.GetWallMs()), title: "Signing is paused: " + name,
+		kind: attention.SigningPaused, object: name, since: httpserver.Time(p.GetWallMs()), title: "Signing is paused: " + name,
 		text:   withReason("Paused by "+cmp.Or(p.GetBy(), "the cluster"), p.GetReason()),
 		action: "The validators miss their duties until you resume.",
 	}
@@ -81,7 +82,7 @@ func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
 	it.command = "keysteward resume " + p.GetTarget().GetName()
 	it.concerns = func(c *access.Caller) bool { return c.SeesKey(k) }
 	if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
-		it.code = "key-runs-elsewhere"
+		it.kind = attention.KeyRunsElsewhere
 		it.title = "A key runs elsewhere"
 		it.text = "Key " + p.GetTarget().GetName() + " " + p.GetReason() + ". It is paused."
 		it.action = stopOther + "Then resume. If it still runs, the key is slashed."

@@ -12,8 +12,8 @@ import (
 func (s *Service) PodProblems(c access.Caller) map[string][]string {
 	codes := make(map[string][]string)
 	s.snapshot(time.Second).eachItem(&c, func(it *item) {
-		if kinds[it.code].area == wire.AreaKeys {
-			codes[it.object] = append(codes[it.object], it.code)
+		if it.kind.Area() == wire.AreaKeys {
+			codes[it.object] = append(codes[it.object], it.kind.Code())
 		}
 	})
 	return codes

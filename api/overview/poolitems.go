@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -46,17 +47,16 @@ func isBroken(m *fsmpb.PoolPod) bool {
 func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item) {
 	for _, c := range s.coverage() {
 		it := item{
-			object: c.Pool, concerns: hasPool(c.Pool), command: "keysteward pools get " + c.Pool,
+			kind: attention.KeysUnserved, object: c.Pool, concerns: hasPool(c.Pool), command: "keysteward pools get " + c.Pool,
 			action: "Check the clients and beacon nodes of the pods that do not work. If all work, add pods or raise the limit of keys in --pods.",
 		}
 		switch {
 		case c.Unserved > 0:
-			it.code = "keys-unserved"
 			it.grace = unservedGrace
 			it.title = "Keys of pool " + c.Pool + " have no working validator client"
 			it.text = "No working pod has " + format.Plural(c.Unserved, "key") + ". Active validators among them miss their duties."
 		case c.Lacking > 0:
-			it.code = "keys-lack-copies"
+			it.kind = attention.KeysLackCopies
 			it.grace = copiesGrace
 			it.title = "Keys of pool " + c.Pool + " have too few copies"
 			it.text = "Fewer working pods than spec.shared.copies have " + format.Plural(c.Lacking, "key") + ". A lost pod would cost duties."
@@ -74,7 +74,7 @@ func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item)
 	items = append(items, s.lostBlockItems(view)...)
 	if s.unplaced > 0 {
 		items = append(items, item{
-			code: "keys-without-pool", title: "Adopted keys have no pool", command: "keysteward keys list --pool " + shell(fsm.NoPool),
+			kind: attention.KeysWithoutPool, title: "Adopted keys have no pool", command: "keysteward keys list --pool " + shell(fsm.NoPool),
 			text:   "The chain has deposits for " + format.Plural(s.unplaced, "key") + " of this seed. No named pool gets new deposits meanwhile.",
 			action: "Name their pool with keysteward keys move, or register their deposit data with keysteward keys generate --earlier.",
 		})
@@ -82,7 +82,7 @@ func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item)
 	for _, k := range s.returned {
 		key := httpserver.Hex(k.GetPubkey())
 		items = append(items, item{
-			code: "retired-key-deposited", object: key, title: "A retired key got a deposit", concerns: hasPool(view.PoolOf(k)),
+			kind: attention.RetiredKeyDeposited, object: key, title: "A retired key got a deposit", concerns: hasPool(view.PoolOf(k)),
 			text:    "Key " + key + " is in quarantine. Its validator loses stake once it is active, unless a pod signs for it.",
 			action:  "Bring it back with keysteward keys confirm-stopped, or end the validator with keysteward keys exit.",
 			command: "keysteward keys show " + key,

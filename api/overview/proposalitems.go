@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -175,7 +176,7 @@ func (s *snapshot) failingPoolItems(inHour map[string]int, streaks map[string]be
 	}
 	for pool, which := range failing {
 		items = append(items, item{
-			code: "proposals-failing", object: pool, concerns: hasPool(pool), title: "Pool " + pool + " keeps losing its blocks",
+			kind: attention.ProposalsFailing, object: pool, concerns: hasPool(pool), title: "Pool " + pool + " keeps losing its blocks",
 			text:   which + " earned no fees: the chain lacks the block or its payload.",
 			action: "Find the reason of each in the list of duties. " + checkForkSupport, command: "keysteward status --output wide",
 		})
@@ -201,9 +202,9 @@ func (s *snapshot) withRefusedPayloads(view *fsm.View, lost []beacon.Proposal) [
 }
 
 // holderItem returns an item about a pod, or about a pool if the holder names no pod. Its title continues after that name.
-func holderItem(code string, h beacon.Holder, since time.Time, predicate string) item {
+func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicate string) item {
 	it := item{
-		code: code, object: h.Pool, since: since, title: "Pool " + h.Pool + " " + predicate,
+		kind: kind, object: h.Pool, since: since, title: "Pool " + h.Pool + " " + predicate,
 		concerns: func(c *access.Caller) bool { return seesHolder(c, h) },
 	}
 	if h.Pod != "" {
@@ -227,9 +228,9 @@ func proposalItem(c cause, failed []beacon.Proposal) item {
 		return fmt.Sprintf("%d %ss for one reason, the last in slot %d", len(failed), noun, last.Slot)
 	}
 	since := failed[len(failed)-1].At
-	it := holderItem("block-missed", holder, since, "missed "+which("block"))
+	it := holderItem(attention.BlockMissed, holder, since, "missed "+which("block"))
 	if c.lacks == noPayload {
-		it = holderItem("payload-lost", holder, since, "lost "+which("payload"))
+		it = holderItem(attention.PayloadLost, holder, since, "lost "+which("payload"))
 		it.text = "The block earned no fees without its payload. "
 	}
 	it.concerns = func(caller *access.Caller) bool {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -82,7 +83,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		if grace, needs := refusalGraces[r.Reason]; !needs || r.Last.Sub(r.First) < grace || s.isOver(view, r, epoch) {
 			continue
 		}
-		it := podItem("signing-failed", &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod}, r.First)
+		it := podItem(attention.SigningFailed, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod}, r.First)
 		if r.Pod == "" {
 			it.object = cmp.Or(r.PodUID, "An unknown caller")
 		}
@@ -95,12 +96,12 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		if r.Reason == "fee-recipient" && s.followsRecipientChange(view, r, epoch) {
 			it.action = "The pool's fee recipient has just changed. Check that the validator client gets the new one."
 		} else if r.Reason == "fee-recipient" {
-			it.code = r.Reason
+			it.kind = attention.FeeRecipient
 			it.title = it.object + " has another fee recipient than its pool"
 			it.action = "Correct the validator client's fee recipient. The fees of its blocks go to that address, or from Gloas on are lost."
 		}
 		if r.Reason == "unconfirmed" {
-			it.code = "attestation-refused"
+			it.kind = attention.AttestationRefused
 			it.title = it.object + " asks for attestations that the beacon nodes do not confirm"
 			it.action = "Find out which chain is right before you change anything: a vote for an invalid chain can cost most of the stake."
 		}
@@ -118,7 +119,7 @@ func (s *snapshot) blameCluster(epoch time.Duration) {
 		}
 	}
 	for i := range s.items {
-		if it := &s.items[i]; it.code == "duties-missed" && unserved[it.object] {
+		if it := &s.items[i]; it.kind == attention.DutiesMissed && unserved[it.object] {
 			it.action = "The cluster could not answer its requests. Check the members first: their disks, and the network between them."
 			it.command = clusterStatus
 		}

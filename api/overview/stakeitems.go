@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -28,7 +29,7 @@ func slashedItems(view *fsm.View) (items []item) {
 	for k := range view.SlashedKeys() {
 		key := httpserver.Hex(k.GetPubkey())
 		it := item{
-			code: "validator-slashed", object: key, title: slashedTitle, action: slashedAction, command: "keysteward keys show " + key,
+			kind: attention.ValidatorSlashed, object: key, title: slashedTitle, action: slashedAction, command: "keysteward keys show " + key,
 			text: "Key " + key + " is " + k.GetValidatorStatus() + " on the beacon chain. It is retired when that is final.",
 		}
 		it.concerns = func(c *access.Caller) bool { return c.SeesKey(k) }
@@ -44,12 +45,12 @@ func retirementItems(view *fsm.View, a *fsmpb.Audit) []item {
 	switch {
 	case r.Reason == fsm.RetiredSlashed:
 		it = item{
-			code: "validator-slashed", title: slashedTitle, action: slashedAction,
+			kind: attention.ValidatorSlashed, title: slashedTitle, action: slashedAction,
 			text: withReason("Key "+a.GetObject()+" is retired", a.GetDetail()),
 		}
 	case strings.HasPrefix(r.Text, fsm.FrontRun):
 		it = item{
-			code: "key-front-run", title: "A deposit went to another owner", action: frontRunAction,
+			kind: attention.KeyFrontRun, title: "A deposit went to another owner", action: frontRunAction,
 			text: withReason("The key is retired", a.GetDetail()),
 		}
 	default:
@@ -78,7 +79,7 @@ const frontRunAction = "Another party had the key's secret, and probably has the
 
 func ignoredItem(a *fsmpb.Audit) item {
 	return item{
-		code: "stake-change-ignored", object: a.GetObject(), title: "The beacon chain ignored a request",
+		kind: attention.StakeChangeIgnored, object: a.GetObject(), title: "The beacon chain ignored a request",
 		since:  httpserver.Time(a.GetWallMs()),
 		text:   withReason("A stake change of key "+a.GetObject()+" had no effect", a.GetDetail()),
 		action: "Keep the validator running. Repeat the command with a new --id.", command: "keysteward deposits changes",
@@ -94,7 +95,7 @@ func (s *snapshot) beaconItems() (items []item) {
 		r := s.reports[m.ID]
 		for _, p := range r.BeaconProblems {
 			it := item{
-				code: "beacon-node", object: p.Host, title: "Beacon node " + p.Host + " cannot be used", grace: beaconGrace,
+				kind: attention.BeaconNode, object: p.Host, title: "Beacon node " + p.Host + " cannot be used", grace: beaconGrace,
 				text:   withReason("Slashings are not noticed, exits and stake changes fail, and new deposits can wait", p.Detail),
 				action: "Check the beacon node, or add another to the servers' --beacon-api.",
 			}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
 )
@@ -78,7 +79,7 @@ func (s *snapshot) cannotDial(id string) (names []string) {
 
 func undialableItem(m wire.MemberFigures, by []string) item {
 	return item{
-		code: "member-undialable", object: m.ID, title: m.Name + " runs, but cannot be dialed", command: clusterStatus,
+		kind: attention.MemberUndialable, object: m.ID, title: m.Name + " runs, but cannot be dialed", command: clusterStatus,
 		text: "Connections to it fail from " + strings.Join(by, ", ") + ", although its own connections arrive there. " +
 			"Members must dial each other to replicate and to sign.",
 		action: "Check the firewalls and network policies for its Raft port, and the address and certificate of its name.",

@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/page/action"
 	"github.com/keysteward/keysteward/api/wire"
 )
@@ -40,15 +41,16 @@ func (v *visit) Needs() attentionRows {
 	return attentionRows{First: all[:unfolded], Rest: all[unfolded:], Omitted: omitted}
 }
 
-var solvingDialogs = map[string]struct{ action, label string }{
-	"restore-unconfirmed": {"restore", "Confirm restore…"},
-	"deposits-stopped":    {"resume", "Resume deposits…"},
+var solvingDialogs = map[*attention.Kind]struct{ action, label string }{
+	attention.RestoreUnconfirmed: {"restore", "Confirm restore…"},
+	attention.DepositsStopped:    {"resume", "Resume deposits…"},
 }
 
 func (v *visit) attentionRowOf(item wire.AttentionItem) attentionRow {
 	n := attentionRow{AttentionItem: item}
-	isPause := (item.Code == "signing-paused" || item.Code == "key-runs-elsewhere") && item.Object != ""
-	switch d := solvingDialogs[item.Code]; {
+	kind := attention.Of(item)
+	isPause := (kind == attention.SigningPaused || kind == attention.KeyRunsElsewhere) && item.Object != ""
+	switch d := solvingDialogs[kind]; {
 	case isPause && v.May("unpause") && action.MayResume(v.call.Caller, v.state, item.Object):
 		n.Dialog = "/actions/unpause?object=" + url.QueryEscape(item.Object)
 		n.Label = "Resume signing…"
@@ -56,13 +58,13 @@ func (v *visit) attentionRowOf(item wire.AttentionItem) attentionRow {
 	case v.May(d.action):
 		n.Dialog = "/actions/" + d.action + "?object=" + url.QueryEscape(item.Object)
 		n.Label = d.label
-	case item.Code == "funds-low" && item.Object != "":
+	case kind == attention.FundsLow && item.Object != "":
 		n.Label = "Copy address"
 		n.Copy = item.Object
 	case item.Area == wire.AreaKeys && strings.Contains(item.Object, "/"):
 		n.Link = "/assignments?" + url.Values{"q": {item.Object}, "open": {item.Object}}.Encode() + "#filters"
 		n.Label = "Show pod"
-	case strings.HasPrefix(item.Code, "cloud-"):
+	case kind == attention.CloudFailed, kind == attention.CloudWaiting:
 		n.Link = "/ui/clouds?open=" + url.QueryEscape(item.Object)
 		n.Label = "Show cloud"
 	case item.Area == v.View.Area:

@@ -5,22 +5,23 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 // podProblems has the states that attention items give their pod. The last one that applies is shown.
 var podProblems = []struct {
-	code   string
+	kind   *attention.Kind
 	status status
 }{
-	{"client-outdated", status{"warn", "Client outdated"}},
-	{"block-lost", status{"warn", "Loses blocks"}},
-	{"duties-missed", status{"warn", "Misses duties"}},
-	{"signing-failed", status{"warn", "Signing failed"}},
-	{"fee-recipient", status{"bad", "Wrong fee recipient"}},
-	{"attestation-refused", status{"bad", "Attestation refused"}},
-	{"signature-refused", status{"bad", "Signature refused"}},
+	{attention.ClientOutdated, status{"warn", "Client outdated"}},
+	{attention.BlockLost, status{"warn", "Loses blocks"}},
+	{attention.DutiesMissed, status{"warn", "Misses duties"}},
+	{attention.SigningFailed, status{"warn", "Signing failed"}},
+	{attention.FeeRecipient, status{"bad", "Wrong fee recipient"}},
+	{attention.AttestationRefused, status{"bad", "Attestation refused"}},
+	{attention.SignatureRefused, status{"bad", "Signature refused"}},
 }
 
 // showSigning adds to a pod's table row how it performed its duties according to the chain, what the codes of its attention items
@@ -41,7 +42,7 @@ func (v *visit) showSigning(row *podRow, p pod, codes []string) {
 		}
 	}
 	for _, problem := range podProblems {
-		if slices.Contains(codes, problem.code) {
+		if slices.Contains(codes, problem.kind.Code()) {
 			row.Status = problem.status
 		}
 	}

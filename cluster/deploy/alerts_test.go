@@ -8,13 +8,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
@@ -157,26 +158,23 @@ var causeOf = map[string]struct{ metric, labels string }{
 	"kubernetes-credential": {"keysteward_kubernetes_cluster_credential_expiry_timestamp_seconds", ""},
 }
 
-// itemScenes requires one alert for each code of the attention list. A test of package overview compares the codes in the docs with
-// those in the code.
+// itemScenes requires the declared alert for each kind of attention item.
 func itemScenes(t *testing.T) (scenes []*scene) {
 	t.Helper()
-	documentedCode := regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (critical|warning) ")
-	for _, row := range documentedCode.FindAllStringSubmatch(document(t, "operate/monitoring.md"), -1) {
-		code := row[1]
-		s := newScene(code).withItem("a", code, row[2], throughout)
+	for _, k := range attention.All() {
+		code := k.Code()
+		s := newScene(code).withItem("a", code, string(k.Severity()), throughout)
 		if cause, own := causeOf[code]; own {
 			values := map[string]string{"member-check": "0x240", "pod-waiting": "7200x240", "member-starved": "0+15x240"}[code]
 			s.with(cause.metric, "a", cause.labels, cmp.Or(values, throughout))
 		}
-		switch {
-		case row[2] == "critical":
+		if k.Severity() == wire.SeverityCritical {
 			s.fires("1m", "severity", "critical") // The scrape and the evaluation can each take 30 seconds more.
-		case code == "block-missed": // One missed block can be bad luck. Repeated ones have their own code.
-			s.fires("65m", "namespace", "")
-		default:
+		}
+		if k.Alert() != "" {
 			s.fires("65m", "namespace", namespace)
 		}
+		s.fires("65m", "alertname", k.Alert())
 		scenes = append(scenes, s)
 	}
 	require.Greater(t, len(scenes), 40)

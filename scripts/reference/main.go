@@ -1,7 +1,8 @@
 // Command reference generates documentation from the keysteward command: the page of the server's flags,
-// man pages, and shell completions.
+// the tables of attention items, man pages, and shell completions.
 //
 //	go run ./scripts/reference configuration FILE
+//	go run ./scripts/reference attention PAGE FILE     a copy of PAGE with current tables
 //	go run ./scripts/reference share FOLDER SECONDS    man pages and completions, by the paths that Debian
 //	                                                   uses below /; date in seconds since 1970
 package main
@@ -31,6 +32,12 @@ func run(args []string) error {
 	switch {
 	case len(args) == 2 && args[0] == "configuration":
 		return write(args[1], configuration(server.FlagGroups()))
+	case len(args) == 3 && args[0] == "attention":
+		page, err := withAttentionTables(args[1])
+		if err != nil {
+			return err
+		}
+		return write(args[2], page)
 	case len(args) == 3 && args[0] == "share":
 		seconds, err := strconv.ParseInt(args[2], 10, 64)
 		if err != nil {
@@ -41,7 +48,7 @@ func run(args []string) error {
 			completions(program(), filepath.Join(args[1], "usr/share")),
 		)
 	}
-	return errors.New("usage: reference configuration FILE | share FOLDER SECONDS")
+	return errors.New("usage: reference configuration FILE | attention PAGE FILE | share FOLDER SECONDS")
 }
 
 // program returns the keysteward command like main.

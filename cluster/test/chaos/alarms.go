@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -16,10 +17,10 @@ const alarmEcho = 30 * time.Second
 // alarmCauses has the attention items that name a cause, and for each the faults that make it true. A node that is only stopped or
 // restarted must raise none of them. A starved node cannot be told from one with slow links and a slow disk.
 var alarmCauses = map[string]func(kind) bool{
-	"member-undialable": func(k kind) bool {
+	attention.MemberUndialable.Code(): func(k kind) bool {
 		return k.scope == links || slices.Contains([]string{"expired-certificate", "starve", "starve-all"}, k.name)
 	},
-	"member-slow-disk": func(k kind) bool {
+	attention.MemberSlowDisk.Code(): func(k kind) bool {
 		return k.loops || slices.Contains([]string{"slow-log", "hung-log", "all-disks-slow", "slow-election", "starve", "starve-all"}, k.name)
 	},
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
@@ -157,7 +158,7 @@ func (v *statusView) attention() {
 // command that adds ETH to the funding account.
 func (v *statusView) remedy(item wire.AttentionItem) string {
 	missing, ok := new(big.Float).SetString(kit.InETH(v.Money.MissingWei))
-	if item.Code != "funds-low" || v.localDir == "" || !ok {
+	if attention.Of(item) != attention.FundsLow || v.localDir == "" || !ok {
 		return item.Command
 	}
 	const oneMoreKey = 33

@@ -1,0 +1,86 @@
+package attention
+
+import "github.com/keysteward/keysteward/api/wire"
+
+// These kinds are about what the beacon chain shows.
+var (
+	ValidatorSlashed = declare(Kind{
+		code: "validator-slashed", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardValidatorSlashed", runbook: byAlert,
+		when: "a block has slashed a validator; until 24 hours after its key is retired",
+	})
+	BeaconNode = declare(Kind{
+		code: "beacon-node", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardBeaconNodeDown", runbook: byAlert,
+		when: "the leader has been unable to use one of its beacon nodes for 30 seconds; for 15 minutes if it is syncing",
+	})
+	PoolStopped = declare(Kind{
+		code: "pool-stopped", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardPoolStopped", runbook: "duties-are-missed",
+		when: "[no key of a pool attested](../validators/duties.md#duties) in the last epoch read",
+	})
+	BlockPaidElsewhere = declare(Kind{
+		code: "block-paid-elsewhere", severity: critical, area: wire.AreaKeys,
+		alert: generalAlert, runbook: byAlert,
+		when: "a block of the last hour [paid another address](../validators/duties.md#who-was-paid) than its pool's fee recipient",
+	})
+	BlockLost = declare(Kind{
+		code: "block-lost", severity: warning, area: wire.AreaKeys,
+		alert: generalAlert, runbook: byAlert,
+		when:  "the chain lacks a block of the last hour that was signed for a pod of a shared pool",
+		notes: []string{"The item ends when the pod is paused or leaves."},
+	})
+	// BlockMissed fires no alert, because one missed block can be bad luck. Repeated ones are [ProposalsFailing].
+	BlockMissed = declare(Kind{
+		code: "block-missed", severity: warning, area: wire.AreaKeys,
+		alert: noAlert, runbook: "blocks-are-lost",
+		when: "[proposals of the last hour](../validators/duties.md#lost-blocks) were missed; one item for each pool and reason",
+	})
+	PayloadLost = declare(Kind{
+		code: "payload-lost", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
+		when: "a block of the last hour earned no fees, because the chain lacks its payload",
+	})
+	ProposalsFailing = declare(Kind{
+		code: "proposals-failing", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
+		when: "a pool [loses its blocks or their payloads](../validators/duties.md#lost-blocks) repeatedly",
+	})
+	ForkUnknown = declare(Kind{
+		code: "fork-unknown", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardForkUnsupported", runbook: "a-fork-is-not-supported",
+		when: "this version does not know the chain's fork, or [one of the next 14 days](../validators/forks.md#later-forks)",
+	})
+	SlotLength = declare(Kind{
+		code: "slot-length", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardForkUnsupported", runbook: "a-fork-is-not-supported",
+		when: "the chain's slots have another length than the cluster assumes, now or within 14 days",
+	})
+	ChainNotFinalizing = declare(Kind{
+		code: "chain-not-finalizing", severity: warning, area: wire.AreaKeys,
+		alert: generalAlert, runbook: byAlert,
+		when: "the finalized epoch is more than five epochs old",
+	})
+	KeyRunsElsewhere = declare(Kind{
+		code: "key-runs-elsewhere", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardKeyRunsElsewhere", runbook: "a-key-runs-elsewhere",
+		when: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a " +
+			"[restore](../runbook.md#confirm-a-restore) has paused it because it may do so",
+	})
+	DutiesMissed = declare(Kind{
+		code: "duties-missed", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardDutiesMissed", runbook: "duties-are-missed",
+		when: "a pod or a shared pool [misses attestations or sync committee messages](../validators/duties.md#duties)",
+	})
+	KeysIdle = declare(Kind{
+		code: "keys-idle", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardDutiesMissed", runbook: "duties-are-missed",
+		when: "active validators with free keys missed two epochs",
+	})
+	DutiesUnknown = declare(Kind{
+		code: "duties-unknown", severity: warning, area: wire.AreaKeys,
+		alert: generalAlert, runbook: byAlert,
+		when:  "for an epoch, a usable beacon node has not answered about duties, or the chain has had too few votes to end a quarantine",
+		notes: []string{"It is also listed after two epochs without an answer about forks, finality or queued deposits."},
+	})
+)

@@ -1,0 +1,27 @@
+package attention
+
+import "github.com/keysteward/keysteward/api/wire"
+
+// These kinds are about logical clouds and their Kubernetes clusters.
+var (
+	CloudFailed = declare(Kind{
+		code: "cloud-failed", severity: warning, area: wire.AreaClouds,
+		alert: generalAlert, runbook: byAlert,
+		when: "a logical cloud's CSR was denied or has failed",
+	})
+	CloudWaiting = declare(Kind{
+		code: "cloud-waiting", severity: warning, area: wire.AreaClouds,
+		alert: generalAlert, runbook: byAlert,
+		when: "a logical cloud has waited in a cluster for a minute",
+	})
+	KubernetesCluster = declare(Kind{
+		code: "kubernetes-cluster", severity: warning, area: wire.AreaClouds,
+		alert: "KeystewardKubernetesClusterUnusable", runbook: byAlert,
+		when: "a registered cluster has not been usable for a minute",
+	})
+	KubernetesCredential = declare(Kind{
+		code: "kubernetes-credential", severity: warning, area: wire.AreaClouds,
+		alert: "KeystewardKubernetesCredentialEnds", runbook: byAlert,
+		when: "a registered cluster's credential expires within 14 days",
+	})
+)

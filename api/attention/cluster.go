@@ -1,0 +1,94 @@
+package attention
+
+import "github.com/keysteward/keysteward/api/wire"
+
+// These kinds are about members, credentials and backups.
+var (
+	NoLeader = declare(Kind{
+		code: "no-leader", severity: critical, area: wire.AreaCluster,
+		alert: "KeystewardNoLeader", runbook: "no-leader",
+		when: "the node has had no leader for 5 seconds, or since its start",
+	})
+	StateRolledBack = declare(Kind{
+		code: "state-rolled-back", severity: critical, area: wire.AreaCluster,
+		alert: generalAlert, runbook: "volumes-were-rolled-back",
+		when: "the leader found a scheduled backup that is ahead of its state",
+	})
+	RestoreUnconfirmed = declare(Kind{
+		code: "restore-unconfirmed", severity: critical, area: wire.AreaCluster,
+		alert: "KeystewardRestoreOpen", runbook: "restore-a-backup",
+		when: "a restored backup is not confirmed",
+	})
+	CertificateAuthority = declare(Kind{
+		code: "certificate-authority", severity: critical, area: wire.AreaCluster,
+		alert: generalAlert, runbook: "a-certificate-authority-is-unsuitable",
+		when: "a member's CAs are unsuitable: a caller's certificate can make a member, or a key usage is missing",
+	})
+	MemberUnreachable = declare(Kind{
+		code: "member-unreachable", severity: warning, area: wire.AreaCluster,
+		alert: generalAlert, runbook: "a-node-is-down",
+		when: "a member has not answered for 5 seconds, or runs with an empty data folder",
+	})
+	MemberUndialable = declare(Kind{
+		code: "member-undialable", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardMemberUndialable", runbook: "a-member-cannot-be-dialed",
+		when: "a member reaches another one, which cannot connect to it",
+	})
+	MemberSlowDisk = declare(Kind{
+		code: "member-slow-disk", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardDiskSlow", runbook: "a-disk-is-slow",
+		when: "a member's syncs have taken a fifth of the heartbeat timeout or more for 30 seconds",
+	})
+	MemberStarved = declare(Kind{
+		code: "member-starved", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardProcessorStarved", runbook: "nodes-lack-processor-time",
+		when: "a member has waited for a processor over a quarter of the time for 30 seconds",
+	})
+	MemberLagging = declare(Kind{
+		code: "member-lagging", severity: warning, area: wire.AreaCluster,
+		alert: generalAlert, runbook: byAlert,
+		when: "a member has lacked over 1,000 log entries for 30 seconds",
+	})
+	MemberSealed = declare(Kind{
+		code: "member-sealed", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardSealed", runbook: "nodes-are-sealed",
+		when: "a member has been sealed for 5 seconds",
+	})
+	MemberDisk = declare(Kind{
+		code: "member-disk", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardDiskTooLow", runbook: "a-disk-is-full",
+		when:  "a member has less than `--min-free-disk`, lost its data folder, or has a disk that hangs",
+		notes: []string{"A [disk that hangs](../runbook.md#a-disk-hangs) fires `KeystewardDiskHangs` instead."},
+	})
+	MemberCheck = declare(Kind{
+		code: "member-check", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardNotReady", runbook: byAlert,
+		when: "a line of a member's `/readyz` that has no item of its own has failed for 30 seconds",
+	})
+	CertificateExpiring = declare(Kind{
+		code: "certificate-expiring", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardCertificateNotRenewed", runbook: "a-certificate-has-expired",
+		when: "a member's TLS certificate expires soon or has expired, or its new files are invalid",
+	})
+	CallerCertificate = declare(Kind{
+		code: "caller-certificate", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardCertificateNotRenewed", runbook: "a-certificate-has-expired",
+		when: "a [client certificate in use](access.md#client-certificates) at the API, such as the administrator's, is in the " +
+			"last sixth of its life or has expired",
+	})
+	TokenExpiring = declare(Kind{
+		code: "token-expiring", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardTokenEnds", runbook: "a-token-expires",
+		when: "a pod's token, or another one in use, is in the [last sixth of its life](access.md#expiry) or has expired",
+	})
+	BackupFailing = declare(Kind{
+		code: "backup-failing", severity: warning, area: wire.AreaCluster,
+		alert: generalAlert, runbook: byAlert,
+		when: "the last scheduled backup failed",
+	})
+	ConfirmationDiffers = declare(Kind{
+		code: "confirmation-differs", severity: warning, area: wire.AreaCluster,
+		alert: generalAlert, runbook: byAlert,
+		when: "members have had different settings for confirming attestations for 5 minutes",
+	})
+)

@@ -1,0 +1,34 @@
+package attention
+
+import "github.com/keysteward/keysteward/api/wire"
+
+// These kinds are about deposits and stake changes.
+var (
+	DepositsStopped = declare(Kind{
+		code: "deposits-stopped", severity: critical, area: wire.AreaDeposits,
+		alert: generalAlert, runbook: "deposits-are-stopped",
+		when: "another program used the funding account, a deposit was front-run, or a restore [holds " +
+			"payments](../runbook.md#resume-payments-after-a-restore) or found no key for a transaction",
+	})
+	SeedMissing = declare(Kind{
+		code: "seed-missing", severity: warning, area: wire.AreaDeposits,
+		alert: generalAlert, runbook: byAlert,
+		when: "there is no seed, and either pods need new keys, or the cluster has a network or a pool but no key",
+	})
+	FundsLow = declare(Kind{
+		code: "funds-low", severity: warning, area: wire.AreaDeposits,
+		alert: "KeystewardDepositsWaitForMoney", runbook: byAlert,
+		when: "the funding account cannot pay the next deposit",
+	})
+	DepositsWaiting = declare(Kind{
+		code: "deposits-waiting", severity: warning, area: wire.AreaDeposits,
+		alert: "KeystewardDepositsWait", runbook: byAlert,
+		when:  "deposits have [waited](../validators/deposits.md#why-deposits-wait) for 30 seconds",
+		notes: []string{"The item waits 15 to 60 minutes if the reason is syncing or indexing. Limits that you set count only while pods wait."},
+	})
+	StakeChangeIgnored = declare(Kind{
+		code: "stake-change-ignored", severity: warning, area: wire.AreaDeposits,
+		alert: generalAlert, runbook: byAlert,
+		when: "the beacon chain [ignored a request](../validators/stakes.md#what-the-beacon-chain-did) within 24 hours",
+	})
+)

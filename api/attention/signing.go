@@ -1,0 +1,82 @@
+package attention
+
+import "github.com/keysteward/keysteward/api/wire"
+
+// These kinds are about the remote signer and its clients.
+var (
+	ClientCertificate = declare(Kind{
+		code: "client-certificate", severity: warning, area: wire.AreaKeys,
+		alert: generalAlert, runbook: byAlert,
+		when: "a validator has sent a client certificate in the last sixth of its life, within 10 minutes",
+	})
+	TokenExpired = declare(Kind{
+		code: "token-expired", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardTokenExpired", runbook: "a-token-expires",
+		when: "a validator has sent an [expired token](access.md#expiry) within 10 minutes",
+	})
+	SignatureRefused = declare(Kind{
+		code: "signature-refused", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardTwoValidators", runbook: byAlert,
+		when:  "a pod asks for a slashable signature, or for over a minute with a key that it does not hold",
+		notes: []string{"The item ends 15 minutes after the pod's last request."},
+	})
+	SigningFailed = declare(Kind{
+		code: "signing-failed", severity: warning, area: wire.AreaKeys,
+		alert: generalAlert, runbook: byAlert,
+		when: "the signer [refuses](#refused-signing-requests) a pod's requests for one of the reasons below",
+		notes: []string{
+			"It is listed at once for `malformed` and `invalid`, and after 15 minutes for `not-in-share`.",
+			"It is listed after a minute for `clock-differs`, `late-request`, `unauthenticated`, `unknown-key`, `no-share`, and " +
+				"for limits other than `--rate-limit`.",
+			"It ends two epochs after the last refusal, or after a minute for `no-share`.",
+			"Refusals that an unconfirmed restore causes raise no item.",
+		},
+	})
+	FeeRecipient = declare(Kind{
+		code: "fee-recipient", severity: critical, area: wire.AreaKeys,
+		alert: generalAlert, runbook: byAlert,
+		when: "a pod has asked for a signature with another [fee recipient](../validators/pools.md#fee-recipient) than its pool's " +
+			"within 15 minutes",
+		notes: []string{"In the two epochs after a change of the address, that is only `signing-failed`."},
+	})
+	KeysUnserved = declare(Kind{
+		code: "keys-unserved", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
+		when:  "for 30 seconds some keys of a [shared pool](../validators/shared-pools.md#when-pods-change) have been in no working pod",
+		notes: []string{"The item waits two epochs longer while a pod has yet to attest and none is broken."},
+	})
+	AttestationRefused = declare(Kind{
+		code: "attestation-refused", severity: critical, area: wire.AreaKeys,
+		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
+		when: "a pod asks for attestations that the [beacon nodes do not confirm](../validators/confirmation.md); until two " +
+			"epochs after the last refusal",
+	})
+	AttestationUnconfirmed = declare(Kind{
+		code: "attestation-unconfirmed", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
+		when: "a member has signed attestations for 30 seconds while too few beacon nodes answered, or has signed disputed ones " +
+			"with `--confirm-mode warn`",
+	})
+	BeaconNodeDiffers = declare(Kind{
+		code: "beacon-node-differs", severity: warning, area: wire.AreaKeys,
+		alert: generalAlert, runbook: "attestations-are-not-confirmed",
+		when: "a beacon node has had another source or target than the others for 30 seconds",
+	})
+	KeysLackCopies = declare(Kind{
+		code: "keys-lack-copies", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
+		when:  "for 5 minutes some keys have been in fewer working pods than `copies`",
+		notes: []string{"The item waits two epochs longer while a pod has yet to attest and none is broken."},
+	})
+	ClientOutdated = declare(Kind{
+		code: "client-outdated", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
+		when: "a pod asks with a [superseded fork version](../validators/forks.md#a-client-that-misses-a-fork), or attests but " +
+			"asks for none of [the messages of Gloas](../validators/forks.md#clients-that-sign-gloas-blocks-remotely)",
+	})
+	SigningPaused = declare(Kind{
+		code: "signing-paused", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardSigningPaused", runbook: "signing-is-paused",
+		when: "signing is [paused](../validators/duties.md#pause-signing)",
+	})
+)

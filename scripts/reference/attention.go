@@ -1,0 +1,59 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+const (
+	attentionBegin = "<!-- From here on, make generate writes the text from api/attention. -->\n"
+	attentionEnd   = "<!-- End of the generated text. -->\n"
+)
+
+// withAttentionTables returns the page with new tables of attention items between its two markers.
+func withAttentionTables(path string) (string, error) {
+	page, err := os.ReadFile(path) //nolint:gosec // the developer names the page
+	if err != nil {
+		return "", err
+	}
+	before, rest, _ := strings.Cut(string(page), attentionBegin)
+	_, after, found := strings.Cut(rest, attentionEnd)
+	if !found {
+		return "", fmt.Errorf("%s lacks the line %q, or after it %q", path, attentionBegin, attentionEnd)
+	}
+	tables := attentionTable("the cluster", wire.AreaCluster) +
+		attentionTable("validator keys", wire.AreaKeys) +
+		attentionTable("deposits", wire.AreaDeposits) +
+		attentionTable("logical clouds", wire.AreaClouds)
+	return before + attentionBegin + tables + "\n" + attentionEnd + after, nil
+}
+
+// attentionTable returns the section about one area, with the critical items first.
+func attentionTable(subject string, area wire.Area) string {
+	kinds := slices.DeleteFunc(attention.All(), func(k *attention.Kind) bool { return k.Area() != area })
+	slices.SortFunc(kinds, func(a, b *attention.Kind) int {
+		return cmp.Or(cmp.Compare(a.Severity(), b.Severity()), cmp.Compare(a.Code(), b.Code()))
+	})
+	var table, notes strings.Builder
+	fmt.Fprintf(&table, "\n### Items about %s\n\n| code | severity | listed when | alert |\n| --- | --- | --- | --- |\n", subject)
+	for _, k := range kinds {
+		fmt.Fprintf(&table, "| `%s` | %s | %s | [%s](../runbook.md#%s) |\n",
+			k.Code(), k.Severity(), k.When(), cmp.Or(k.Alert(), "none"), k.Runbook())
+		switch list := k.Notes(); {
+		case len(list) == 1:
+			fmt.Fprintf(&notes, "- `%s`: %s\n", k.Code(), list[0])
+		case len(list) > 1:
+			fmt.Fprintf(&notes, "- `%s`:\n  - %s\n", k.Code(), strings.Join(list, "\n  - "))
+		}
+	}
+	if notes.Len() == 0 {
+		return table.String()
+	}
+	return table.String() + "\n" + notes.String()
+}
