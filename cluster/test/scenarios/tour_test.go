@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,16 +37,20 @@ done
 `
 
 const restartKilledNode = `
-$(sed -n 's/.*Restart it: //p' run.log)
+until grep -q 'Restart it: ' run.log; do sleep 0.1; done
+$(sed -n 's/.*Restart it: //p' run.log | tail -1)
 for port in 8200 8201 8202; do
 	until curl -sf "http://127.0.0.1:$port/readyz"; do sleep 0.1; done
 done
 `
 
-// finishTour does what the tour's last paragraph says. A background job ignores the signal of Ctrl-C, so it gets SIGTERM.
+// reloadWebPage fails if the tour has killed the node whose web page the reader has open.
+const reloadWebPage = `curl -sf -H 'Accept: text/html' --oauth2-bearer "$(cat .local/tokens/admin)" -o /dev/null "$follower/"`
+
+// finishTour does what the tour's last step says. A background job ignores the signal of Ctrl-C, so it gets SIGTERM.
 const finishTour = `
 make kubernetes-down
-kill "$(sed -n 's/.*Restart it: kill .* //p' run.log)"
+kill "$(sed -n 's/.*Restart it: kill .* //p' run.log | tail -1)"
 wait
 `
 
@@ -54,21 +59,29 @@ keysteward kubeconfig get shop blog --out .local/bob --force
 until kubectl --kubeconfig .local/bob auth can-i list pods; do sleep 0.1; done
 `
 
-// TestTour runs the commands of the README's tour and of the page on the HTTP API, and compares their output with the pages. Then it
-// runs the tour again in the same folder, where the Kubernetes cluster is new, and the cloud of the API's page is still live.
+// TestTour runs the commands of the README's first result, of the tour and of the page on the HTTP API, and compares their output with
+// the pages. Then it runs the tour again in the same folder, where the Kubernetes cluster is new, and the cloud of the API's page is
+// still live.
 func TestTour(t *testing.T) {
 	t.Parallel()
 	takeSlot(t)
 	root, err := programs.Root()
 	require.NoError(t, err)
-	tour := regexp.MustCompile(`(?s)\n## A tour.*?\n## `).FindString(readText(t, filepath.Join(root, "README.md")))
-	commands := []printedCommand{{text: firstTerminal}}
-	commands = append(commands, printedCommands(t, tour)...)
-	commands = append(commands, printedCommand{text: restartKilledNode})
-	commands = append(commands, printedCommands(t, readText(t, filepath.Join(root, "docs/reference/http-api.md")))...)
-	commands = append(commands, printedCommand{text: finishTour}, printedCommand{text: firstTerminal})
-	commands = append(commands, printedCommands(t, tour)...)
-	commands = append(commands, printedCommand{text: useMovedCloud, output: []string{"yes"}})
+	readme := readText(t, filepath.Join(root, "README.md"))
+	firstResult := printedCommands(t, regexp.MustCompile(`(?s)\n### A first result\n.*?\n## `).FindString(readme))
+	tour := printedCommands(t, readText(t, filepath.Join(root, "docs/start/tour.md")))
+	httpAPI := printedCommands(t, readText(t, filepath.Join(root, "docs/reference/http-api.md")))
+	commands := slices.Concat(
+		[]printedCommand{{text: firstTerminal}},
+		firstResult,
+		[]printedCommand{{text: restartKilledNode}},
+		tour,
+		[]printedCommand{{text: reloadWebPage}, {text: restartKilledNode}},
+		httpAPI,
+		[]printedCommand{{text: finishTour}, {text: firstTerminal}},
+		tour,
+		[]printedCommand{{text: useMovedCloud, output: []string{"yes"}}},
+	)
 
 	outputs := runInOneShell(t, linkedClone(t, root), commands)
 
@@ -107,7 +120,7 @@ func printedCommands(t *testing.T, page string) (commands []printedCommand) {
 			commands = append(commands, printedCommand{text: code})
 		}
 	}
-	require.Greater(t, len(commands), 10, "the page shows commands in another format")
+	require.Greater(t, len(commands), 5, "the page shows commands in another format")
 	return commands
 }
 
