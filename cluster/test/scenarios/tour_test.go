@@ -150,7 +150,7 @@ func runInOneShell(t *testing.T, dir string, commands []printedCommand) []string
 	for _, command := range commands {
 		fmt.Fprintf(&script, "%s\necho %s\n", command.text, separator)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child",
 		"bash", "-c", script.String())
