@@ -48,6 +48,10 @@ linters:
           list-mode: lax
           files: ["${config-path}/node/internal/**.go"]
           deny: [{pkg: github.com/keysteward/keysteward/fsm, desc: "Raft's adaptations and the data folder do not know the state machine"}]
+        beacon-client:
+          list-mode: lax
+          files: ["${config-path}/node/ethereum/beacon/internal/{beaconapi,confirm}/*.go"]
+          deny: [{pkg: github.com/keysteward/keysteward/fsm, desc: "what a beacon node says does not depend on the cluster's state"}]
         # The client knows the API's types and leaf packages, not the server. So do those leaves.
         client:
           list-mode: lax

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -21,31 +24,17 @@ func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 		if len(keys) == limit {
 			break
 		}
-		if mayChange(k) {
+		if keystate.MayChange(k) {
 			keys = append(keys, k)
 		}
 	}
 	return keys
 }
 
-func mayChange(k *fsmpb.Key) bool {
-	unpaid := k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED || k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED
-	withdrawn := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && k.GetValidatorStatus() == "withdrawal_done"
-	return !unpaid && !withdrawn
-}
-
-func ids(keys []*fsmpb.Key) []string {
-	list := make([]string, len(keys))
-	for i, k := range keys {
-		list[i] = validator.PublicKey(k.GetPubkey()).String()
-	}
-	return list
-}
-
 // checkBatch reads the validators of one batch, records changes, and retires the keys of validators that have exited or were
 // slashed.
 func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Key) error {
-	head, err := c.ask(ctx, stateHead, keys)
+	head, err := c.ask(ctx, beaconapi.StateHead, keys)
 	if err != nil {
 		return err
 	}
@@ -60,7 +49,7 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 		return nil
 	}
 	if !head.final {
-		head, err = c.ask(ctx, stateFinalized, ended)
+		head, err = c.ask(ctx, beaconapi.StateFinalized, ended)
 		if err != nil {
 			return err
 		}
@@ -74,12 +63,14 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 // retireFrontRun retires keys whose deposit was front-run: the validator's withdrawal credentials differ from the
 // credentials in the cluster's deposit. Reading the head state is enough, because only a finalized deposit creates a
 // validator. A key that an operator has imported again is not retired.
-func (c *Controller) retireFrontRun(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) error {
+func (c *Controller) retireFrontRun(
+	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
+) error {
 	view := s.View()
 	for _, k := range keys {
 		pubkey := validator.PublicKey(k.GetPubkey())
 		d := view.Deposit(k.GetPubkey())
-		var actual bytes32
+		var actual beaconapi.Bytes32
 		if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != c.cfg.Network.ChainID || k.GetReturned() ||
 			k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED ||
 			actual.UnmarshalText([]byte(of[pubkey].Validator.WithdrawalCredentials)) != nil {
@@ -99,16 +90,16 @@ func (c *Controller) retireFrontRun(ctx context.Context, s Session, keys []*fsmp
 	return nil
 }
 
-var errNotFinal = errors.New("the beacon node's finalized state is ahead of its finalized checkpoint")
+var errNotFinal = beaconapi.NoFailover("the beacon node's finalized state is ahead of its finalized checkpoint")
 
 // retireByCheckpoint retires keys when the beacon node returns the finalized state but does not mark the response as
 // finalized. Prysm does that up to version 7.1.8. A key is retired only if its validator's exit epoch is not after the
 // finalized checkpoint. The key of a slashed validator is always retired: the validator exits later, but no reorg can undo
 // its offense.
 func (c *Controller) retireByCheckpoint(
-	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator,
+	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
 ) error {
-	_, finalized, err := c.client.checkpoints(ctx)
+	_, finalized, err := c.client.Checkpoints(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,10 +115,10 @@ func (c *Controller) retireByCheckpoint(
 
 // candidates returns the keys that are not retired yet although their validator has exited or was slashed. They may be
 // retired only if that information is finalized.
-func candidates(keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) []*fsmpb.Key {
+func candidates(keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator) []*fsmpb.Key {
 	return slices.DeleteFunc(slices.Clone(keys), func(k *fsmpb.Key) bool {
 		v, found := of[validator.PublicKey(k.GetPubkey())]
-		return !found || v.retireReason() == "" || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
+		return !found || retireReason(v) == "" || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
 	})
 }
 
@@ -139,7 +130,7 @@ func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.
 		observed := &fsmpb.Validator{Pubkey: k.GetPubkey()}
 		switch v, found := a.of[validator.PublicKey(k.GetPubkey())]; {
 		case found:
-			observed = v.record(k.GetPubkey())
+			observed = keystate.Record(v, k.GetPubkey())
 			c.metrics.count(v.Status)
 		case a.unknown[validator.PublicKey(k.GetPubkey())]:
 			continue
@@ -155,13 +146,13 @@ func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.
 }
 
 // retire retires keys based on a finalized response, with one command per reason and status.
-func (c *Controller) retire(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconValidator) error {
+func (c *Controller) retire(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator) error {
 	type ending struct{ reason, status string }
 	var order []ending
 	ended := make(map[ending][][]byte)
 	for _, k := range candidates(keys, of) {
 		v := of[validator.PublicKey(k.GetPubkey())]
-		e := ending{v.retireReason(), v.Status}
+		e := ending{retireReason(v), v.Status}
 		if ended[e] == nil {
 			order = append(order, e)
 		}
@@ -179,8 +170,6 @@ func (c *Controller) retire(ctx context.Context, s Session, keys []*fsmpb.Key, o
 	return nil
 }
 
-var errCluster = errors.New("cannot record the status of validators")
-
 // sessionError means that the outcome of a proposal is unknown or the session has ended.
 type sessionError struct{ error }
 
@@ -195,10 +184,29 @@ func (c *Controller) propose(ctx context.Context, s Session, cmd *fsmpb.Command)
 		return nil
 	}
 	if refusal := (*fsm.Refusal)(nil); errors.As(err, &refusal) && refusal.Code != fsm.StaleSession {
-		return fmt.Errorf("%w: rejected: %w", errCluster, err)
+		return fmt.Errorf("%w: rejected: %w", keystate.ErrCluster, err)
 	}
-	return sessionError{fmt.Errorf("%w: %w", errCluster, err)}
+	return sessionError{fmt.Errorf("%w: %w", keystate.ErrCluster, err)}
 }
 
 // successor returns the smallest key that is greater than pubkey.
 func successor(pubkey []byte) []byte { return append(bytes.Clone(pubkey), 0) }
+
+// retireReason returns why the key has to be retired, or "".
+func retireReason(v beaconapi.Validator) string {
+	switch {
+	case *v.Validator.Slashed:
+		return fsm.RetiredSlashed
+	case strings.HasPrefix(v.Status, "withdrawal_"):
+		return fsm.RetiredWithdrawn
+	case strings.HasPrefix(v.Status, "exited_"):
+		return fsm.RetiredExited
+	}
+	return ""
+}
+
+// hasChanged reports whether the validator differs from what the state has recorded for its key.
+func hasChanged(k *fsmpb.Key, v *fsmpb.Validator) bool {
+	return k.GetValidatorStatus() != v.GetStatus() || k.GetValidatorIndex() != v.GetIndex() ||
+		k.GetEffectiveBalanceGwei() != v.GetEffectiveBalanceGwei()
+}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
 // Prysm up to 7.1.8 does not mark its finalized state.
@@ -38,8 +39,8 @@ func TestJustifiedEpochNeedsAHeadInThePresentEpoch(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 3, epoch)
 	_, err = r.exits().JustifiedEpoch(t.Context(), 96)
-	require.ErrorIs(t, err, errSyncing)
+	require.ErrorIs(t, err, beaconapi.ErrSyncing)
 	r.cfg.Network.ChainID++
 	_, err = r.exits().JustifiedEpoch(t.Context(), 88)
-	require.ErrorIs(t, err, errForeign)
+	require.ErrorIs(t, err, beaconapi.ErrForeign)
 }

@@ -124,7 +124,7 @@ func newController(t *testing.T, s *server, change ...func(*Config)) (*Controlle
 	}
 	d, err := New(cfg)
 	require.NoError(t, err)
-	t.Cleanup(d.client.cfg.HTTP.CloseIdleConnections)
+	t.Cleanup(d.client.Config.HTTP.CloseIdleConnections)
 	return d, j
 }
 

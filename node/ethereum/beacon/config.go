@@ -2,102 +2,30 @@ package beacon
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"log/slog"
-	"net/http"
-	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/outside"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 )
+
+type (
+	// Config says which beacon nodes to use, and how.
+	Config = beaconapi.Config
+	// Transaction is the last transaction of an execution block.
+	Transaction = beaconapi.Transaction
+	// Parameters describe a beacon node's network.
+	Parameters = beaconapi.Parameters
+)
+
+// Session is the leadership session in which a controller runs.
+type Session = keystate.Session
+
+// Epoch is the duration of an epoch on public networks.
+const Epoch = beaconapi.Epoch
 
 // ErrConfig is wrapped by all errors about a Config.
-var ErrConfig = errors.New("invalid beacon node configuration")
+var ErrConfig = beaconapi.ErrConfig
 
-// Epoch is the duration of an epoch on public networks. Blocks become final once per epoch.
-const Epoch = 32 * 12 * time.Second
-
-const (
-	defaultBatch   = 500
-	defaultTimeout = 30 * time.Second
-)
-
-// Config configures the controller.
-type Config struct {
-	// URL is the URL of the Beacon API. Only its scheme and host appear in errors and logs.
-	URL string
-	// Fallbacks are the URLs of further beacon nodes, for failover.
-	Fallbacks []string
-	// Services has the headers and rate limits of the beacon nodes. It may be nil.
-	Services *outside.Services
-	// Network is the expected network.
-	Network validator.Network
-	// Every is the time between the starts of two sweeps. A sweep checks the validators of all keys once. 0 means Epoch.
-	Every time.Duration
-	// Batch is the number of keys per request; 0 means 500.
-	Batch int
-	// Timeout limits each request. 0 means 30 s.
-	Timeout time.Duration
-	// LastTransaction returns the last transaction of the execution block with this hash. It is optional: without it, the
-	// [Watcher] cannot tell whether a builder has paid for a block.
-	LastTransaction func(ctx context.Context, blockHash [32]byte) (Transaction, error)
-	// HTTP is optional.
-	HTTP *http.Client
-	// Logger and Metrics are optional.
-	Logger  *slog.Logger
-	Metrics prometheus.Registerer
-}
-
-// Session is the leadership session in which the controller runs.
-type Session interface {
-	// View returns the applied state.
-	View() *fsm.View
-	// Propose commits the command. The error wraps a *fsm.Refusal if the state machine rejected it.
-	// Any other error means that the outcome is unknown or the session has ended.
-	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
-}
-
-// Check validates the configuration. Errors wrap ErrConfig.
-func (c Config) Check() error {
-	for _, text := range c.urls() {
-		if u, err := outside.ParseURL(text); err != nil || u.Fragment != "" {
-			return fmt.Errorf("%w: %w", ErrConfig, outside.ErrURL)
-		}
-	}
-	if c.Network.ChainID == 0 {
-		return fmt.Errorf("%w: no network", ErrConfig)
-	}
-	if c.Every < 0 || c.Batch < 0 || c.Timeout < 0 {
-		return fmt.Errorf("%w: negative duration or batch size", ErrConfig)
-	}
-	return nil
-}
-
-func (c Config) urls() []string { return append([]string{c.URL}, c.Fallbacks...) }
-
-func (c Config) complete() Config {
-	if c.Every == 0 {
-		c.Every = Epoch
-	}
-	if c.Batch == 0 {
-		c.Batch = defaultBatch
-	}
-	if c.Timeout == 0 {
-		c.Timeout = defaultTimeout
-	}
-	if c.HTTP == nil {
-		c.HTTP = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: 2 * Epoch}}
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
-	if c.Metrics == nil {
-		c.Metrics = prometheus.NewRegistry()
-	}
-	return c
+// AskParameters asks a beacon node which network it is on. It needs no Network in cfg.
+func AskParameters(ctx context.Context, cfg Config) (Parameters, error) {
+	return beaconapi.AskParameters(ctx, cfg)
 }

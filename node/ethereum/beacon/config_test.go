@@ -2,10 +2,8 @@ package beacon
 
 import (
 	"context"
-	"encoding/json"
 	"io"
 	"log/slog"
-	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -18,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/logtest"
 )
@@ -26,8 +26,9 @@ func TestConfig(t *testing.T) {
 	t.Parallel()
 	good := Config{URL: "https://user:hunter2@beacon.example:5052/key/", Network: testNetwork}
 	require.NoError(t, good.Check())
-	full := good.complete()
-	require.Equal(t, 384*time.Second, full.Every)
+	controller, err := New(good)
+	require.NoError(t, err)
+	require.Equal(t, 384*time.Second, controller.cfg.Every)
 	for name, change := range map[string]func(*Config){
 		"no URL":        func(c *Config) { c.URL = "" },
 		"no scheme":     func(c *Config) { c.URL = "beacon.example:5052" },
@@ -46,7 +47,7 @@ func TestConfig(t *testing.T) {
 	}
 	registry := prometheus.NewRegistry()
 	good.Metrics = registry
-	_, err := New(good)
+	_, err = New(good)
 	require.NoError(t, err)
 	_, err = New(good)
 	require.Error(t, err, "metrics are registered once")
@@ -106,18 +107,6 @@ func TestRunSweepsOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 	})
 }
 
-func TestNumbers(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]uint64{`"0"`: 0, `7`: 7, `"18446744073709551615"`: math.MaxUint64} {
-		var n number
-		require.NoError(t, json.Unmarshal([]byte(text), &n))
-		require.EqualValues(t, want, n)
-	}
-	for _, text := range []string{`"-1"`, `""`, `"0x1"`, `"1e3"`, `1.5`, `"18446744073709551616"`, `[]`, `"\u0031"`} {
-		require.Error(t, json.Unmarshal([]byte(text), new(number)), text)
-	}
-}
-
 // FuzzAnswer checks that no response causes a panic, and that no validator without an exit epoch
 // counts as ended.
 func FuzzAnswer(f *testing.F) {
@@ -129,16 +118,16 @@ func FuzzAnswer(f *testing.F) {
 	f.Add([]byte(`null`))
 	f.Add([]byte(`{"index":"1","status":"exited_slashed","validator":null}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		_, v, err := parseValidator(raw)
+		_, v, err := beaconapi.ParseValidator(raw)
 		if err != nil {
 			return
 		}
-		require.LessOrEqual(t, len(v.Status), maxStatus)
-		if v.retireReason() != "" {
-			require.NotEqual(t, farFuture, *v.Validator.ExitEpoch)
-			require.NotEqual(t, farFuture, *v.Validator.WithdrawableEpoch)
+		require.LessOrEqual(t, len(v.Status), beaconapi.MaxStatus)
+		if retireReason(v) != "" {
+			require.NotEqual(t, beaconapi.FarFuture, *v.Validator.ExitEpoch)
+			require.NotEqual(t, beaconapi.FarFuture, *v.Validator.WithdrawableEpoch)
 		}
-		_ = v.record(nil)
+		_ = keystate.Record(v, nil)
 	})
 }
 

@@ -7,14 +7,17 @@ import (
 	"log/slog"
 	"maps"
 	"time"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 )
 
 // Controller periodically checks the validators of all keys.
 type Controller struct {
 	cfg   Config
-	nodes *nodes
+	nodes *beaconapi.Nodes
 	// client is the beacon node that is currently asked for the status of all keys.
-	client  *client
+	client  *beaconapi.Client
 	log     *slog.Logger
 	metrics *metrics
 	health  health
@@ -30,22 +33,22 @@ type Controller struct {
 // New returns a controller without connecting to a beacon node. An error either wraps ErrConfig or comes from registering
 // the metrics.
 func New(cfg Config) (*Controller, error) {
-	n, err := newNodes(cfg)
+	n, err := beaconapi.NewNodes(cfg)
 	if err != nil {
 		return nil, err
 	}
-	m, err := newMetrics(n.cfg.Metrics)
+	m, err := newMetrics(n.Config.Metrics)
 	if err != nil {
 		return nil, err
 	}
-	return &Controller{cfg: n.cfg, nodes: n, client: n.current(), log: n.cfg.Logger, metrics: m}, nil
+	return &Controller{cfg: n.Config, nodes: n, client: n.Current(), log: n.Config.Logger, metrics: m}, nil
 }
 
 // Run sweeps periodically until ctx ends, and then returns nil. Errors are logged, and the next sweep tries again. A
 // controller must run in only one session at a time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
-	defer c.client.cfg.HTTP.CloseIdleConnections()
+	defer c.client.Config.HTTP.CloseIdleConnections()
 	tick := time.NewTicker(c.cfg.Every)
 	defer tick.Stop()
 	for {
@@ -73,9 +76,9 @@ func (c *Controller) logChange(err error) {
 	switch {
 	case now == c.problem:
 	case err != nil:
-		c.log.Warn("validator check incomplete", "beacon", c.client.host, "code", errorCode(err), "reason", now)
+		c.log.Warn("validator check incomplete", "beacon", c.client.Host, "code", errorCode(err), "reason", now)
 	default:
-		c.log.Info("validator check recovered", "beacon", c.client.host)
+		c.log.Info("validator check recovered", "beacon", c.client.Host)
 	}
 	c.problem = now
 }
@@ -83,17 +86,17 @@ func (c *Controller) logChange(err error) {
 // errorCode returns the code of an error for log and metrics.
 func errorCode(err error) string {
 	switch {
-	case errors.Is(err, errForeign):
+	case errors.Is(err, beaconapi.ErrForeign):
 		return "foreign"
-	case errors.Is(err, errOptimistic):
+	case errors.Is(err, beaconapi.ErrOptimistic):
 		return "optimistic"
-	case errors.Is(err, errSyncing):
+	case errors.Is(err, beaconapi.ErrSyncing):
 		return "syncing"
 	case errors.Is(err, errNotFinal):
 		return "not-final"
-	case errors.Is(err, errRefused), errors.Is(err, errBusy), isRefusal(err):
+	case errors.Is(err, errRefused), errors.Is(err, beaconapi.ErrBusy), beaconapi.IsRefusal(err):
 		return "refused"
-	case errors.Is(err, errCluster):
+	case errors.Is(err, keystate.ErrCluster):
 		return "cluster"
 	default:
 		return "unreachable"
@@ -107,7 +110,7 @@ const maxInvalidLogged = 10
 func (c *Controller) logInvalid(what string, reason error) {
 	c.left--
 	if c.left >= 0 {
-		c.log.Warn(what, "beacon", c.client.host, "reason", reason) //nolint:sloglint // one of two constants
+		c.log.Warn(what, "beacon", c.client.Host, "reason", reason) //nolint:sloglint // one of two constants
 	}
 	if c.left == 0 {
 		c.log.Warn("further keys not logged")
@@ -121,7 +124,7 @@ const maxFailures = 3
 func (c *Controller) sweep(ctx context.Context, s Session) error {
 	from := c.from
 	counted := maps.Clone(c.metrics.counting)
-	return c.nodes.try(ctx, func(node *client) error {
+	return c.nodes.Try(ctx, func(node *beaconapi.Client) error {
 		c.metrics.counting = maps.Clone(counted)
 		c.client = node
 		c.from = from
@@ -132,7 +135,7 @@ func (c *Controller) sweep(ctx context.Context, s Session) error {
 }
 
 func (c *Controller) sweepNode(ctx context.Context, s Session) error {
-	if err := c.client.checkNode(ctx); err != nil {
+	if err := c.client.CheckNode(ctx); err != nil {
 		return err
 	}
 	var last error

@@ -15,6 +15,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -154,25 +155,25 @@ func TestInvalidProofs(t *testing.T) {
 		err    error
 		status string
 	}{
-		"a node that syncs":               {func(s *server) { s.isSyncing = true }, errSyncing, ""},
-		"a node that is optimistic":       {func(s *server) { s.optimisticNode = true }, errOptimistic, ""},
-		"a node without execution":        {func(s *server) { s.elOffline = true }, errSyncing, ""},
-		"a node that does not tell":       {text("/syncing", `{"data":{}}`), errSyncing, ""},
-		"an optimistic answer":            {func(s *server) { s.optimistic = true }, errOptimistic, ""},
+		"a node that syncs":               {func(s *server) { s.isSyncing = true }, beaconapi.ErrSyncing, ""},
+		"a node that is optimistic":       {func(s *server) { s.optimisticNode = true }, beaconapi.ErrOptimistic, ""},
+		"a node without execution":        {func(s *server) { s.elOffline = true }, beaconapi.ErrSyncing, ""},
+		"a node that does not tell":       {text("/syncing", `{"data":{}}`), beaconapi.ErrSyncing, ""},
+		"an optimistic answer":            {func(s *server) { s.optimistic = true }, beaconapi.ErrOptimistic, ""},
 		"a state that is not final":       {func(s *server) { s.notFinal = true }, errNotFinal, "exited_unslashed"},
-		"another chain":                   {func(s *server) { s.network.ChainID = 1 }, errForeign, ""},
-		"no chain":                        {text("/deposit_contract", `{"data":{}}`), errForeign, ""},
-		"another contract":                {func(s *server) { s.network.DepositContract[0] = 1 }, errForeign, ""},
-		"another fork version":            {func(s *server) { s.network.ForkVersion[0] = 1 }, errForeign, ""},
-		"another genesis":                 {func(s *server) { s.network.GenesisValidatorsRoot[0] = 1 }, errForeign, ""},
-		"an answer without optimistic":    {text("/validators", `{"finalized":true,"data":[]}`), errOptimistic, ""},
+		"another chain":                   {func(s *server) { s.network.ChainID = 1 }, beaconapi.ErrForeign, ""},
+		"no chain":                        {text("/deposit_contract", `{"data":{}}`), beaconapi.ErrForeign, ""},
+		"another contract":                {func(s *server) { s.network.DepositContract[0] = 1 }, beaconapi.ErrForeign, ""},
+		"another fork version":            {func(s *server) { s.network.ForkVersion[0] = 1 }, beaconapi.ErrForeign, ""},
+		"another genesis":                 {func(s *server) { s.network.GenesisValidatorsRoot[0] = 1 }, beaconapi.ErrForeign, ""},
+		"an answer without optimistic":    {text("/validators", `{"finalized":true,"data":[]}`), beaconapi.ErrOptimistic, ""},
 		"an answer that is no JSON":       {text("/validators", `<html>`), nil, ""},
 		"an answer that is an array":      {text("/validators", `[]`), nil, ""},
-		"an answer that is too long":      {text("/validators", strings.Repeat(" ", maxResponse)+`{}`), nil, ""},
-		"a node that knows nothing":       {text("/genesis", `null`), errForeign, ""},
-		"a contract that is not in hex":   {text("/deposit_contract", `{"data":{"chain_id":"1337","address":"0xzz"}}`), errForeign, ""},
+		"an answer that is too long":      {text("/validators", strings.Repeat(" ", beaconapi.MaxResponse)+`{}`), nil, ""},
+		"a node that knows nothing":       {text("/genesis", `null`), beaconapi.ErrForeign, ""},
+		"a contract that is not in hex":   {text("/deposit_contract", `{"data":{"chain_id":"1337","address":"0xzz"}}`), beaconapi.ErrForeign, ""},
 		"a chain ID that is no number":    {text("/deposit_contract", `{"data":{"chain_id":"-1","address":"0x"}}`), nil, ""},
-		"answers of an interface to come": {text("/validators", `{"version":"v9"}`), errOptimistic, ""},
+		"answers of an interface to come": {text("/validators", `{"version":"v9"}`), beaconapi.ErrOptimistic, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -186,7 +187,7 @@ func TestInvalidProofs(t *testing.T) {
 			if x.err != nil {
 				require.ErrorIs(t, err, x.err)
 				require.Equal(t, map[error]string{
-					errSyncing: "syncing", errOptimistic: "optimistic", errForeign: "foreign", errNotFinal: "not-final",
+					beaconapi.ErrSyncing: "syncing", beaconapi.ErrOptimistic: "optimistic", beaconapi.ErrForeign: "foreign", errNotFinal: "not-final",
 				}[x.err], errorCode(err))
 			}
 			require.Empty(t, c.reason(keys[0]))

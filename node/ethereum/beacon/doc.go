@@ -19,10 +19,9 @@
 // The state records the effective balance instead of the actual balance, which changes for every
 // validator in every epoch.
 //
-// [Watcher] is a second controller: it follows the blocks, finds the validators' duties in them, and detects keys that are also
-// being used outside the cluster.
+// [Deposits] reads existing deposits from the finalized state, for the deposit index. [Exits] is used for voluntary exits and
+// stake changes.
 //
-// [Confirmer] runs on every node, and asks several beacon nodes before an attestation is signed. [ForkVersions] runs there
-// too, and tells the signer which fork versions are superseded. [Deposits] reads existing deposits from the finalized state, for the
-// deposit index. [Exits] is used for voluntary exits and stake changes.
+// The other names are aliases for the internal packages, which have their documentation: [Watcher] for package watcher,
+// [Confirmer] and [ForkVersions] for package confirm, and [Config] for the client in package beaconapi.
 package beacon

@@ -11,26 +11,27 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/outside"
 )
 
 // ErrExitRejected means that the beacon node considers a voluntary exit invalid.
-var ErrExitRejected = errors.New("the beacon node rejected the exit")
+var ErrExitRejected = beaconapi.NoFailover("the beacon node rejected the exit")
 
 // NotScheduled is used in place of an epoch for an event that is not scheduled, such as an exit.
-const NotScheduled = uint64(farFuture)
+const NotScheduled = uint64(beaconapi.FarFuture)
 
 // Exits reads validators and submits their voluntary exits.
 type Exits struct {
-	nodes *nodes
+	nodes *beaconapi.Nodes
 	// rules caches the chain's rules, which never change.
 	rules atomic.Pointer[Rules]
 }
 
 // NewExits returns an Exits without connecting to a beacon node. Errors wrap ErrConfig.
 func NewExits(cfg Config) (*Exits, error) {
-	n, err := newNodes(cfg)
+	n, err := beaconapi.NewNodes(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -62,10 +63,10 @@ func (e *Exits) Validator(ctx context.Context, pubkey validator.PublicKey) (*Val
 
 // Validators returns the validator of each public key. It omits keys that the chain does not know.
 func (e *Exits) Validators(ctx context.Context, pubkeys []validator.PublicKey) (map[validator.PublicKey]*Validator, error) {
-	return askSynced(ctx, e.nodes, func(c *client, head uint64) (map[validator.PublicKey]*Validator, error) {
+	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, head uint64) (map[validator.PublicKey]*Validator, error) {
 		found := make(map[validator.PublicKey]*Validator, len(pubkeys))
-		for batch := range slices.Chunk(pubkeys, c.cfg.Batch) {
-			if err := c.addValidators(ctx, batch, found); err != nil {
+		for batch := range slices.Chunk(pubkeys, c.Config.Batch) {
+			if err := addValidators(ctx, c, batch, found); err != nil {
 				return nil, err
 			}
 		}
@@ -77,43 +78,45 @@ func (e *Exits) Validators(ctx context.Context, pubkeys []validator.PublicKey) (
 			}
 		}
 		// ErrUnsupported is ignored, because exits must work even if the beacon node cannot list pending withdrawals.
-		if err := c.addPending(ctx, compounding); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		if err := addPending(ctx, c, compounding); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return nil, err
 		}
 		return found, nil
 	})
 }
 
-// validator reads one validator from the head state. It returns nil if the chain does not know the key.
-func (c *client) validator(ctx context.Context, pubkey validator.PublicKey) (*Validator, error) {
+// readValidator reads one validator from the head state. It returns nil if the chain does not know the key.
+func readValidator(ctx context.Context, c *beaconapi.Client, pubkey validator.PublicKey) (*Validator, error) {
 	found := make(map[validator.PublicKey]*Validator)
-	err := c.addValidators(ctx, []validator.PublicKey{pubkey}, found)
+	err := addValidators(ctx, c, []validator.PublicKey{pubkey}, found)
 	return found[pubkey], err
 }
 
-func (c *client) addValidators(ctx context.Context, pubkeys []validator.PublicKey, found map[validator.PublicKey]*Validator) error {
+func addValidators(
+	ctx context.Context, c *beaconapi.Client, pubkeys []validator.PublicKey, found map[validator.PublicKey]*Validator,
+) error {
 	ids := make([]string, len(pubkeys))
 	asked := make(map[validator.PublicKey]bool, len(pubkeys))
 	for i, pubkey := range pubkeys {
 		ids[i] = pubkey.String()
 		asked[pubkey] = true
 	}
-	answer, err := c.validators(ctx, stateHead, ids)
+	answer, err := c.Validators(ctx, beaconapi.StateHead, ids)
 	if err != nil {
 		return err
 	}
-	if err := checkVerified(answer.Optimistic); err != nil {
+	if err := beaconapi.CheckVerified(answer.Optimistic); err != nil {
 		return err
 	}
 	for _, raw := range answer.Data {
-		pubkey, v, err := parseValidator(raw)
+		pubkey, v, err := beaconapi.ParseValidator(raw)
 		if err != nil {
 			return err
 		}
 		if !asked[pubkey] {
 			continue
 		}
-		found[pubkey], err = v.details()
+		found[pubkey], err = detailsOf(v)
 		if err != nil {
 			return err
 		}
@@ -121,7 +124,7 @@ func (c *client) addValidators(ctx context.Context, pubkeys []validator.PublicKe
 	return nil
 }
 
-func (v beaconValidator) details() (*Validator, error) {
+func detailsOf(v beaconapi.Validator) (*Validator, error) {
 	credentials, err := hex.DecodeString(strings.TrimPrefix(v.Validator.WithdrawalCredentials, "0x"))
 	if v.Balance == nil || v.Validator.ActivationEpoch == nil || err != nil || len(credentials) != len(validator.Credentials{}) {
 		return nil, fmt.Errorf("validator %s: missing or invalid field", v.Validator.Pubkey)
@@ -146,12 +149,12 @@ type Rules struct {
 
 type specAnswer struct {
 	Data struct {
-		CapellaForkVersion string  `json:"CAPELLA_FORK_VERSION"`
-		ElectraEpoch       number  `json:"ELECTRA_FORK_EPOCH"`
-		SlotsPerEpoch      number  `json:"SLOTS_PER_EPOCH"`
-		CommitteePeriod    *number `json:"SHARD_COMMITTEE_PERIOD"`
-		SeedLookahead      *number `json:"MAX_SEED_LOOKAHEAD"`
-		WithdrawalDelay    *number `json:"MIN_VALIDATOR_WITHDRAWABILITY_DELAY"`
+		CapellaForkVersion string            `json:"CAPELLA_FORK_VERSION"`
+		ElectraEpoch       beaconapi.Number  `json:"ELECTRA_FORK_EPOCH"`
+		SlotsPerEpoch      beaconapi.Number  `json:"SLOTS_PER_EPOCH"`
+		CommitteePeriod    *beaconapi.Number `json:"SHARD_COMMITTEE_PERIOD"`
+		SeedLookahead      *beaconapi.Number `json:"MAX_SEED_LOOKAHEAD"`
+		WithdrawalDelay    *beaconapi.Number `json:"MIN_VALIDATOR_WITHDRAWABILITY_DELAY"`
 	} `json:"data"`
 }
 
@@ -160,22 +163,22 @@ func (e *Exits) Rules(ctx context.Context) (Rules, error) {
 	if known := e.rules.Load(); known != nil {
 		return *known, nil
 	}
-	rules, err := askSynced(ctx, e.nodes, func(c *client, _ uint64) (Rules, error) { return c.rules(ctx) })
+	rules, err := beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (Rules, error) { return readRules(ctx, c) })
 	if err == nil {
 		e.rules.Store(&rules)
 	}
 	return rules, err
 }
 
-func (c *client) rules(ctx context.Context) (Rules, error) {
-	answer, err := ask[specAnswer](ctx, c, http.MethodGet, "/eth/v1/config/spec", nil)
+func readRules(ctx context.Context, c *beaconapi.Client) (Rules, error) {
+	answer, err := beaconapi.Ask[specAnswer](ctx, c, http.MethodGet, "/eth/v1/config/spec", nil)
 	if err != nil {
 		return Rules{}, err
 	}
 	d := answer.Data
 	version, err := hex.DecodeString(strings.TrimPrefix(d.CapellaForkVersion, "0x"))
 	if err != nil || len(version) != 4 || d.CommitteePeriod == nil || d.SeedLookahead == nil || d.WithdrawalDelay == nil {
-		return Rules{}, fmt.Errorf("the specification of beacon node %s lacks rules for exits", c.url)
+		return Rules{}, fmt.Errorf("the specification of beacon node %s lacks rules for exits", c.Origin)
 	}
 	return Rules{
 		CapellaForkVersion: [4]byte(version), MinActiveEpochs: uint64(*d.CommitteePeriod),
@@ -211,15 +214,27 @@ func (e *Exits) Submit(ctx context.Context, x Exit) error {
 	if err != nil {
 		return fmt.Errorf("encode exit: %w", err)
 	}
-	_, err = askSynced(ctx, e.nodes, func(c *client, _ uint64) ([]byte, error) {
-		_, err := c.send(ctx, http.MethodPost, "/eth/v1/beacon/pool/voluntary_exits", body)
+	_, err = beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) ([]byte, error) {
+		_, err := c.Send(ctx, http.MethodPost, "/eth/v1/beacon/pool/voluntary_exits", body)
 		if refused := (*outside.Refusal)(nil); errors.As(err, &refused) && refused.Status == http.StatusBadRequest {
 			return nil, fmt.Errorf("%w: %q", ErrExitRejected, refused.Reason)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("submit exit to beacon node %s: %w", c.url, err)
+			return nil, fmt.Errorf("submit exit to beacon node %s: %w", c.Origin, err)
 		}
 		return nil, nil
 	})
 	return err
+}
+
+// JustifiedEpoch returns the source epoch for attestations in the epoch that begins at firstSlot. It fails if the beacon
+// node's head is before that slot, because the processing at the end of an epoch can still justify a later source.
+func (e *Exits) JustifiedEpoch(ctx context.Context, firstSlot uint64) (uint64, error) {
+	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, head uint64) (uint64, error) {
+		if head < firstSlot {
+			return 0, fmt.Errorf("%w: its head is slot %d, before the present epoch", beaconapi.ErrSyncing, head)
+		}
+		justified, _, err := c.Checkpoints(ctx)
+		return uint64(justified), err
+	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -42,7 +43,7 @@ func TestValidatorBeforeItsExit(t *testing.T) {
 	require.Nil(t, v, "not on the chain")
 	r.play("/eth/v1/node/syncing", http.StatusOK, "syncing", `"is_syncing":false`, `"is_syncing":true`)
 	_, err = r.exits().Validator(t.Context(), key)
-	require.ErrorIs(t, err, errSyncing)
+	require.ErrorIs(t, err, beaconapi.ErrSyncing)
 }
 
 func TestSubmitExit(t *testing.T) {

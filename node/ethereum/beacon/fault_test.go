@@ -42,7 +42,7 @@ func TestRejectedKeyDoesNotAffectOthers(t *testing.T) {
 			require.Equal(t, want, c.reason(key), "key %d", i)
 		}
 		require.LessOrEqual(t, s.count("/head/validators"), 30)
-		require.Equal(t, 1, strings.Count(j.String(), "beacon node rejected key: skipped\" beacon="+d.client.host+" reason=\""+hexOf(keys[7])), j)
+		require.Equal(t, 1, strings.Count(j.String(), "beacon node rejected key: skipped\" beacon="+d.client.Host+" reason=\""+hexOf(keys[7])), j)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
 // probeInterval is the time between two checks of a beacon node. It is one slot on public networks.
@@ -22,17 +24,17 @@ type Problem struct {
 type health struct {
 	mu sync.Mutex
 	// probed has the result of each node's last probe.
-	probed map[*client]error
+	probed map[*beaconapi.Client]error
 	// refused has the error of each beacon node that rejected requests when it was last used for the periodic check of all
 	// validators. Such a node can still pass the health probes.
-	refused map[*client]error
+	refused map[*beaconapi.Client]error
 }
 
-func (h *health) set(of *map[*client]error, c *client, err error) {
+func (h *health) set(of *map[*beaconapi.Client]error, c *beaconapi.Client, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if *of == nil {
-		*of = make(map[*client]error)
+		*of = make(map[*beaconapi.Client]error)
 	}
 	(*of)[c] = err
 }
@@ -41,10 +43,10 @@ func (h *health) set(of *map[*client]error, c *client, err error) {
 // sweeps are rare and use only one beacon node.
 func (c *Controller) Watch(ctx context.Context) {
 	var probes sync.WaitGroup
-	for _, node := range c.nodes.clients {
+	for _, node := range c.nodes.Clients {
 		probes.Go(func() {
 			for ctx.Err() == nil {
-				c.health.set(&c.health.probed, node, node.checkNode(ctx))
+				c.health.set(&c.health.probed, node, node.CheckNode(ctx))
 				select {
 				case <-ctx.Done():
 				case <-time.After(probeInterval):
@@ -62,23 +64,23 @@ func (c *Controller) Watch(ctx context.Context) {
 func (c *Controller) Problems() (problems []Problem, usable int) {
 	c.health.mu.Lock()
 	defer c.health.mu.Unlock()
-	for _, node := range c.nodes.clients {
+	for _, node := range c.nodes.Clients {
 		err := c.health.probed[node]
 		// An error from a sweep is reported only for the beacon node in use. The other nodes are not swept, so their errors
 		// would never be cleared.
-		if err == nil && node == c.nodes.current() {
+		if err == nil && node == c.nodes.Current() {
 			err = c.health.refused[node]
 		}
 		if err != nil {
-			problems = append(problems, Problem{Host: node.host, Detail: err.Error(), Syncing: errors.Is(err, errSyncing)})
+			problems = append(problems, Problem{Host: node.Host, Detail: err.Error(), Syncing: errors.Is(err, beaconapi.ErrSyncing)})
 		}
 	}
-	return problems, len(c.nodes.clients) - len(problems)
+	return problems, len(c.nodes.Clients) - len(problems)
 }
 
 // recordSweep records whether a beacon node rejected requests during a sweep over the validators. The health probes cannot
 // detect such rejections.
-func (h *health) recordSweep(c *client, err error) {
+func (h *health) recordSweep(c *beaconapi.Client, err error) {
 	if err != nil && errorCode(err) != "refused" {
 		err = nil
 	}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -19,41 +19,33 @@ const (
 )
 
 type pendingWithdrawal struct {
-	Index number `json:"validator_index"`
-	Gwei  number `json:"amount"`
-	Epoch number `json:"withdrawable_epoch"`
+	Index beaconapi.Number `json:"validator_index"`
+	Gwei  beaconapi.Number `json:"amount"`
+	Epoch beaconapi.Number `json:"withdrawable_epoch"`
 }
 
 type pendingConsolidation struct {
-	Source number `json:"source_index"`
-	Target number `json:"target_index"`
+	Source beaconapi.Number `json:"source_index"`
+	Target beaconapi.Number `json:"target_index"`
 }
 
 // queueRules are the constants of the Electra and Gloas forks that limit withdrawal and consolidation requests. A constant
 // that the beacon node does not report is 0.
 type queueRules struct {
-	MaxWithdrawals    number `json:"PENDING_PARTIAL_WITHDRAWALS_LIMIT"`
-	MaxConsolidations number `json:"PENDING_CONSOLIDATIONS_LIMIT"`
-	LeastChurn        number `json:"MIN_PER_EPOCH_CHURN_LIMIT_ELECTRA"`
-	MostExitChurn     number `json:"MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT"`
-	Quotient          number `json:"CHURN_LIMIT_QUOTIENT"`
-	GloasQuotient     number `json:"CONSOLIDATION_CHURN_LIMIT_QUOTIENT"`
-}
-
-// getData sends a GET request and returns the field "data" of the response.
-func getData[T any](ctx context.Context, c *client, path string) (T, error) {
-	a, err := ask[struct {
-		Data T `json:"data"`
-	}](ctx, c, http.MethodGet, path, nil)
-	return a.Data, err
+	MaxWithdrawals    beaconapi.Number `json:"PENDING_PARTIAL_WITHDRAWALS_LIMIT"`
+	MaxConsolidations beaconapi.Number `json:"PENDING_CONSOLIDATIONS_LIMIT"`
+	LeastChurn        beaconapi.Number `json:"MIN_PER_EPOCH_CHURN_LIMIT_ELECTRA"`
+	MostExitChurn     beaconapi.Number `json:"MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT"`
+	Quotient          beaconapi.Number `json:"CHURN_LIMIT_QUOTIENT"`
+	GloasQuotient     beaconapi.Number `json:"CONSOLIDATION_CHURN_LIMIT_QUOTIENT"`
 }
 
 // addPending adds the pending partial withdrawals to the given validators. The map's keys are validator indexes.
-func (c *client) addPending(ctx context.Context, validators map[uint64]*Validator) error {
+func addPending(ctx context.Context, c *beaconapi.Client, validators map[uint64]*Validator) error {
 	if len(validators) == 0 {
 		return nil
 	}
-	_, err := readList(ctx, c, pathWithdrawals, func(w pendingWithdrawal) error {
+	_, err := beaconapi.ReadList(ctx, c, pathWithdrawals, func(w pendingWithdrawal) error {
 		if v := validators[uint64(w.Index)]; v != nil {
 			v.PendingGwei += uint64(w.Gwei)
 			v.LastPendingEpoch = max(v.LastPendingEpoch, uint64(w.Epoch))
@@ -70,8 +62,8 @@ func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (st
 	if !moves && op.GetKind() != fsmpb.StakeOperation_KIND_WITHDRAWAL {
 		return "", nil
 	}
-	obstacle, err := askSynced(ctx, e.nodes, func(c *client, _ uint64) (string, error) {
-		rules, err := getData[queueRules](ctx, c, "/eth/v1/config/spec")
+	obstacle, err := beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (string, error) {
+		rules, err := beaconapi.GetData[queueRules](ctx, c, "/eth/v1/config/spec")
 		if err != nil {
 			return "", err
 		}
@@ -83,15 +75,15 @@ func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (st
 			limit = rules.MaxConsolidations
 			name = "consolidations"
 		}
-		var length number
-		fork, err := readList(ctx, c, path, func(struct{}) error { length++; return nil })
+		var length beaconapi.Number
+		fork, err := beaconapi.ReadList(ctx, c, path, func(struct{}) error { length++; return nil })
 		switch {
 		case err == nil && limit > 0 && length >= limit:
 			return fmt.Sprintf("the beacon chain's queue of %s is full (%d): try again later", name, length), nil
 		case err != nil || !moves:
 			return "", err
 		}
-		return c.churnObstacle(ctx, rules, fork)
+		return churnObstacle(ctx, c, rules, fork)
 	})
 	if errors.Is(err, errors.ErrUnsupported) {
 		return "", nil
@@ -105,18 +97,18 @@ const maxSummed = 10_000
 
 // churnObstacle returns a reason if the chain has too little stake to allow consolidations. The Beacon API does not report
 // the total stake, so this function adds up the balances. It does that only for a chain with at most maxSummed validators.
-func (c *client) churnObstacle(ctx context.Context, rules queueRules, fork string) (string, error) {
-	beyond, err := c.validators(ctx, stateHead, []string{strconv.Itoa(maxSummed)})
+func churnObstacle(ctx context.Context, c *beaconapi.Client, rules queueRules, fork string) (string, error) {
+	beyond, err := c.Validators(ctx, beaconapi.StateHead, []string{strconv.Itoa(maxSummed)})
 	if err != nil || len(beyond.Data) > 0 {
 		return "", err
 	}
-	all, err := c.validators(ctx, stateHead, []string{})
+	all, err := c.Validators(ctx, beaconapi.StateHead, []string{})
 	if err != nil {
 		return "", err
 	}
-	var total number
+	var total beaconapi.Number
 	for _, raw := range all.Data {
-		_, v, err := parseValidator(raw)
+		_, v, err := beaconapi.ParseValidator(raw)
 		if err != nil {
 			return "", err
 		}
@@ -132,8 +124,10 @@ func (c *client) churnObstacle(ctx context.Context, rules queueRules, fork strin
 }
 
 // consolidationChurn is get_consolidation_churn_limit of the consensus specifications, in gwei.
-func (r queueRules) consolidationChurn(totalGwei number, fork string) (churn number, known bool) {
-	whole := func(gwei number) number { return gwei - gwei%number(validator.GweiPerETH) }
+func (r queueRules) consolidationChurn(totalGwei beaconapi.Number, fork string) (churn beaconapi.Number, known bool) {
+	whole := func(gwei beaconapi.Number) beaconapi.Number {
+		return gwei - gwei%beaconapi.Number(validator.GweiPerETH)
+	}
 	fork = strings.ToLower(fork)
 	switch {
 	case (fork == "electra" || fork == "fulu") && r.Quotient > 0 && r.LeastChurn > 0 && r.MostExitChurn > 0:

@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 // answer holds what the beacon node has reported about the validators of one batch of keys.
 type answer struct {
 	final bool
-	of    map[validator.PublicKey]beaconValidator
+	of    map[validator.PublicKey]beaconapi.Validator
 	// unknown has the keys for which the beacon node gave no valid response. Such a key may still have a validator.
 	unknown map[validator.PublicKey]bool
 }
@@ -36,7 +39,7 @@ type batchRequest struct {
 // listed in answer.unknown. An error means that the whole batch failed.
 func (c *Controller) ask(ctx context.Context, state string, keys []*fsmpb.Key) (answer, error) {
 	q := &batchRequest{controller: c, state: state, left: maxRequests, answer: answer{
-		final: true, of: make(map[validator.PublicKey]beaconValidator, len(keys)), unknown: make(map[validator.PublicKey]bool),
+		final: true, of: make(map[validator.PublicKey]beaconapi.Validator, len(keys)), unknown: make(map[validator.PublicKey]bool),
 	}}
 	if err := q.request(ctx, keys); err != nil {
 		return answer{}, err
@@ -51,7 +54,7 @@ func (q *batchRequest) request(ctx context.Context, keys []*fsmpb.Key) error {
 		return errRefused
 	}
 	q.left--
-	a, err := q.controller.client.validators(ctx, q.state, ids(keys))
+	a, err := q.controller.client.Validators(ctx, q.state, keystate.IDs(keys))
 	switch {
 	case err == nil:
 		return q.decode(keys, a)
@@ -71,18 +74,18 @@ func (q *batchRequest) request(ctx context.Context, keys []*fsmpb.Key) error {
 }
 
 // decode adds the validators in a response to the answer.
-func (q *batchRequest) decode(keys []*fsmpb.Key, a validatorsAnswer) error {
-	if err := checkVerified(a.Optimistic); err != nil {
+func (q *batchRequest) decode(keys []*fsmpb.Key, a beaconapi.ValidatorsAnswer) error {
+	if err := beaconapi.CheckVerified(a.Optimistic); err != nil {
 		return err
 	}
-	q.answer.final = q.answer.final && a.isFinal()
+	q.answer.final = q.answer.final && a.IsFinal()
 	asked := make(map[validator.PublicKey]bool, len(keys))
 	for _, k := range keys {
 		asked[validator.PublicKey(k.GetPubkey())] = true
 	}
 	unread := 0
 	for _, raw := range a.Data {
-		pubkey, v, err := parseValidator(raw)
+		pubkey, v, err := beaconapi.ParseValidator(raw)
 		_, twice := q.answer.of[pubkey]
 		switch {
 		case err == nil && !asked[pubkey]:
@@ -109,4 +112,10 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a validatorsAnswer) error {
 		}
 	}
 	return nil
+}
+
+// rejectsKeys reports whether a request with fewer keys can succeed after this error.
+func rejectsKeys(err error) bool {
+	return beaconapi.HasStatus(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong,
+		http.StatusUnprocessableEntity, http.StatusInternalServerError)
 }

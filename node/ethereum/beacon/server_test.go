@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/porttest"
 )
@@ -208,7 +209,7 @@ func (s *server) answer(path, state string, body []byte) (status int, answer []b
 		wrong = true
 	}
 	return http.StatusOK, encode(map[string]any{
-		"execution_optimistic": s.optimistic, "finalized": state == stateFinalized && !s.notFinal, "data": list,
+		"execution_optimistic": s.optimistic, "finalized": state == beaconapi.StateFinalized && !s.notFinal, "data": list,
 	}), wrong
 }
 
@@ -223,7 +224,7 @@ func (s *server) list(state string, ids []string) []any {
 			continue
 		}
 		status := v.head
-		if state == stateFinalized {
+		if state == beaconapi.StateFinalized {
 			status = v.finalized
 		}
 		if status != "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -41,13 +42,13 @@ const (
 // the request's effect in the head state. If there is no effect, Judge draws a conclusion only once the beacon chain has
 // processed the request.
 func (e *Exits) Judge(ctx context.Context, r Request) (Verdict, error) {
-	return askSynced(ctx, e.nodes, func(c *client, head uint64) (Verdict, error) {
-		clock, err := c.clock(ctx)
+	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, head uint64) (Verdict, error) {
+		clock, err := c.Clock(ctx)
 		if err != nil {
 			return Verdict{}, err
 		}
-		found, err := c.effectOf(ctx, r, clock, head)
-		if found.Kind != accepted && (r.Passed.IsZero() || head < clock.slotAt(r.Passed)) {
+		found, err := effectOf(ctx, c, r, clock, head)
+		if found.Kind != accepted && (r.Passed.IsZero() || head < clock.SlotAt(r.Passed)) {
 			return Verdict{Kind: fsmpb.Verdict_VERDICT_AWAITED}, err
 		}
 		if found.Kind == ignored {
@@ -57,18 +58,18 @@ func (e *Exits) Judge(ctx context.Context, r Request) (Verdict, error) {
 	})
 }
 
-func (c *client) effectOf(ctx context.Context, r Request, clock slotClock, head uint64) (Verdict, error) {
+func effectOf(ctx context.Context, c *beaconapi.Client, r Request, clock beaconapi.Clock, head uint64) (Verdict, error) {
 	op := r.GetOperation()
-	v, err := c.validator(ctx, validator.PublicKey(op.GetPubkey()))
+	v, err := readValidator(ctx, c, validator.PublicKey(op.GetPubkey()))
 	if err != nil || v == nil {
 		return verdict(ignored, "it has no such validator"), err
 	}
 	// The chain may have advanced between reading head and reading the validator. Allow for up to readSlots slots.
 	const readSlots = 2
-	epoch := (head + readSlots) / clock.perEpoch
+	epoch := (head + readSlots) / clock.PerEpoch
 	switch {
 	case op.GetKind() == fsmpb.StakeOperation_KIND_WITHDRAWAL:
-		return c.effectOfWithdrawal(ctx, r, v, epoch-min(epoch, clock.slotAt(r.Included)/clock.perEpoch), epoch)
+		return effectOfWithdrawal(ctx, c, r, v, epoch-min(epoch, clock.SlotAt(r.Included)/clock.PerEpoch), epoch)
 	case slices.Equal(op.GetPubkey(), op.GetTarget()) && v.WithdrawalCredentials.Compounding():
 		return verdict(accepted, "the validator is compounding"), nil
 	case slices.Equal(op.GetPubkey(), op.GetTarget()):
@@ -78,14 +79,14 @@ func (c *client) effectOf(ctx context.Context, r Request, clock slotClock, head 
 	case op.GetKind() == fsmpb.StakeOperation_KIND_EXIT:
 		return verdict(accepted, "the validator exits in epoch %d", v.ExitEpoch), nil
 	}
-	return c.effectOfConsolidation(ctx, r, v, epoch)
+	return effectOfConsolidation(ctx, c, r, v, epoch)
 }
 
 // effectOfWithdrawal judges a partial withdrawal. age is the number of epochs since its transaction was included.
-func (c *client) effectOfWithdrawal(ctx context.Context, r Request, v *Validator, age, epoch uint64) (Verdict, error) {
-	rules, err := c.rules(ctx)
+func effectOfWithdrawal(ctx context.Context, c *beaconapi.Client, r Request, v *Validator, age, epoch uint64) (Verdict, error) {
+	rules, err := readRules(ctx, c)
 	if err == nil {
-		err = c.addPending(ctx, map[uint64]*Validator{v.Index: v})
+		err = addPending(ctx, c, map[uint64]*Validator{v.Index: v})
 	}
 	switch earlier := r.GetEarlier(); {
 	case err != nil:
@@ -99,13 +100,13 @@ func (c *client) effectOfWithdrawal(ctx context.Context, r Request, v *Validator
 }
 
 // effectOfConsolidation judges a consolidation whose source validator has an exit epoch.
-func (c *client) effectOfConsolidation(ctx context.Context, r Request, source *Validator, epoch uint64) (Verdict, error) {
-	target, err := c.validator(ctx, validator.PublicKey(r.GetOperation().GetTarget()))
+func effectOfConsolidation(ctx context.Context, c *beaconapi.Client, r Request, source *Validator, epoch uint64) (Verdict, error) {
+	target, err := readValidator(ctx, c, validator.PublicKey(r.GetOperation().GetTarget()))
 	if err != nil || target == nil {
 		return verdict(ignored, "it has no such target"), err
 	}
 	queued := false
-	_, err = readList(ctx, c, pathConsolidations, func(p pendingConsolidation) error {
+	_, err = beaconapi.ReadList(ctx, c, pathConsolidations, func(p pendingConsolidation) error {
 		isRequested := uint64(p.Source) == source.Index && uint64(p.Target) == target.Index
 		queued = queued || isRequested
 		return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -136,7 +137,7 @@ func TestFullQueuesAndTooLittleStakeAreObstacles(t *testing.T) {
 func TestConsolidationChurnOfMainnet(t *testing.T) {
 	t.Parallel()
 	mainnet := queueRules{LeastChurn: 128e9, MostExitChurn: 256e9, Quotient: 65536, GloasQuotient: 65536}
-	for fork, want := range map[string]number{"fulu": 278e9, "gloas": 534e9} {
+	for fork, want := range map[string]beaconapi.Number{"fulu": 278e9, "gloas": 534e9} {
 		churn, known := mainnet.consolidationChurn(35e15, fork)
 		require.True(t, known)
 		require.Equal(t, want, churn)

@@ -34,6 +34,7 @@ func TestReleasedGoAPIStays(t *testing.T) {
 	packages := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
 	var lines []string
 	var renames []rename
+	moved := movedTypes{}
 	for _, path := range slices.Compact(shipped) {
 		if !strings.HasPrefix(path, module) || isInternal(path) {
 			continue
@@ -42,6 +43,10 @@ func TestReleasedGoAPIStays(t *testing.T) {
 		require.NoError(t, err)
 		lines = append(lines, exported(p)...)
 		renames = append(renames, renamesIn(p)...)
+		moved.add(p)
+	}
+	for i, line := range lines {
+		lines[i] = moved.underPublicNames(line)
 	}
 	interfaces.Check(t, "go.txt", append(lines, underFormerNames(t, lines, renames)...))
 }

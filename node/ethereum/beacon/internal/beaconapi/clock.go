@@ -1,0 +1,57 @@
+package beaconapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+)
+
+// Clock converts times to the slots of a beacon node's chain.
+type Clock struct {
+	Genesis  time.Time
+	Slot     time.Duration
+	PerEpoch uint64
+}
+
+// Clock reads the chain's genesis time and the lengths of its slots and epochs.
+func (c *Client) Clock(ctx context.Context) (Clock, error) {
+	genesis, err := GetData[struct {
+		Time Number `json:"genesis_time"`
+	}](ctx, c, "/eth/v1/beacon/genesis")
+	if err != nil {
+		return Clock{}, err
+	}
+	spec, err := GetData[struct {
+		Milliseconds Number `json:"SLOT_DURATION_MS"`
+		Seconds      Number `json:"SECONDS_PER_SLOT"`
+		PerEpoch     Number `json:"SLOTS_PER_EPOCH"`
+	}](ctx, c, "/eth/v1/config/spec")
+	if err != nil {
+		return Clock{}, err
+	}
+	slot := time.Duration(cmp.Or(1000*spec.Seconds, spec.Milliseconds)) * time.Millisecond //nolint:gosec // checked below
+	if slot <= 0 || spec.PerEpoch == 0 {
+		return Clock{}, fmt.Errorf("the specification of beacon node %s lacks the length of slots or epochs", c.Origin)
+	}
+	return Clock{time.Unix(int64(genesis.Time), 0), slot, uint64(spec.PerEpoch)}, nil //nolint:gosec // seconds fit
+}
+
+// SlotAt returns the slot that contains t, or 0 before genesis.
+func (k Clock) SlotAt(t time.Time) uint64 {
+	return uint64(max(0, t.Sub(k.Genesis)/k.Slot))
+}
+
+// EpochAt returns the epoch that contains t, or 0 before genesis.
+func (k Clock) EpochAt(t time.Time) uint64 { return k.SlotAt(t) / k.PerEpoch }
+
+// TimeOf returns when a slot begins.
+func (k Clock) TimeOf(slot uint64) time.Time {
+	return k.Genesis.Add(time.Duration(slot) * k.Slot) //nolint:gosec // near the present
+}
+
+// StartOf returns when an epoch begins.
+func (k Clock) StartOf(epoch uint64) time.Time { return k.TimeOf(epoch * k.PerEpoch) }
+
+// Epoch returns the length of an epoch.
+func (k Clock) Epoch() time.Duration { return k.StartOf(1).Sub(k.Genesis) }

@@ -1,0 +1,102 @@
+package beaconapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+)
+
+// Nodes holds the configured beacon nodes. One of them is used until it fails. A failover repeats a whole operation rather
+// than a single request, because each node must be checked before its answers can be trusted.
+type Nodes struct {
+	Config  Config
+	Clients []*Client
+	// serving is the index in Clients of the node in use.
+	serving atomic.Int64
+}
+
+// NewNodes creates the clients without connecting. Errors wrap ErrConfig.
+func NewNodes(cfg Config) (*Nodes, error) {
+	if err := cfg.Check(); err != nil {
+		return nil, err
+	}
+	n := &Nodes{Config: cfg.complete()}
+	for _, url := range URLsOf(cfg) {
+		one := n.Config
+		one.URL = url
+		c, err := NewClient(one)
+		if err != nil {
+			return nil, err
+		}
+		n.Clients = append(n.Clients, c)
+	}
+	return n, nil
+}
+
+// Current returns the node in use.
+func (n *Nodes) Current() *Client { return n.Clients[n.serving.Load()] }
+
+// FailOver switches to the node that follows the failed one.
+func (n *Nodes) FailOver(failed *Client) {
+	n.serving.Store(int64((slices.Index(n.Clients, failed) + 1) % len(n.Clients)))
+}
+
+// Try calls do with one node after another, beginning with the node in use. It stops when a call succeeds, or when it fails
+// with an error that switching nodes would not fix.
+func (n *Nodes) Try(ctx context.Context, do func(*Client) error) (err error) {
+	first := n.serving.Load()
+	count := int64(len(n.Clients))
+	for i := range count {
+		at := (first + i) % count
+		failure := do(n.Clients[at])
+		if !isFaultOfNode(failure) {
+			n.serving.Store(at)
+			return failure
+		}
+		// The switch happens even if ctx has ended, so that the caller's next attempt does not hang on the same node.
+		n.FailOver(n.Clients[at])
+		switch {
+		case count == 1:
+			return failure
+		case err == nil:
+			err = fmt.Errorf("%s: %w", n.Clients[at].Host, failure)
+		default: // Only the first failure is wrapped, so it determines the error code.
+			err = fmt.Errorf("%w; %s: %s", err, n.Clients[at].Host, failure.Error())
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}
+
+// isFaultOfNode reports whether another beacon node can succeed after this error.
+func isFaultOfNode(err error) bool {
+	return err != nil && !errors.As(err, new(*noFailoverError))
+}
+
+// NoFailover returns a sentinel error that ends [Nodes.Try], because another beacon node would not help.
+func NoFailover(text string) error { return &noFailoverError{text} }
+
+type noFailoverError struct{ text string }
+
+func (e *noFailoverError) Error() string { return e.text }
+
+// AskSynced finds a beacon node that is synced and on the right network. It calls read with that node and the node's head
+// slot.
+func AskSynced[T any](ctx context.Context, n *Nodes, read func(c *Client, head uint64) (T, error)) (result T, err error) {
+	err = n.Try(ctx, func(c *Client) error {
+		head, err := c.SyncedHead(ctx)
+		if err != nil {
+			return err
+		}
+		if err := c.CheckNetwork(ctx); err != nil {
+			return err
+		}
+		result, err = read(c, head)
+		return err
+	})
+	return result, err
+}

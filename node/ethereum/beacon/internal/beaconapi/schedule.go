@@ -1,0 +1,157 @@
+package beaconapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+)
+
+// KnownForks lists the forks whose blocks and messages this version understands, oldest first.
+var KnownForks = []string{"GENESIS", "ALTAIR", "BELLATRIX", "CAPELLA", "DENEB", "ELECTRA", "FULU", Gloas}
+
+// Gloas is the name of that fork in a [Schedule].
+const Gloas = "GLOAS"
+
+// Schedule is the configuration of a chain: its forks, and the constants that each of them changes. The zero value has neither.
+type Schedule struct {
+	Constants map[string]uint64
+	// Forks has the past and the scheduled forks, oldest first.
+	Forks []ScheduledFork
+	// Successors has the fork that ends each version. It lacks the last version.
+	Successors map[[4]byte]ScheduledFork
+	// SlotLengths has the lengths of slots that the configuration sets by epoch instead of by fork.
+	SlotLengths []SlotLength
+}
+
+// ScheduledFork is a past or future fork whose epoch is set.
+type ScheduledFork struct {
+	name  string
+	Epoch uint64
+	// Version is set only in [Schedule.Successors].
+	Version [4]byte
+}
+
+// maxForkName limits what a beacon node can add to reports and errors.
+const maxForkName = 32
+
+// Title returns the name as people write it.
+func (f ScheduledFork) Title() string {
+	return f.name[:1] + strings.ToLower(f.name[1:min(len(f.name), maxForkName)])
+}
+
+// SlotLength is the length of slots from an epoch on.
+type SlotLength struct {
+	Epoch        Number `json:"EPOCH"`
+	Milliseconds Number `json:"SLOT_DURATION_MS"`
+}
+
+// rank orders the forks of one epoch. Unknown forks come last.
+func (f ScheduledFork) rank() int {
+	if i := slices.Index(KnownForks, f.name); i >= 0 {
+		return i
+	}
+	return len(KnownForks)
+}
+
+// Schedule reads the chain's configuration.
+func (c *Client) Schedule(ctx context.Context) (*Schedule, error) {
+	spec, err := GetData[map[string]json.RawMessage](ctx, c, "/eth/v1/config/spec")
+	if err != nil {
+		return nil, err
+	}
+	return parseSchedule(spec), nil
+}
+
+func parseSchedule(spec map[string]json.RawMessage) *Schedule {
+	s := &Schedule{Constants: make(map[string]uint64)}
+	for name, raw := range spec {
+		var list []SlotLength
+		if json.Unmarshal(raw, &list) == nil {
+			list = slices.DeleteFunc(list, func(l SlotLength) bool { return l.Milliseconds == 0 })
+			s.SlotLengths = append(s.SlotLengths, list...)
+		}
+		var value Number
+		if json.Unmarshal(raw, &value) != nil {
+			continue
+		}
+		s.Constants[name] = uint64(value)
+		if fork, isFork := strings.CutSuffix(name, "_FORK_EPOCH"); isFork && fork != "" && value != FarFuture {
+			s.Forks = append(s.Forks, ScheduledFork{name: fork, Epoch: uint64(value)})
+		}
+	}
+	slices.SortFunc(s.Forks, func(a, b ScheduledFork) int {
+		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.name, b.name))
+	})
+	slices.SortFunc(s.SlotLengths, func(a, b SlotLength) int { return cmp.Compare(a.Epoch, b.Epoch) })
+	s.Successors = findSuccessors(spec, s.Forks)
+	return s
+}
+
+// findSuccessors returns the fork that ends each version. An upgrade without a version of its own ends none.
+func findSuccessors(spec map[string]json.RawMessage, forks []ScheduledFork) map[[4]byte]ScheduledFork {
+	successors := make(map[[4]byte]ScheduledFork)
+	var inForce []ScheduledFork
+	for _, f := range slices.Concat([]ScheduledFork{{name: KnownForks[0]}}, forks) {
+		var version Bits
+		if json.Unmarshal(spec[f.name+"_FORK_VERSION"], &version) != nil || len(version) != len(f.Version) {
+			continue
+		}
+		f.Version = [4]byte(version)
+		remaining := []ScheduledFork{f}
+		for _, former := range inForce {
+			// Within one epoch, only the order of known forks is certain.
+			if former.Epoch < f.Epoch || slices.Contains(KnownForks, f.name) {
+				successors[former.Version] = f
+			} else {
+				remaining = append(remaining, former)
+			}
+		}
+		delete(successors, f.Version)
+		inForce = remaining
+	}
+	return successors
+}
+
+// Value returns a constant as it applies in an epoch, or 0 if the configuration lacks it. A fork changes a constant by appending
+// its own name, as in ATTESTATION_DUE_BPS_GLOAS.
+func (s *Schedule) Value(name string, epoch uint64) uint64 {
+	for _, f := range slices.Backward(s.Forks) {
+		if value, changed := s.Constants[name+"_"+f.name]; changed && f.Epoch <= epoch {
+			return value
+		}
+	}
+	return s.Constants[name]
+}
+
+// HasBegun reports whether a fork begins in the epoch or before it.
+func (s *Schedule) HasBegun(fork string, epoch uint64) bool {
+	return slices.ContainsFunc(s.Forks, func(f ScheduledFork) bool { return f.name == fork && f.Epoch <= epoch })
+}
+
+// Deadlines returns how long after the start of a slot its attestations and its aggregates are due. Configurations from before
+// Fulu do not say, because it was always after one and two thirds.
+func (s *Schedule) Deadlines(epoch uint64, slot time.Duration) (attestation, aggregate time.Duration) {
+	const wholeSlot = 10_000
+	part := func(name string) time.Duration {
+		return slot * time.Duration(min(s.Value(name, epoch), wholeSlot)) / wholeSlot
+	}
+	return cmp.Or(part("ATTESTATION_DUE_BPS"), slot/3), cmp.Or(part("AGGREGATE_DUE_BPS"), 2*slot/3)
+}
+
+// SlotMs returns the length of an epoch's slots in milliseconds, or 0 if the configuration lacks it.
+func (s *Schedule) SlotMs(epoch uint64) uint64 {
+	for _, l := range slices.Backward(s.SlotLengths) {
+		if uint64(l.Epoch) <= epoch {
+			return uint64(l.Milliseconds)
+		}
+	}
+	ms := s.Value("SLOT_DURATION_MS", epoch)
+	if ms != s.Constants["SLOT_DURATION_MS"] {
+		return ms
+	}
+	// A custom network may set only the older constant, and leave the newer one at its default.
+	return cmp.Or(1000*s.Value("SECONDS_PER_SLOT", epoch), ms)
+}

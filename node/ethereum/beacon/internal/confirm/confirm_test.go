@@ -1,0 +1,400 @@
+package confirm
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const confirmSlot = 12 * time.Second
+
+// These are the behaviors of a beacon node. One that follows a chain is named after the chain's source and target.
+const (
+	right       = "aa"
+	wrong       = "bb"
+	otherTarget = "ab"
+	isSyncing   = "syncing"
+	isOffline   = "execution client offline"
+	isDown      = "down"
+	hangs       = "hangs"
+)
+
+// jury is a confirmer with simulated beacon nodes, in fake time.
+type jury struct {
+	*Confirmer
+
+	t       *testing.T
+	genesis time.Time
+
+	mu    sync.Mutex
+	nodes []string
+	// blockAfter is when in a slot the nodes get its block, and delays is how long each takes to answer.
+	blockAfter time.Duration
+	delays     map[int]time.Duration
+	// asked has the time within the slot of each request for attestation data.
+	asked []time.Duration
+}
+
+// withJury runs a test that begins one second into the fifth slot of epoch 10.
+func withJury(t *testing.T, settings Confirmation, nodes []string, test func(*jury)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		t.Helper()
+		j := &jury{t: t, nodes: nodes, genesis: time.Now().Add(-(10*32+4)*confirmSlot - time.Second)}
+		cfg := beaconapi.Config{URL: "http://0", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: j}}
+		for i := 1; i < len(nodes); i++ {
+			cfg.Fallbacks = append(cfg.Fallbacks, fmt.Sprint("http://", i))
+		}
+		var err error
+		j.Confirmer, err = NewConfirmer(cfg, settings, j.genesis, confirmSlot, 32)
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		running.Go(func() { j.Run(ctx, time.Now) })
+		test(j)
+	})
+}
+
+func (j *jury) set(change func()) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	change()
+}
+
+// questions returns the field asked, once all beacon nodes that can answer have done so.
+func (j *jury) questions() []time.Duration {
+	synctest.Wait()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.Clone(j.asked)
+}
+
+func (j *jury) become(nodes ...string) { j.set(func() { j.nodes = nodes }) }
+
+func (j *jury) RoundTrip(r *http.Request) (*http.Response, error) {
+	i, _ := strconv.Atoi(r.URL.Host)
+	slot := j.clock.SlotAt(time.Now())
+	within := time.Since(j.clock.TimeOf(slot))
+	forVote := strings.HasSuffix(r.URL.Path, "/attestation_data")
+	j.mu.Lock()
+	behavior := j.nodes[i]
+	delay := j.delays[i]
+	head := slot
+	if within < j.blockAfter {
+		head--
+	}
+	if forVote {
+		j.asked = append(j.asked, within)
+	}
+	j.mu.Unlock()
+	if behavior == hangs {
+		delay = time.Hour
+	}
+	select {
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	case <-time.After(delay):
+	}
+	w := httptest.NewRecorder()
+	switch {
+	case behavior == isDown:
+		w.WriteHeader(http.StatusBadGateway)
+	case strings.HasSuffix(r.URL.Path, "/spec"):
+		fmt.Fprint(w, `{"data":{"GLOAS_FORK_EPOCH":"20","ATTESTATION_DUE_BPS_GLOAS":"2500"}}`)
+	case forVote:
+		v := j.voteFor(behavior)
+		fmt.Fprintf(w, `{"data":{"source":{"epoch":"%d","root":"0x%x"},"target":{"epoch":"%d","root":"0x%x"}}}`,
+			v.Source.Epoch, v.Source.Root, v.Target.Epoch, v.Target.Root)
+	default:
+		fmt.Fprintf(w, `{"data":{"head_slot":"%d","is_syncing":%t,"el_offline":%t}}`, head, behavior == isSyncing, behavior == isOffline)
+	}
+	return w.Result(), nil
+}
+
+func (j *jury) voteFor(chain string) Vote {
+	slot := j.clock.SlotAt(time.Now())
+	return Vote{slot, Checkpoint{slot/32 - 1, [32]byte{chain[0]}}, Checkpoint{slot / 32, [32]byte{chain[1]}}}
+}
+
+// vote returns the decision, and how long it took.
+func (j *jury) vote(chain string) (time.Duration, error) {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(j.t.Context(), 2400*time.Millisecond)
+	defer cancel()
+	err := j.Confirm(ctx, j.voteFor(chain), began)
+	return time.Since(began), err
+}
+
+func (j *jury) requireSigned(chain string, took time.Duration) {
+	j.t.Helper()
+	waited, err := j.vote(chain)
+	require.NoError(j.t, err)
+	require.Equal(j.t, took, waited)
+}
+
+func (j *jury) requireError(chain string, want error) {
+	j.t.Helper()
+	_, err := j.vote(chain)
+	require.ErrorIs(j.t, err, want)
+}
+
+// goTo waits until one second into a slot of an epoch.
+func (j *jury) goTo(epoch, slot uint64) {
+	<-time.After(time.Until(j.clock.TimeOf(32*epoch + slot).Add(time.Second)))
+}
+
+func (j *jury) states() (states []string) {
+	synctest.Wait()
+	for _, v := range j.Report(time.Now()).Views {
+		states = append(states, v.State)
+	}
+	return states
+}
+
+var twoOfThree = Confirmation{2, Enforce}
+
+func TestVoteIsJudgedByTheAnswersAndTheMode(t *testing.T) {
+	t.Parallel()
+	const (
+		confirmed = iota
+		silence
+		dispute
+	)
+	for _, tc := range []struct {
+		nodes []string
+		want  int
+	}{
+		{[]string{right, right, right}, confirmed},
+		{[]string{right, wrong, right}, confirmed},
+		{[]string{hangs, right, right}, confirmed},
+		{[]string{right, right, isSyncing}, confirmed},
+		{[]string{right, wrong, wrong}, dispute},
+		{[]string{right, otherTarget, isDown}, dispute},
+		{[]string{right, isSyncing, isSyncing}, dispute},
+		{[]string{wrong, isDown, hangs}, dispute},
+		{[]string{right, isDown, hangs}, silence},
+		{[]string{right, isOffline, isOffline}, silence},
+		{[]string{isSyncing, isSyncing, isSyncing}, silence},
+		{[]string{hangs, hangs, hangs}, silence},
+	} {
+		for _, mode := range []Mode{Warn, Enforce, Strict} {
+			t.Run(fmt.Sprint(tc.nodes, mode), func(t *testing.T) {
+				t.Parallel()
+				withJury(t, Confirmation{2, mode}, tc.nodes, func(j *jury) {
+					took, err := j.vote(right)
+					require.LessOrEqual(j.t, took, maxWait)
+					refused := (mode == Enforce && tc.want == dispute) || (mode == Strict && tc.want != confirmed)
+					if refused {
+						require.ErrorIs(j.t, err, ErrUnconfirmed)
+					} else {
+						require.NoError(j.t, err)
+					}
+					r := j.Report(time.Now())
+					require.Equal(j.t, mode == Warn && tc.want == dispute, r.Disputed.Count == 1)
+					require.Equal(j.t, !refused && tc.want == silence, r.Unconfirmed.Count == 1)
+				})
+			})
+		}
+	}
+}
+
+func TestRefusalHasTheViewOfEachBeaconNode(t *testing.T) {
+	t.Parallel()
+	withJury(t, Confirmation{3, Enforce}, []string{right, wrong, isSyncing, isDown}, func(j *jury) {
+		_, err := j.vote(right)
+		require.EqualError(j.t, err, "attestation not confirmed: source 9/0x61000000 and target 10/0x61000000 need 3 of 4 beacon nodes: "+
+			"0 agrees, 1 has source 9/0x62000000 and target 10/0x62000000, 2 is syncing, 3 is silent")
+		require.Equal(j.t, []string{ViewDiffers, ViewDiffers, ViewSyncing, ViewSilent}, j.states())
+		j.become(right, right, right, right)
+		j.goTo(11, 0)
+		require.Equal(j.t, []string{ViewAgrees, ViewAgrees, ViewAgrees, ViewAgrees}, j.states(), "a dissent ends without a vote")
+	})
+}
+
+func TestOnlyTheFirstVoteOfAnEpochWaitsAndOnlyForTheNeededAnswers(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, hangs, right}, func(j *jury) {
+		j.set(func() { j.delays = map[int]time.Duration{0: 10 * time.Millisecond, 2: 40 * time.Millisecond} })
+		j.requireSigned(right, 80*time.Millisecond)
+		j.goTo(10, 10)
+		var inventing sync.WaitGroup
+		for i := range 200 {
+			inventing.Go(func() { _, _ = j.vote(string([]byte{byte(i), 0})) })
+		}
+		synctest.Wait()
+		j.requireSigned(right, 0)
+		inventing.Wait()
+		j.requireError(wrong, ErrUnconfirmed)
+		require.Len(j.t, j.questions(), 4, "each beacon node is asked once in a slot")
+
+		late := j.voteFor(right)
+		j.goTo(11, 0)
+		j.requireSigned(right, 80*time.Millisecond)
+		require.NoError(j.t, j.Confirm(j.t.Context(), late, time.Now()))
+	})
+}
+
+func TestSilentBeaconNodeIsNotWaitedForUntilItHasAnswered(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{hangs, hangs, hangs}, func(j *jury) {
+		j.requireSigned(right, maxWait)
+		j.requireSigned(right, 0)
+		j.goTo(11, 5)
+		j.requireSigned(right, 0)
+		require.Equal(j.t, 3, j.Report(time.Now()).Unconfirmed.Count)
+
+		j.become(right, right, right)
+		j.goTo(11, 6)
+		j.requireSigned(right, 0)
+		require.Equal(j.t, []string{ViewAgrees, ViewAgrees, ViewAgrees}, j.states())
+		require.Zero(j.t, j.Report(time.Now()).Unconfirmed)
+		j.goTo(12, 5)
+		j.requireError(wrong, ErrUnconfirmed)
+	})
+}
+
+func TestDissentLastsUntilTheBeaconNodeAnswers(t *testing.T) {
+	t.Parallel()
+	for _, dissent := range []string{right, isSyncing} {
+		withJury(t, twoOfThree, []string{wrong, dissent, isDown}, func(j *jury) {
+			j.requireError(wrong, ErrUnconfirmed)
+			j.become(wrong, isDown, isDown)
+			j.goTo(15, 5)
+			j.requireError(wrong, ErrUnconfirmed)
+			j.become(wrong, wrong, isDown)
+			j.goTo(15, 6)
+			_, _ = j.vote(wrong) // No vote waits for a node that was silent.
+			synctest.Wait()
+			j.requireSigned(wrong, 0)
+		})
+	}
+}
+
+func TestBeaconNodesThatBeginToSyncTogetherAreSilent(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
+		j.requireSigned(right, 0)
+		synctest.Wait()
+		j.become(isSyncing, isSyncing, isSyncing) // They say so in the middle of this epoch.
+		j.goTo(11, 5)
+		j.requireSigned(right, 0)
+		j.become(isDown, isDown, isDown)
+		j.goTo(12, 5)
+		j.requireSigned(right, 0)
+	})
+}
+
+func TestVoteWaitsForTheBlockUntilTheDeadlineOfItsFork(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
+		j.set(func() { j.blockAfter = 3300 * time.Millisecond })
+		j.goTo(19, 0)
+		j.requireSigned(right, 2300*time.Millisecond)
+		j.goTo(20, 0)
+		j.requireSigned(right, 2*time.Second)
+	})
+}
+
+func TestOnlyTheSourceCountsInTheFirstTwoSlots(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, otherTarget, "ac"}, func(j *jury) {
+		j.goTo(11, 1)
+		j.requireSigned("ad", 0)
+		j.requireError("ba", ErrUnconfirmed)
+		require.Equal(j.t, []string{ViewAgrees, ViewAgrees, ViewAgrees}, j.states())
+
+		j.become(isDown, isDown, isDown)
+		j.goTo(11, 2)
+		j.requireSigned("ad", 0) // The targets of the first slots do not count against a later vote.
+		j.requireError("ba", ErrUnconfirmed)
+
+		j.become(right, right, right)
+		j.goTo(11, 3)
+		j.requireSigned(right, 0)
+		synctest.Wait()
+		j.requireError(otherTarget, ErrUnconfirmed)
+	})
+}
+
+func TestBeaconNodeIsAskedOnlyWithTheBlockOrWhenVotesAreDue(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
+		j.set(func() { j.blockAfter = 1200 * time.Millisecond })
+		j.requireSigned(right, 200*time.Millisecond)
+		j.goTo(10, 31)
+		early := 1200 * time.Millisecond
+		require.Equal(j.t, []time.Duration{early, early, early, confirmSlot / 2, confirmSlot / 2, confirmSlot / 2}, j.questions())
+
+		// A pod on another chain can have a block that the beacon nodes never accept.
+		j.set(func() { j.blockAfter = confirmSlot })
+		j.goTo(11, 0)
+		j.requireError(wrong, ErrUndecided)
+		j.requireError(wrong, ErrUnconfirmed)
+		j.requireSigned(right, 0)
+		require.Equal(j.t, []time.Duration{4 * time.Second, 4 * time.Second, 4 * time.Second}, j.questions()[6:])
+	})
+}
+
+func TestLastAnswerStandsWhileABeaconNodeAwaitsTheBlock(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, isDown, isDown}, func(j *jury) {
+		j.requireSigned(right, 0)
+		j.set(func() { j.blockAfter = confirmSlot })
+		j.goTo(10, 5)
+		j.requireSigned(right, 0)
+		j.requireError(wrong, ErrUnconfirmed)
+	})
+}
+
+func TestVoteOfTheNextEpochIsUndecided(t *testing.T) {
+	t.Parallel()
+	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
+		ctx, cancel := context.WithTimeout(j.t.Context(), time.Second)
+		defer cancel()
+		require.ErrorIs(j.t, j.Confirm(ctx, Vote{Slot: 11 * 32, Target: Checkpoint{Epoch: 11}}, time.Now()), ErrUndecided)
+	})
+}
+
+func TestConfirmationNeedsAMajorityOfDifferentBeaconNodes(t *testing.T) {
+	t.Parallel()
+	four := []string{"http://a", "http://b", "http://c", "http://d"}
+	for needed, valid := range map[int]bool{-1: false, 2: false, 3: true, 4: true, 5: false} {
+		require.Equal(t, valid, Confirmation{needed, Strict}.Check(four) == nil, "%d of 4", needed)
+	}
+	require.ErrorContains(t, Confirmation{3, "on"}.Check(four), "--confirm-mode")
+	require.ErrorContains(t, twoOfThree.Check([]string{"http://a", "http://A/", "http://b"}), "URL 2")
+}
+
+func BenchmarkConfirmedVote(b *testing.B) {
+	cfg := beaconapi.Config{URL: "http://0", Network: validator.Network{ChainID: 1}}
+	c, err := NewConfirmer(cfg, Confirmation{1, Strict}, time.Now(), confirmSlot, 32)
+	require.NoError(b, err)
+	v := Vote{Slot: 325, Source: Checkpoint{9, [32]byte{1}}, Target: Checkpoint{10, [32]byte{2}}}
+	c.confirmIfAgreed(v, []Vote{v})
+	for b.Loop() {
+		if c.Confirm(b.Context(), v, time.Time{}) != nil {
+			b.Fatal("the vote is not confirmed")
+		}
+	}
+}
+
+func TestOneNodeWithTwoKeysDoesNotConfirmTwice(t *testing.T) {
+	t.Parallel()
+	err := Confirmation{Needed: 2, Mode: Enforce}.Check([]string{"https://a/?key=1", "https://a?key=2"})
+	require.ErrorContains(t, err, "would count twice")
+}

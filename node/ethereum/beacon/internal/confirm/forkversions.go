@@ -1,0 +1,225 @@
+package confirm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+// ErrSuperseded means that a message has the version of a former fork, so the chain would reject its signature.
+var ErrSuperseded = errors.New("superseded fork version")
+
+const (
+	// headWait is how long a request waits for the heads of the beacon nodes.
+	headWait = 250 * time.Millisecond
+	// headReuse is how long the answers serve further requests.
+	headReuse = 20 * time.Millisecond
+)
+
+// ForkVersions knows which fork versions the chain has left behind. Each node of the cluster has its own.
+//
+// It must never stop a right client, so every doubt is resolved in favor of signing. A version is superseded only if:
+//
+//   - every beacon node has been asked for its schedule;
+//   - all that have ever served one name the same next fork, which begins no later than the message's epoch. A node that is
+//     syncing or silent still counts with its last schedule, because it may be the only one to know that a fork was called off;
+//   - at least one of them is synced, and all that are synced have a block of that fork.
+type ForkVersions struct {
+	cfg     beaconapi.Config
+	clock   beaconapi.Clock
+	sources []*forkSource
+
+	// asking lets one request at a time read the heads, and guards askedAt.
+	asking  chan struct{}
+	askedAt time.Time
+}
+
+// forkSource is what one beacon node has said.
+type forkSource struct {
+	*beaconapi.Client
+
+	asked atomic.Bool
+	// rules is nil until the node has served a schedule of this network.
+	rules atomic.Pointer[beaconapi.Schedule]
+	// head is the slot of the node's last block. It is nil while the node is not synced or does not answer.
+	head atomic.Pointer[uint64]
+}
+
+// NewForkVersions returns a ForkVersions that allows every version until [ForkVersions.Run] has reached the beacon nodes.
+func NewForkVersions(cfg beaconapi.Config, genesis time.Time, slot time.Duration, slotsPerEpoch uint64) (*ForkVersions, error) {
+	n, err := beaconapi.NewNodes(cfg)
+	if err != nil {
+		return nil, err
+	}
+	clock := beaconapi.Clock{Genesis: genesis, Slot: slot, PerEpoch: slotsPerEpoch}
+	f := &ForkVersions{cfg: n.Config, clock: clock, asking: make(chan struct{}, 1)}
+	for _, node := range n.Clients {
+		f.sources = append(f.sources, &forkSource{Client: node})
+	}
+	enforced := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "keysteward_enforced_fork_epoch", Help: "Epoch of the latest fork whose former version the signer refuses, or -1 if none.",
+	}, f.enforcedEpoch)
+	if err := n.Config.Metrics.Register(enforced); err != nil {
+		return nil, fmt.Errorf("metric of fork versions: %w", err)
+	}
+	return f, nil
+}
+
+// Run follows the beacon nodes until the context ends.
+func (f *ForkVersions) Run(ctx context.Context) {
+	defer f.cfg.HTTP.CloseIdleConnections()
+	var following sync.WaitGroup
+	for _, source := range f.sources {
+		following.Go(func() { f.follow(ctx, source) })
+	}
+	following.Wait()
+}
+
+// follow reads a node's schedule and head once per epoch, and repeats in each slot what has failed.
+func (f *ForkVersions) follow(ctx context.Context, source *forkSource) {
+	var readAt time.Time
+	for {
+		switch due := time.Since(readAt) >= f.clock.Epoch(); {
+		case due && source.readSchedule(ctx, f.clock.PerEpoch):
+			readAt = time.Now()
+			source.readHead(ctx)
+		case due:
+			source.head.Store(nil)
+		case source.head.Load() == nil:
+			source.readHead(ctx)
+		}
+		source.asked.Store(true)
+		if sleep.For(ctx, f.clock.Slot) != nil {
+			return
+		}
+	}
+}
+
+func (s *forkSource) readSchedule(ctx context.Context, slotsPerEpoch uint64) (usable bool) {
+	if s.CheckNetwork(ctx) != nil {
+		return false
+	}
+	rules, err := s.Schedule(ctx)
+	// With another length of epochs, the cluster would assign messages to the wrong fork.
+	if err != nil || rules.Constants["SLOTS_PER_EPOCH"] != slotsPerEpoch {
+		return false
+	}
+	s.rules.Store(rules)
+	return true
+}
+
+func (s *forkSource) readHead(ctx context.Context) {
+	head, err := s.SyncedHead(ctx)
+	if err != nil {
+		s.head.Store(nil)
+		return
+	}
+	s.head.Store(&head)
+}
+
+// Check returns an error that wraps [ErrSuperseded] if the version is known to be superseded in a message's epoch, and otherwise
+// nil. It takes no lock and sends no request, unless only the fork's first block is missing for a refusal.
+func (f *ForkVersions) Check(ctx context.Context, version [4]byte, epoch uint64) error {
+	next, agreed := f.successorOf(version)
+	if !agreed || epoch < next.Epoch {
+		return nil
+	}
+	// Clients vote as soon as the block arrives, so a head that was read beforehand would be too old.
+	if _, behind := f.progress(next); len(behind) > 0 {
+		f.readHeads(ctx, next)
+	}
+	if !f.hasBlock(next) {
+		return nil
+	}
+	return fmt.Errorf("%w 0x%x for epoch %d: %s began in epoch %d with version 0x%x: update the validator client and its beacon node",
+		ErrSuperseded, version, epoch, next.Title(), next.Epoch, next.Version)
+}
+
+// successorOf returns the fork that ends a version, if all schedules agree on it.
+func (f *ForkVersions) successorOf(version [4]byte) (next beaconapi.ScheduledFork, agreed bool) {
+	for _, source := range f.sources {
+		if !source.asked.Load() {
+			return next, false
+		}
+		rules := source.rules.Load()
+		if rules == nil {
+			continue
+		}
+		own, ends := rules.Successors[version]
+		same := own.Epoch == next.Epoch && own.Version == next.Version
+		contradicts := agreed && !same
+		if !ends || contradicts {
+			return next, false
+		}
+		next = own
+		agreed = true
+	}
+	return next, agreed
+}
+
+// progress counts the synced nodes that have a block of the fork, and returns the other synced ones.
+func (f *ForkVersions) progress(fork beaconapi.ScheduledFork) (crossed int, behind []*forkSource) {
+	for _, source := range f.sources {
+		switch head := source.head.Load(); {
+		case head == nil:
+		case *head/f.clock.PerEpoch >= fork.Epoch:
+			crossed++
+		default:
+			behind = append(behind, source)
+		}
+	}
+	return crossed, behind
+}
+
+func (f *ForkVersions) hasBlock(fork beaconapi.ScheduledFork) bool {
+	crossed, behind := f.progress(fork)
+	return crossed > 0 && len(behind) == 0
+}
+
+// readHeads asks the nodes that lack a block of the fork. Requests that arrive meanwhile share the next reading.
+func (f *ForkVersions) readHeads(ctx context.Context, fork beaconapi.ScheduledFork) {
+	arrived := time.Now()
+	select {
+	case f.asking <- struct{}{}:
+		defer func() { <-f.asking }()
+	case <-ctx.Done():
+		return
+	}
+	if arrived.Sub(f.askedAt) < headReuse {
+		return
+	}
+	f.askedAt = time.Now()
+	// A caller that disconnects must not make a beacon node count as silent.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), headWait)
+	defer cancel()
+	_, behind := f.progress(fork)
+	var reading sync.WaitGroup
+	for _, source := range behind {
+		reading.Go(func() { source.readHead(ctx) })
+	}
+	reading.Wait()
+}
+
+func (f *ForkVersions) enforcedEpoch() float64 {
+	latest := -1.0
+	for _, source := range f.sources {
+		rules := source.rules.Load()
+		if rules == nil {
+			continue
+		}
+		for version := range rules.Successors {
+			if next, agreed := f.successorOf(version); agreed && f.hasBlock(next) {
+				latest = max(latest, float64(next.Epoch))
+			}
+		}
+	}
+	return latest
+}

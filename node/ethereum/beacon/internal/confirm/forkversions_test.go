@@ -1,0 +1,162 @@
+package confirm
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+var (
+	fuluVersion  = [4]byte{7}
+	gloasVersion = [4]byte{8}
+)
+
+// forkNode is a simulated beacon node with epochs of eight slots.
+type forkNode struct {
+	gloasEpoch, head uint64
+	syncing, hangs   bool
+	// fields replace those of its answer.
+	fields string
+}
+
+// forkNodes serves each node under its index as the port. One answer has the fields of all requests.
+type forkNodes struct {
+	mu       sync.Mutex
+	list     []forkNode
+	requests int
+}
+
+func (n *forkNodes) RoundTrip(r *http.Request) (*http.Response, error) {
+	port, _ := strconv.Atoi(r.URL.Port())
+	n.mu.Lock()
+	node := n.list[port-1]
+	n.requests++
+	n.mu.Unlock()
+	if node.hangs {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	w := httptest.NewRecorder()
+	fmt.Fprintf(w, `{"data":{"head_slot":"%d","is_syncing":%t,"chain_id":"1","address":"0x%040x","genesis_fork_version":"0x00000000",`+
+		`"SLOTS_PER_EPOCH":"8","FULU_FORK_EPOCH":"0","FULU_FORK_VERSION":"0x%x","GLOAS_FORK_EPOCH":"%d","GLOAS_FORK_VERSION":"0x%x"%s}}`,
+		node.head, node.syncing, 0, fuluVersion, node.gloasEpoch, gloasVersion, node.fields)
+	return w.Result(), nil
+}
+
+// set replaces the nodes, and returns the number of requests since the last call.
+func (n *forkNodes) set(list ...forkNode) (requests int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	requests = n.requests
+	n.requests = 0
+	n.list = list
+	return requests
+}
+
+func followForks(t *testing.T, list ...forkNode) (*ForkVersions, *forkNodes) {
+	t.Helper()
+	nodes := &forkNodes{list: list}
+	cfg := beaconapi.Config{URL: "http://127.0.0.1:1", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: nodes}}
+	for i := range list[1:] {
+		cfg.Fallbacks = append(cfg.Fallbacks, fmt.Sprint("http://127.0.0.1:", i+2))
+	}
+	f, err := NewForkVersions(cfg, time.Now(), time.Second, 8)
+	require.NoError(t, err)
+	var running sync.WaitGroup
+	running.Go(func() { f.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	synctest.Wait()
+	return f, nodes
+}
+
+var (
+	afterFork  = forkNode{gloasEpoch: 10, head: 80}
+	beforeFork = forkNode{gloasEpoch: 10, head: 79}
+)
+
+func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
+	t.Parallel()
+	hanging := forkNode{hangs: true}
+	postponed := forkNode{gloasEpoch: 20, head: 80}
+	with := func(fields string) forkNode { return forkNode{gloasEpoch: 10, head: 80, fields: "," + fields} }
+	for name, tc := range map[string]struct {
+		// steps has the states that the beacon nodes go through.
+		steps   [][]forkNode
+		refused bool
+	}{
+		"all have a block":              {[][]forkNode{{afterFork, afterFork}}, true},
+		"one has never answered":        {[][]forkNode{{hanging, afterFork}}, true},
+		"one is syncing":                {[][]forkNode{{{gloasEpoch: 10, syncing: true}, afterFork}}, true},
+		"one went down before the fork": {[][]forkNode{{beforeFork, beforeFork}, {hanging, afterFork}}, true},
+		"one learns of the fork":        {[][]forkNode{{afterFork, postponed}, {afterFork, afterFork}}, true},
+		"none has a block":              {[][]forkNode{{beforeFork}}, false},
+		"one lacks a block":             {[][]forkNode{{afterFork, beforeFork}}, false},
+		"one has another epoch":         {[][]forkNode{{postponed, afterFork}}, false},
+		"one has another version":       {[][]forkNode{{with(`"GLOAS_FORK_VERSION":"0x09000000"`), afterFork}}, false},
+		"one without the fork syncs":    {[][]forkNode{{afterFork, {gloasEpoch: uint64(beaconapi.FarFuture), syncing: true}}}, false},
+		"one disagreed and went down":   {[][]forkNode{{afterFork, postponed}, {afterFork, hanging}}, false},
+		"the fork is called off":        {[][]forkNode{{afterFork}, {postponed}}, false},
+		"all went down":                 {[][]forkNode{{afterFork}, {hanging}}, false},
+		"the block is not verified":     {[][]forkNode{{with(`"is_optimistic":true`)}}, false},
+		"another network":               {[][]forkNode{{with(`"chain_id":"2"`)}}, false},
+		"another length of epochs":      {[][]forkNode{{with(`"SLOTS_PER_EPOCH":"32"`)}}, false},
+		"a malformed version":           {[][]forkNode{{with(`"GLOAS_FORK_VERSION":"0x08"`)}}, false},
+		"the fork keeps the version":    {[][]forkNode{{with(`"GLOAS_FORK_VERSION":"0x07000000"`)}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				f, nodes := followForks(t, tc.steps[0]...)
+				for _, step := range tc.steps {
+					nodes.set(step...)
+					require.NoError(t, sleep.For(t.Context(), 5*time.Minute))
+				}
+				require.Equal(t, tc.refused, f.Check(t.Context(), fuluVersion, 10) != nil)
+				require.Equal(t, tc.refused, f.enforcedEpoch() == 10)
+				require.NoError(t, f.Check(t.Context(), fuluVersion, 9), "a message from before the fork")
+				require.NoError(t, f.Check(t.Context(), gloasVersion, 9), "a version that comes early")
+				require.NoError(t, f.Check(t.Context(), gloasVersion, 10))
+				require.NoError(t, f.Check(t.Context(), [4]byte{0xf0}, 10), "an unknown version")
+			})
+		})
+	}
+}
+
+func TestNothingIsRefusedBeforeEveryBeaconNodeWasAsked(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := followForks(t, afterFork, forkNode{hangs: true})
+		require.NoError(t, f.Check(t.Context(), fuluVersion, 10))
+	})
+}
+
+func TestFirstBlockOfAForkCountsAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, nodes := followForks(t, beforeFork, beforeFork)
+		nodes.set(beforeFork, beforeFork)
+		require.NoError(t, f.Check(t.Context(), gloasVersion, 10))
+		require.Zero(t, nodes.set(beforeFork, beforeFork), "a right client waits for no beacon node")
+		for range 100 {
+			require.NoError(t, f.Check(t.Context(), fuluVersion, 10))
+		}
+		require.Equal(t, 2, nodes.set(afterFork, forkNode{hangs: true}), "requests share the answers")
+		require.NoError(t, sleep.For(t.Context(), headReuse))
+		began := time.Now()
+		for range 100 {
+			require.ErrorIs(t, f.Check(t.Context(), fuluVersion, 10), ErrSuperseded)
+		}
+		require.Equal(t, headWait, time.Since(began), "a node that hangs is awaited once")
+	})
+}

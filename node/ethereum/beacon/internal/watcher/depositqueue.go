@@ -1,0 +1,186 @@
+package watcher
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// depositsPerEpoch limits the average number of queued deposits that are read per epoch, to about 7 MB. A longer queue is read
+// less often.
+const depositsPerEpoch = 16_384
+
+// Queue sums up the keys that have no validator yet, because their deposit waits in the beacon chain's queue. It is zero if
+// there are none.
+type Queue struct {
+	// Length counts the deposits of all parties.
+	Length int                  `json:"length"`
+	Pools  map[string]PoolQueue `json:"pools"`
+}
+
+// PoolQueue counts the queued keys of one pool. Last is when the last of them is expected to leave the queue.
+type PoolQueue struct {
+	Keys int       `json:"keys"`
+	Last time.Time `json:"last,omitzero"`
+}
+
+// QueuePlace is where a key's first deposit stands in the queue.
+type QueuePlace struct {
+	// Place begins at 1.
+	Place, Length int
+	// Expected is when the chain creates the validator, if it finalizes. It is zero if the beacon node does not state the pace.
+	Expected time.Time
+}
+
+// queuePlaces is the result of one reading of the queue.
+type queuePlaces struct {
+	of     map[validator.PublicKey]QueuePlace
+	length int
+	// nextEpoch is when the queue is read again.
+	nextEpoch uint64
+}
+
+// Queued returns the place of a key in the queue of deposits. Only the leader knows it.
+func (w *Watcher) Queued(pubkey []byte) (place QueuePlace, queued bool) {
+	places := w.places.Load()
+	if places == nil {
+		return place, false
+	}
+	place, queued = places.of[validator.PublicKey(pubkey)]
+	place.Length = places.length
+	return place, queued
+}
+
+// readQueue updates q and the places of the keys. It sends no request unless a paid key lacks its validator.
+func (w *Watcher) readQueue(ctx context.Context, c *beaconapi.Client, view *fsm.View, pace *queuePace, q *Queue) error {
+	awaited := make(map[validator.PublicKey]string)
+	for k := range view.Keys(nil) {
+		if keystate.MayChange(k) && !hasValidator(k) && k.GetRetiredReason() == "" {
+			awaited[validator.PublicKey(k.GetPubkey())] = view.PoolOf(k)
+		}
+	}
+	places := w.places.Load()
+	if len(awaited) == 0 {
+		places = &queuePlaces{}
+	} else if places == nil || places.nextEpoch <= pace.present {
+		var err error
+		places, err = readQueuePlaces(ctx, c, awaited, pace)
+		if err != nil {
+			return err
+		}
+	}
+	w.places.Store(places)
+	*q = places.sum(awaited)
+	return nil
+}
+
+// sum counts the keys that still wait. The argument has the pool of each such key.
+func (p *queuePlaces) sum(awaited map[validator.PublicKey]string) Queue {
+	pools := make(map[string]PoolQueue)
+	for key, place := range p.of {
+		name, waits := awaited[key]
+		pool, listed := pools[name]
+		full := !listed && len(pools) == maxPods
+		if !waits || full {
+			continue
+		}
+		pool.Keys++
+		if place.Expected.After(pool.Last) {
+			pool.Last = place.Expected
+		}
+		pools[name] = pool
+	}
+	if len(pools) == 0 {
+		return Queue{}
+	}
+	return Queue{p.length, pools}
+}
+
+func readQueuePlaces(
+	ctx context.Context, c *beaconapi.Client, awaited map[validator.PublicKey]string, pace *queuePace,
+) (*queuePlaces, error) {
+	type entry struct {
+		beaconapi.DepositEntry
+
+		Slot beaconapi.Number `json:"slot"`
+	}
+	places := &queuePlaces{of: make(map[validator.PublicKey]QueuePlace)}
+	_, err := beaconapi.ReadList(ctx, c, "/eth/v1/beacon/states/head/pending_deposits", func(e entry) error {
+		deposit, err := e.Data()
+		if err != nil {
+			return err
+		}
+		places.length++
+		expected := pace.add(deposit.AmountGwei, uint64(e.Slot))
+		_, ours := awaited[deposit.PublicKey]
+		_, repeated := places.of[deposit.PublicKey]
+		if ours && !repeated {
+			places.of[deposit.PublicKey] = QueuePlace{Place: places.length, Expected: expected}
+		}
+		return nil
+	})
+	if errors.Is(err, errors.ErrUnsupported) { // A chain before Electra has no such queue.
+		return &queuePlaces{}, nil
+	}
+	places.nextEpoch = pace.present + 1 + uint64(max(0, places.length/depositsPerEpoch))
+	return places, err
+}
+
+// queuePace predicts process_pending_deposits of the consensus specifications. It assumes the highest churn that the chain
+// allows, because the Beacon API does not report the total stake.
+type queuePace struct {
+	clock   beaconapi.Clock
+	present uint64
+	// An epoch takes at most maxCount deposits, and adds churn gwei to the budget.
+	churn, maxCount uint64
+	// The last deposit is processed at the start of epoch. That epoch has then taken count deposits, and has budget gwei left.
+	epoch, count, budget uint64
+}
+
+func newQueuePace(rules *beaconapi.Schedule, clock beaconapi.Clock, present uint64) *queuePace {
+	p := &queuePace{
+		clock: clock, present: present, maxCount: rules.Value("MAX_PENDING_DEPOSITS_PER_EPOCH", present),
+		churn: rules.Value("MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT", present),
+	}
+	// Without the fork's name, this is an older constant that counts validators instead of gwei.
+	if churn := rules.Constants["MAX_PER_EPOCH_ACTIVATION_CHURN_LIMIT_GLOAS"]; churn > 0 && rules.HasBegun(beaconapi.Gloas, present) {
+		p.churn = churn
+	}
+	p.begin(present + 1)
+	return p
+}
+
+func (p *queuePace) begin(epoch uint64) {
+	p.epoch = epoch
+	p.count = 0
+	p.budget = p.churn
+}
+
+// add returns when the next deposit of the queue is processed. The deposit was made in the given slot.
+func (p *queuePace) add(gwei, slot uint64) time.Time {
+	if p.churn == 0 || p.maxCount == 0 {
+		return time.Time{}
+	}
+	const epochsToFinality = 2
+	checkpoint := (slot + p.clock.PerEpoch - 1) / p.clock.PerEpoch
+	if final := checkpoint + epochsToFinality; final > p.epoch {
+		p.begin(final)
+	}
+	if p.count == p.maxCount {
+		p.begin(p.epoch + 1)
+	}
+	if gwei > p.budget { // The budget accumulates while a deposit waits for it.
+		epochs := (gwei - p.budget + p.churn - 1) / p.churn
+		p.epoch += epochs
+		p.budget += epochs * p.churn
+		p.count = 0
+	}
+	p.budget -= gwei
+	p.count++
+	return p.clock.StartOf(p.epoch).UTC()
+}

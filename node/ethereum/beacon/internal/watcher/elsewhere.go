@@ -1,0 +1,120 @@
+package watcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+const (
+	// maxPausedAtOnce is how many keys of one pool can be paused in one epoch for signing outside the cluster. If more are
+	// found, none of them is paused, because wrong data from a beacon node must not stop all validators. The limit is per
+	// pool, so that an owner who exceeds it does not disable the protection for other owners.
+	maxPausedAtOnce = 64
+	// clockMargin allows for clock skew, in slots: the timestamp of a proof of termination can lag a validator client's clock.
+	clockMargin = 2
+	// findingsAtOnce is the maximum number of keys that one Raft command reports as active or inactive.
+	findingsAtOnce = 1000
+)
+
+type findings = []*fsmpb.ObserveActivity_Finding
+
+func findingOf(k *fsmpb.Key, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
+	return &fsmpb.ObserveActivity_Finding{Pubkey: k.GetPubkey(), ProvenWallMs: k.GetProvenWallMs(), BlockSlot: blockSlot}
+}
+
+// firstEpoch returns the first epoch in which a key's activity can count as signing outside the cluster. That is the first whole
+// epoch after the key's last proof of termination or operator confirmation, and after the last restore.
+func (w *Watcher) firstEpoch(view *fsm.View, k *fsmpb.Key) uint64 {
+	restore := view.Meta().GetRestore()
+	since := time.UnixMilli(max(k.GetProvenWallMs(), restore.GetWallMs(), restore.GetConfirmedWallMs()))
+	return (w.clock.SlotAt(since)+clockMargin)/w.clock.PerEpoch + 1
+}
+
+// pauseElsewhere pauses the keys that signed outside the cluster in an epoch. It skips pools with more than maxPausedAtOnce such
+// keys, and returns the number of such keys for each skipped pool.
+func (w *Watcher) pauseElsewhere(
+	ctx context.Context, s keystate.Session, keys map[uint64]*fsmpb.Key, r *epochRecord,
+) (map[string]int, error) {
+	view := s.View()
+	lastBlock := make(map[uint64]uint64)
+	for _, b := range slices.Concat(r.blocks, r.dropped) {
+		lastBlock[b.Proposer] = max(lastBlock[b.Proposer], b.Slot)
+	}
+	byPool := make(map[string]findings)
+	for index, k := range keys {
+		if f := w.signedElsewhere(view, k, r.epoch, r.voted.Has(index), lastBlock[index]); f != nil {
+			byPool[view.PoolOf(k)] = append(byPool[view.PoolOf(k)], f)
+		}
+	}
+	var active findings
+	tooMany := make(map[string]int)
+	for pool, found := range byPool {
+		if len(found) <= maxPausedAtOnce {
+			active = append(active, found...)
+			continue
+		}
+		w.log.Error("many keys seem to run elsewhere: none paused", "pool", pool, "keys", len(found), "epoch", r.epoch)
+		tooMany[pool] = len(found)
+	}
+	return tooMany, w.report(ctx, s, r.epoch, active, nil)
+}
+
+// signedElsewhere checks whether the key signed outside the cluster in an epoch. It returns a finding if the chain has an
+// attestation or a block of the key that this cluster cannot have signed. It returns nil if the key is already paused for that
+// reason. The argument blockSlot is the slot of the key's block, or 0 if it proposed none.
+func (w *Watcher) signedElsewhere(view *fsm.View, k *fsmpb.Key, epoch uint64, voted bool, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
+	var f *fsmpb.ObserveActivity_Finding
+	switch {
+	case blockSlot > 0 && view.SignedElsewhere(k, epoch, blockSlot):
+		f = findingOf(k, blockSlot)
+	case voted && view.SignedElsewhere(k, epoch, 0):
+		f = findingOf(k, 0)
+	}
+	if f == nil || view.RestoreOpen() || epoch < w.firstEpoch(view, k) ||
+		view.Pause(fsm.KeyTarget(k.GetPubkey())).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+		return nil
+	}
+	return f
+}
+
+// report records in the replicated state which keys were active outside the cluster in an epoch, and which were quiet. It
+// records nothing if the cluster's feature level is too low.
+func (w *Watcher) report(ctx context.Context, s keystate.Session, epoch uint64, active, quiet findings) error {
+	var commands []*fsmpb.ObserveActivity
+	for part := range slices.Chunk(active, findingsAtOnce) {
+		commands = append(commands, &fsmpb.ObserveActivity{Epoch: epoch, Active: part})
+	}
+	for part := range slices.Chunk(quiet, findingsAtOnce) {
+		commands = append(commands, &fsmpb.ObserveActivity{Epoch: epoch, Quiet: part})
+	}
+	if len(active) > 0 {
+		w.log.Error("keys run elsewhere", "keys", len(active), "epoch", epoch, "first", validator.PublicKey(active[0].GetPubkey()).String())
+	}
+	for _, c := range commands {
+		cmd := &fsmpb.Command{Body: &fsmpb.Command_ObserveActivity{ObserveActivity: c}}
+		if errors.Is(s.View().Accepts(cmd), fsm.Refused(fsm.FeatureRefused)) {
+			break
+		}
+		if err := propose(ctx, s, cmd); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// propose commits a command of the watcher.
+func propose(ctx context.Context, s keystate.Session, cmd *fsmpb.Command) error {
+	cmd.Caller = &fsmpb.Caller{Name: "watcher", Role: "duty"}
+	if _, err := s.Propose(ctx, cmd); err != nil {
+		return fmt.Errorf("%w: %w", keystate.ErrCluster, err)
+	}
+	return nil
+}

@@ -1,0 +1,173 @@
+package watcher
+
+import (
+	"encoding/hex"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+)
+
+// history says what held at an earlier time, because a duty is judged minutes or hours after its slot. It is built from the audit
+// records, so it also knows what happened under earlier leaders.
+type history struct {
+	// restore is the number of the last restore; a new restore resets the history. next is the first unread audit record.
+	restore, next uint64
+	// completeFrom is the time before which records are missing. It is zero if none are.
+	completeFrom time.Time
+	// began has the start of each current pause, and ended has the finished pauses. Both are keyed by the paused target's name.
+	began map[string]time.Time
+	ended map[string][]Span
+	// recipients has the fee recipients that each pool has had, oldest first.
+	recipients map[string][]recipient
+	// freed has the end of a quarantine without a pod, and moves has the changes of pool. Both are keyed by the public key's bytes.
+	freed map[string]time.Time
+	moves map[string][]move
+}
+
+// recipient is a pool's fee recipient from a time on. The address is in hex, and empty if validator clients could choose it.
+type recipient struct {
+	since   time.Time
+	address string
+}
+
+type move struct {
+	at       time.Time
+	fromPool string
+}
+
+// read adds the new audit records.
+func (h *history) read(view *fsm.View) {
+	if restore := view.Meta().GetRestore(); h.began == nil || h.restore != restore.GetNumber() {
+		*h = history{
+			restore: restore.GetNumber(), began: make(map[string]time.Time), ended: make(map[string][]Span),
+			recipients: make(map[string][]recipient), freed: make(map[string]time.Time), moves: make(map[string][]move),
+		}
+		if restore != nil {
+			h.completeFrom = time.UnixMilli(restore.GetWallMs())
+		}
+	}
+	for a := range view.Audit(h.next) {
+		at := time.UnixMilli(a.GetWallMs())
+		if a.GetSeq() > max(h.next, 1) && at.After(h.completeFrom) {
+			h.completeFrom = at
+			clear(h.recipients)
+		}
+		h.next = a.GetSeq() + 1
+		if a.GetOutcome() == audit.OutcomeDone {
+			h.add(a, at)
+		}
+	}
+	// A pool's address has no record if it was set before the oldest record, or by a restore.
+	for pool := range view.Pools() {
+		h.setRecipient(pool.GetName(), recipient{h.completeFrom, hex.EncodeToString(pool.GetSettings().GetFeeRecipient())})
+	}
+}
+
+func (h *history) add(a *fsmpb.Audit, at time.Time) {
+	object := a.GetObject()
+	switch a.GetAction() {
+	case "signing.pause":
+		if _, paused := h.began[object]; !paused {
+			h.began[object] = at
+		}
+	case "signing.resume":
+		// If the audit log no longer has the start of this pause, the span starts at the zero time.
+		h.ended[object] = append(h.ended[object], Span{h.began[object], at})
+		delete(h.began, object)
+	case audit.ActionPutPool:
+		pool, _ := audit.ParsePool(a.GetDetail())
+		h.setRecipient(object, recipient{at, hex.EncodeToString(pool.FeeRecipient)})
+	case "key.free":
+		h.freed[keyNamed(object)] = at
+	case audit.ActionMove:
+		moved, _ := audit.ParseMove(a.GetDetail())
+		key := keyNamed(object)
+		h.moves[key] = append(h.moves[key], move{at, moved.From})
+	}
+}
+
+// keyNamed returns the bytes of the public key that is the object of an audit record.
+func keyNamed(object string) string {
+	key, _ := hex.DecodeString(strings.TrimPrefix(object, "0x"))
+	return string(key)
+}
+
+func (h *history) setRecipient(pool string, r recipient) {
+	if list := h.recipients[pool]; len(list) == 0 || list[len(list)-1].address != r.address {
+		h.recipients[pool] = append(list, r)
+	}
+}
+
+// forgetBefore removes what says nothing about the given time or a later one.
+func (h *history) forgetBefore(t time.Time) {
+	for target, spans := range h.ended {
+		h.ended[target] = slices.DeleteFunc(spans, func(s Span) bool { return s.To.Before(t) })
+	}
+	maps.DeleteFunc(h.ended, func(_ string, spans []Span) bool { return len(spans) == 0 })
+	maps.DeleteFunc(h.freed, func(_ string, at time.Time) bool { return at.Before(t) })
+	maps.DeleteFunc(h.moves, func(_ string, moves []move) bool { return moves[len(moves)-1].at.Before(t) })
+	for pool, list := range h.recipients {
+		for len(list) > 2 && list[2].since.Before(t) { // The last change stays, for [RecipientChanges].
+			list = list[1:]
+		}
+		h.recipients[pool] = list
+	}
+}
+
+func (h *history) wasPaused(view *fsm.View, k *fsmpb.Key, during Span) bool {
+	return slices.ContainsFunc(view.TargetsOf(k.GetHolder(), k), func(t *fsmpb.PauseTarget) bool {
+		if p := view.Pause(t); p != nil && p.GetWallMs() < during.To.UnixMilli() {
+			return true
+		}
+		return len(h.ended) > 0 && slices.ContainsFunc(h.ended[fsm.TargetName(t)], during.overlaps)
+	})
+}
+
+// poolAt returns the pool that a key was in at a time.
+func (h *history) poolAt(view *fsm.View, k *fsmpb.Key, t time.Time) string {
+	for _, m := range h.moves[string(k.GetPubkey())] {
+		if m.at.After(t) {
+			return m.fromPool
+		}
+	}
+	return view.PoolOf(k)
+}
+
+// recipientAt returns the address to which a key owed its fees at a time, or nil if its validator client could choose.
+func (h *history) recipientAt(view *fsm.View, k *fsmpb.Key, t time.Time) (owed *beaconapi.Address, known bool) {
+	list := h.recipients[h.poolAt(view, k, t)]
+	for _, r := range slices.Backward(list) {
+		if r.since.After(t) {
+			continue
+		}
+		owed = new(beaconapi.Address)
+		if owed.UnmarshalText([]byte("0x"+r.address)) != nil {
+			owed = nil
+		}
+		return owed, !t.Before(h.completeFrom)
+	}
+	// The default pool has no address, and neither had a pool before its creation.
+	return nil, len(list) == 0 || h.completeFrom.IsZero()
+}
+
+// RecipientChanges follows the fee recipients of the pools. The zero value is ready, and is not safe for concurrent use.
+type RecipientChanges struct{ past history }
+
+// Latest returns when each pool last changed its fee recipient, as far as the audit records show it.
+func (r *RecipientChanges) Latest(view *fsm.View, now time.Time) map[string]time.Time {
+	r.past.read(view)
+	r.past.forgetBefore(now)
+	changes := make(map[string]time.Time)
+	for pool, list := range r.past.recipients {
+		if len(list) > 1 {
+			changes[pool] = list[len(list)-1].since
+		}
+	}
+	return changes
+}

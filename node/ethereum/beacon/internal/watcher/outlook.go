@@ -1,0 +1,157 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
+	"github.com/keysteward/keysteward/node/sleep"
+)
+
+const (
+	// forkNotice is how long before a fork it is announced.
+	forkNotice = 14 * day
+	// maxForks limits what a beacon node can add to a [Summary].
+	maxForks = 8
+	// outlookSlot is the slot of an epoch by which the head state is almost always of that epoch.
+	outlookSlot = 2
+	// defaultPayloadVoters is PTC_SIZE of the mainnet preset.
+	defaultPayloadVoters = 512
+)
+
+// Outlook describes the chain as a whole: its forks, its finality and its queue of deposits.
+type Outlook struct {
+	// Fork is in force. Scheduled has the forks of the next 14 days.
+	Fork      Fork   `json:"fork,omitzero"`
+	Scheduled []Fork `json:"scheduled,omitempty"`
+	// OtherSlots is set if slots have another length than the cluster assumes, now or within 14 days.
+	OtherSlots SlotChange `json:"otherSlots,omitzero"`
+	// PayloadVotes is the number of votes on payloads that all validators cast in an epoch. It is 0 before Gloas.
+	PayloadVotes uint64   `json:"payloadVotes,omitempty"`
+	Finality     Finality `json:"finality,omitzero"`
+	Queue        Queue    `json:"queue,omitzero"`
+	// Problem is why a part of the outlook could not be read although a beacon node was usable. That part keeps its last value.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Fork is an upgrade of the beacon chain.
+type Fork struct {
+	Name  string    `json:"name"`
+	Epoch uint64    `json:"epoch"`
+	At    time.Time `json:"at"`
+}
+
+// IsKnown reports whether this version understands the fork's blocks and messages.
+func (f Fork) IsKnown() bool { return slices.Contains(beaconapi.KnownForks, strings.ToUpper(f.Name)) }
+
+// SlotChange says from when on slots last ToMs milliseconds, while the cluster assumes FromMs.
+type SlotChange struct {
+	At     time.Time `json:"at"`
+	FromMs uint64    `json:"fromMs"`
+	ToMs   uint64    `json:"toMs"`
+}
+
+// Finality is the finalized epoch, as it was read at a time in the epoch Present.
+type Finality struct {
+	At        time.Time `json:"at"`
+	Present   uint64    `json:"present"`
+	Finalized uint64    `json:"finalized"`
+}
+
+// IsStalled reports whether the chain is in an inactivity leak, as is_in_inactivity_leak of the consensus specifications does.
+func (f Finality) IsStalled() bool {
+	const minEpochsToInactivityPenalty = 4
+	return f.Present > f.Finalized+1+minEpochsToInactivityPenalty
+}
+
+// followOutlook reads the outlook once per epoch, until ctx ends. It runs beside the reading of blocks, because a long queue of
+// deposits takes seconds to read, and must not delay the reaction to a slashing.
+func (w *Watcher) followOutlook(ctx context.Context, s keystate.Session) {
+	for {
+		now := time.Now()
+		next := w.clock.StartOf(w.clock.EpochAt(now) + 1).Add(outlookSlot * w.clock.Slot)
+		if !w.survey(ctx, s.View(), now) {
+			next = time.Now().Add(w.clock.Slot)
+		}
+		if sleep.For(ctx, time.Until(next)) != nil {
+			return
+		}
+	}
+}
+
+// survey reads and publishes the outlook. It returns false if no beacon node was usable.
+func (w *Watcher) survey(ctx context.Context, view *fsm.View, now time.Time) (reached bool) {
+	var o Outlook
+	if last := w.Summary(); last != nil {
+		o = last.Outlook
+	}
+	present := w.clock.EpochAt(now)
+	err := w.outlookNodes.Try(ctx, func(c *beaconapi.Client) error {
+		if err := c.CheckNode(ctx); err != nil {
+			return err
+		}
+		reached = true
+		rules, err := c.Schedule(ctx)
+		if err != nil {
+			return err
+		}
+		o.setForks(rules, w.clock, now)
+		_, finalized, err := c.Checkpoints(ctx)
+		if err == nil {
+			o.Finality = Finality{now.UTC(), present, uint64(finalized)}
+		}
+		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePace(rules, w.clock, present), &o.Queue))
+	})
+	if reached && ctx.Err() == nil {
+		o.Problem = problemText(err)
+		w.update(func(s *Summary) { s.Outlook = o })
+	}
+	return reached
+}
+
+func (o *Outlook) setForks(rules *beaconapi.Schedule, clock beaconapi.Clock, now time.Time) {
+	present := clock.EpochAt(now)
+	horizon := clock.EpochAt(now.Add(forkNotice))
+	o.Scheduled = nil
+	for _, f := range rules.Forks {
+		if f.Epoch > horizon || len(o.Scheduled) == maxForks {
+			break
+		}
+		fork := Fork{f.Title(), f.Epoch, clock.StartOf(f.Epoch).UTC()}
+		if f.Epoch <= present {
+			o.Fork = fork
+		} else {
+			o.Scheduled = append(o.Scheduled, fork)
+		}
+	}
+	o.OtherSlots = firstSlotChange(rules, clock, present, horizon)
+	o.PayloadVotes = 0
+	if rules.HasBegun(beaconapi.Gloas, present) {
+		o.PayloadVotes = clock.PerEpoch * cmp.Or(rules.Value("PTC_SIZE", present), defaultPayloadVoters)
+	}
+}
+
+// firstSlotChange finds the first epoch from present to horizon whose slots differ from those of the clock.
+func firstSlotChange(rules *beaconapi.Schedule, clock beaconapi.Clock, present, horizon uint64) SlotChange {
+	epochs := []uint64{present}
+	for _, f := range rules.Forks {
+		epochs = append(epochs, max(present, f.Epoch))
+	}
+	for _, l := range rules.SlotLengths {
+		epochs = append(epochs, max(present, uint64(l.Epoch)))
+	}
+	slices.Sort(epochs)
+	assumed := uint64(max(0, clock.Slot.Milliseconds()))
+	for _, epoch := range epochs {
+		if ms := rules.SlotMs(epoch); epoch <= horizon && ms != 0 && ms != assumed {
+			return SlotChange{clock.StartOf(epoch).UTC(), assumed, ms}
+		}
+	}
+	return SlotChange{}
+}

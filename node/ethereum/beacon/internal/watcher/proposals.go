@@ -1,0 +1,93 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+)
+
+// Streak counts the latest proposals of a pool that have all failed: the block was missed, or its payload was lost. Failures that
+// are no pod's fault neither count nor end it.
+type Streak struct {
+	Count int       `json:"count"`
+	Last  time.Time `json:"last"`
+}
+
+// IsFaultOfPod reports whether a failed proposal counts against the validator clients of its pool.
+func (p Proposal) IsFaultOfPod() bool { return !isExcused(p.Why) && p.Why != WhyUnassigned }
+
+// proposalTally has the proposals of one epoch, by their result. A mispaid proposal is also in succeeded.
+type proposalTally struct {
+	succeeded, missed, withoutPayload, mispaid []Proposal
+}
+
+func (t *tally) addProposals(ctx context.Context, c *beaconapi.Client, keys map[uint64]*fsmpb.Key) {
+	for _, b := range t.blocks {
+		if k := keys[b.Proposer]; k != nil && !t.wasOutside(k, b.Slot) {
+			t.addBlock(ctx, c, k, b)
+		}
+	}
+	for _, d := range t.missedBlocks {
+		slot := uint64(d.Slot)
+		if k := keys[uint64(d.Index)]; k != nil && !t.wasOutside(k, slot) {
+			pod := t.count(k, slot, Counts{MissedProposals: 1})
+			missed := t.w.proposal(k, pod.Holder, slot)
+			missed.Why = t.whyNoBlock(k, slot)
+			t.missed = append(t.missed, missed)
+		}
+	}
+}
+
+func (t *tally) addBlock(ctx context.Context, c *beaconapi.Client, k *fsmpb.Key, b *beaconapi.Block) {
+	pod := t.count(k, b.Slot, Counts{Proposed: 1})
+	p := t.w.proposal(k, pod.Holder, b.Slot)
+	if t.w.chain.lostPayload(b) {
+		t.count(k, b.Slot, Counts{LostPayloads: 1})
+		if b.Bid.Builder != beaconapi.SelfBuilt {
+			p.Why = WhyBuilder
+		}
+		t.withoutPayload = append(t.withoutPayload, p)
+		return
+	}
+	t.succeeded = append(t.succeeded, p)
+	owed := t.debtOf(k, b.Slot)
+	result, paidTo := t.w.paymentOf(ctx, c, b, owed)
+	if result == paidAsOwed && t.w.chain.mayBeUnpaid(b, t.committees) {
+		result = paymentUnknown
+	}
+	switch result {
+	case paidAsOwed:
+	case paymentUnknown:
+		t.count(k, b.Slot, Counts{PaymentUnknown: 1})
+	case paidElsewhere:
+		t.count(k, b.Slot, Counts{PaidElsewhere: 1})
+		p.PaidTo = paidTo.String()
+		p.OwedTo = owed.accepted[0].String()
+		t.mispaid = append(t.mispaid, p)
+	}
+}
+
+// streaksAfter returns the streaks of the pools after this epoch, given those before it.
+func (t *proposalTally) streaksAfter(before map[string]Streak) map[string]Streak {
+	streaks := make(map[string]Streak, len(before))
+	maps.Copy(streaks, before)
+	all := slices.Concat(t.succeeded, t.missed, t.withoutPayload)
+	slices.SortFunc(all, func(a, b Proposal) int { return cmp.Compare(a.Slot, b.Slot) })
+	for _, p := range all {
+		if slices.Contains(t.succeeded, p) {
+			delete(streaks, p.Pool)
+		} else if p.IsFaultOfPod() {
+			streaks[p.Pool] = Streak{streaks[p.Pool].Count + 1, p.At}
+		}
+	}
+	for len(streaks) > maxProposals {
+		oldest := slices.MinFunc(slices.Collect(maps.Keys(streaks)), func(a, b string) int { return streaks[a].Last.Compare(streaks[b].Last) })
+		delete(streaks, oldest)
+	}
+	return streaks
+}

@@ -1,0 +1,396 @@
+package watcher
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+)
+
+// newWorking has a pod whose four keys do all their duties through the remote signer, and has judged epoch 13.
+func newWorking(t *testing.T) *watched {
+	t.Helper()
+	w := newWatched(t, 4)
+	w.confirm(false)
+	w.allocate("remote", 4)
+	w.work(true)
+	w.until(15)
+	return w
+}
+
+// work starts or stops the validator client from the present slot on.
+func (w *watched) work(works bool) {
+	since := w.slot / w.perEpoch
+	before := w.onChain
+	w.signs = func(uint64) bool { return works }
+	w.onChain = func(epoch, i uint64) bool { return (epoch >= since && works) || (epoch < since && before(epoch, i)) }
+}
+
+func TestDutiesByPodWithReasons(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 9)
+	w.confirm(false)
+	w.allocate("remote", 4) // Key 0 works, 1 is late, 2 does not ask, and 3 is paused.
+	w.allocate("files", 4)  // These keys stop in epoch 13. Key 8 is free.
+	w.pause(fsm.KeyTarget(keyAt(3)))
+	w.signs = func(i uint64) bool { return i != 2 }
+	w.onChain = func(epoch, i uint64) bool { return i == 0 || (i >= 4 && i < 8 && epoch < 13) }
+	w.syncs = func(i uint64) bool { return i != 2 && i != 3 }
+	w.proposers = map[uint64]uint64{50: 4, 53: 5, 65: 0}
+	w.noBlock = map[uint64]bool{53: true}
+	w.until(15)
+
+	s := w.watcher.Summary()
+	require.Equal(t, []Group{
+		{Holder: Holder{"default", "ns", "files"}, Counts: Counts{MissedAttestations: 4, MissedProposals: 1, SyncMessages: 12}, Failing: 4},
+		{
+			Holder: Holder{"default", "ns", "remote"}, Counts: Counts{Attested: 1, MissedAttestations: 3, SyncMessages: 6, MissedSyncMessages: 6},
+			Failing: 2, Why: WhyLate,
+		},
+		{Holder: Holder{Pool: "default"}, Counts: Counts{MissedAttestations: 1}, Failing: 1, Why: WhyUnassigned},
+	}, s.Pods)
+	for index, why := range []string{"", WhyLate, WhyNotSigned, WhyPaused} {
+		d, _ := w.watcher.Key(uint64(index))
+		require.Equal(t, why, d.Why, "key %d", index)
+	}
+	require.Equal(t, []uint64{13, 53, 65}, []uint64{s.Epoch, s.Missed[0].Slot, s.Upcoming[0].Slot})
+	require.InDelta(t, 4, testutil.ToFloat64(w.watcher.metrics.duties.WithLabelValues("default", "ns", "files", "attestation", "missed")), 0)
+	day, epochs := w.total()
+	require.Equal(t, 4, epochs)
+	require.Equal(t, []int64{5*3 + 1, 4*3 + 8, 1, 1}, []int64{day.Attested, day.MissedAttestations, day.Proposed, day.MissedProposals})
+
+	w.changeLeader(s, Span{})
+	w.until(16)
+	next, _ := w.total()
+	require.Equal(t, day.Plus(Counts{Attested: 1, MissedAttestations: 8, SyncMessages: 24, MissedSyncMessages: 8}), next,
+		"a new leader counts no epoch twice")
+	require.Equal(t, []int64{2, 1}, []int64{w.watcher.Summary().Pods[1].Failing, w.watcher.Summary().Pods[1].FailingSync},
+		"the paused key does not fail")
+}
+
+func TestReorgReplacesTheDutiesOfDroppedBlocks(t *testing.T) {
+	t.Parallel()
+	w := newWorking(t)
+	w.proposers = map[uint64]uint64{61: 0}
+	w.Must(&fsmpb.Command{Body: &fsmpb.Command_DecideSignatures{DecideSignatures: &fsmpb.DecideSignatures{
+		PresentSlot: 61, SlotsPerEpoch: watchedSlots, SlotMs: 1000, Requests: []*fsmpb.SigningRequest{{
+			Signers: []*fsmpb.KeysOfPod{{Pod: watchedPod("remote"), Pubkeys: [][]byte{keyAt(0)}}},
+			Block:   &fsmpb.SignedBlock{Slot: 61, SigningRoot: keyAt(1)[16:]},
+		}},
+	}}})
+	w.watcher.chain.facts(15).proposers = nil // The watcher has read them before this test named the proposer.
+	w.until(16)
+	w.noBlock = map[uint64]bool{61: true}
+	w.onChain = func(epoch, i uint64) bool { return epoch != 15 || i != 1 }
+	w.reorg(61)
+	w.until(17)
+	require.Equal(t, Counts{Attested: 3, MissedAttestations: 1, MissedProposals: 1, SyncMessages: 12}, w.watcher.Summary().Pools[0].Counts)
+	require.Empty(t, w.paused())
+}
+
+func TestEpochsOfAnOutageAreReadLater(t *testing.T) {
+	t.Parallel()
+	w := newWorking(t)
+	w.fault = down
+	w.until(25)
+	w.work(false)
+	w.until(26)
+	w.work(true)
+	w.until(40)
+	require.EqualValues(t, 13, w.watcher.Summary().Epoch)
+	w.fault = nil
+	w.nextSlot()
+	total, epochs := w.total()
+	require.Equal(t, []int64{29, 4 * 28, 4}, []int64{int64(epochs), total.Attested, total.MissedAttestations})
+	require.Less(t, len(w.watcher.chain.blocks), 4*watchedSlots)
+}
+
+func TestEpochsThatNoBeaconNodeServesAreLeftOut(t *testing.T) {
+	t.Parallel()
+	for name, lack := range map[string]func(*watched){
+		"blocks": func(w *watched) { w.firstSlot = 30 * watchedSlots },
+		"states": func(w *watched) {
+			w.fault = func(path string) int {
+				return refuse("/committees?epoch=1", http.StatusNotFound)(path) + refuse("/committees?epoch=2", http.StatusNotFound)(path)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorking(t)
+			w.fault = down
+			w.until(40)
+			w.fault = nil
+			lack(w)
+			w.until(41)
+			total, epochs := w.total()
+			require.EqualValues(t, 39, w.watcher.Summary().Epoch)
+			require.Equal(t, Counts{Attested: 4 * int64(epochs), SyncMessages: total.SyncMessages}, total, "nothing counts as missed")
+			require.Less(t, epochs, 30)
+			require.Empty(t, w.watcher.Summary().Problem)
+		})
+	}
+}
+
+func TestMissedDutyHasTheReasonThatHeldThen(t *testing.T) {
+	t.Parallel()
+	for why, interrupt := range map[string]func(*watched){
+		WhyNotSigned: func(w *watched) { w.until(17) },
+		WhyPaused: func(w *watched) {
+			w.pause(fsm.AllTarget())
+			w.until(17)
+			w.resume(fsm.AllTarget())
+		},
+		WhyOutage: func(w *watched) { // All nodes restart, so no summary is left.
+			from := w.now()
+			w.leaderless = true
+			w.until(17)
+			w.changeLeader(nil, Span{from, w.now()})
+		},
+		WhyRestore: func(w *watched) {
+			w.restore()
+			w.signs = nil
+			w.until(16)
+			w.Must(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+				Number: 1, NoDeposits: true, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+			}}})
+			w.until(17)
+		},
+	} {
+		t.Run(why, func(t *testing.T) {
+			t.Parallel()
+			w := newWorking(t)
+			w.work(false)
+			interrupt(w)
+			w.work(true)
+			w.until(18)
+			s := w.watcher.Summary()
+			require.Equal(t, []any{uint64(16), int64(4), why}, []any{s.Epoch, s.Pods[0].MissedAttestations, s.Pods[0].Why})
+			require.Equal(t, why == WhyNotSigned, s.Pods[0].Failing > 0)
+			require.Equal(t, why == WhyNotSigned, s.Pools[0].Stopped)
+			total, _ := w.total()
+			require.EqualValues(t, 8, total.MissedAttestations)
+		})
+	}
+}
+
+func TestPoolStopsWithOneEpochIfFourKeysHaveAttested(t *testing.T) {
+	t.Parallel()
+	for keys, stops := range map[uint32]bool{3: false, 4: true} {
+		w := newWatched(t, uint64(keys))
+		w.confirm(false)
+		w.allocate("files", keys)
+		w.until(13)
+		require.False(t, w.watcher.Summary().Pools[0].Stopped, "no key has attested before")
+		w.onChain = func(epoch, i uint64) bool { return epoch == 13 && i < uint64(keys) }
+		w.until(16)
+		require.Equal(t, stops, w.watcher.Summary().Pools[0].Stopped, "%d keys", keys)
+		w.changeLeader(w.watcher.Summary(), Span{})
+		w.until(17)
+		require.Equal(t, stops, w.watcher.Summary().Pools[0].Stopped, "%d keys, under a new leader", keys)
+	}
+}
+
+func TestPoolThatNeverAttestsStopsAfterFourEpochs(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 1)
+	w.confirm(false)
+	w.until(14)
+	w.allocate("files", 1)
+	w.until(18)
+	require.False(t, w.watcher.Summary().Pools[0].Stopped, "a doppelganger check can take the epochs 14 to 16")
+	w.until(19)
+	require.True(t, w.watcher.Summary().Pools[0].Stopped)
+	w.changeLeader(w.watcher.Summary(), Span{})
+	w.onChain = func(epoch, _ uint64) bool { return epoch >= 21 }
+	w.until(22)
+	require.True(t, w.watcher.Summary().Pools[0].Stopped, "under a new leader")
+	w.until(23)
+	require.False(t, w.watcher.Summary().Pools[0].Stopped)
+}
+
+func TestSlashingPausesThePoolWithinASlot(t *testing.T) {
+	t.Parallel()
+	for name, slashing := range map[string]string{
+		"proposer": `"proposer_slashings":[{"signed_header_1":{"message":{"proposer_index":"1"}}}],`,
+		"attester": `"attester_slashings":[{"attestation_1":{"attesting_indices":["0","1"]},"attestation_2":{"attesting_indices":["1","9"]}}],`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWatched(t, 2)
+			w.movePool(&fsmpb.PoolSettings{PauseOnSlashing: true}, 0, 1)
+			w.confirm(false)
+			w.until(12)
+			w.slashings = slashing
+			w.validatorList = fmt.Sprintf(`{"index":"1","status":"active_slashed","validator":{"pubkey":"0x%x","effective_balance":"1",`+
+				`"slashed":true,"exit_epoch":"20","withdrawable_epoch":"30"}}`, keyAt(1))
+			w.nextSlot()
+			require.Equal(t, fsmpb.Pause_CAUSE_SLASHING, w.View().Pause(fsm.PoolTarget("small")).GetCause())
+			require.Equal(t, "active_ongoing", w.View().Key(keyAt(0)).GetValidatorStatus())
+		})
+	}
+}
+
+func TestWhoWasPaidForABlock(t *testing.T) {
+	t.Parallel()
+	pool := beaconapi.Address{1}
+	other := beaconapi.Address{2}
+	last := func(tx beaconapi.Transaction, err error) func(context.Context, [32]byte) (beaconapi.Transaction, error) {
+		return func(context.Context, [32]byte) (beaconapi.Transaction, error) { return tx, err }
+	}
+	for name, tc := range map[string]struct {
+		recipient          beaconapi.Address
+		lookUp             func(context.Context, [32]byte) (beaconapi.Transaction, error)
+		elsewhere, unknown int64
+	}{
+		"the pool":                {pool, nil, 0, 0},
+		"a builder pays the pool": {other, last(beaconapi.Transaction{From: other, To: pool, ToContract: true}, nil), 0, 0},
+		"a builder pays another":  {other, last(beaconapi.Transaction{From: other, To: beaconapi.Address{3}}, nil), 1, 0},
+		"a relay pays the pool":   {other, last(beaconapi.Transaction{From: beaconapi.Address{3}, To: pool}, nil), 0, 0},
+		"no transaction":          {other, last(beaconapi.Transaction{}, nil), 1, 0},
+		"a builder's contract":    {other, last(beaconapi.Transaction{From: other, To: beaconapi.Address{3}, ToContract: true}, nil), 0, 1},
+		"no execution client":     {other, nil, 0, 1},
+		"execution client fails":  {other, last(beaconapi.Transaction{}, errors.New("down")), 0, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWatched(t, 1)
+			w.watcher.nodes.Config.LastTransaction = tc.lookUp
+			w.movePool(&fsmpb.PoolSettings{FeeRecipient: pool[:]}, 0)
+			w.confirm(false)
+			w.feeRecipient = tc.recipient
+			w.proposers = map[uint64]uint64{50: 0}
+			w.until(13)
+			w.movePool(&fsmpb.PoolSettings{FeeRecipient: keyAt(9)[28:]}) // The block owes its fees to the former address.
+			w.changeLeader(w.watcher.Summary(), Span{})
+			w.until(14)
+			total, _ := w.total()
+			require.Equal(t, []int64{1, tc.elsewhere, tc.unknown}, []int64{total.Proposed, total.PaidElsewhere, total.PaymentUnknown})
+			mispaid := w.watcher.Summary().Mispaid
+			require.Len(t, mispaid, int(tc.elsewhere))
+			for _, b := range mispaid {
+				require.Equal(t, []any{uint64(50), other.String(), pool.String()}, []any{b.Slot, b.PaidTo, b.OwedTo})
+			}
+		})
+	}
+}
+
+func TestAnEpochTakesAtMost80Requests(t *testing.T) {
+	t.Parallel()
+	w := watchedOn(t, 1200, &simChain{validators: 3000, perEpoch: 32, perSlot: 2})
+	w.fault = refuse("/eth/v2/validator/", http.StatusNotFound)
+	w.isLive = func(uint64) bool { return false }
+	w.confirm(true)
+	w.until(11)
+	for epoch := range uint64(syncEpochs) {
+		w.requests = 0
+		w.until(12 + epoch)
+		require.LessOrEqual(t, w.requests, 80)
+	}
+}
+
+func TestRunEndsWithItsContext(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 1)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	outage := Span{time.Now().Add(-time.Minute), time.Now()}
+	require.NoError(t, w.watcher.Run(ctx, w.Session(), &Summary{Epoch: 5}, outage))
+	require.Equal(t, []Span{outage}, w.watcher.Summary().Outages)
+}
+
+// BenchmarkWatchEpoch has 100,000 keys among a million validators. It includes the sending of the simulated beacon node's answers,
+// but not their creation.
+func BenchmarkWatchEpoch(b *testing.B) {
+	const (
+		keys   = 100_000
+		perPod = 100
+	)
+	w := watchedOn(b, keys, &simChain{validators: 1_000_000, perEpoch: 32, perSlot: 64})
+	w.confirm(false)
+	for i := range keys / perPod {
+		w.Must(&fsmpb.Command{Body: &fsmpb.Command_Allocate{Allocate: &fsmpb.Allocate{Pod: watchedPod(fmt.Sprint("pod-", i)), Keys: perPod}}})
+	}
+	w.onChain = always
+	w.until(13)
+	w.requests = 0
+	for b.Loop() {
+		for range w.perEpoch {
+			b.StopTimer()
+			w.slot++
+			w.produce()
+			if epoch := w.slot / w.perEpoch; w.slot%w.perEpoch == 0 {
+				w.encoded = map[uint64]string{epoch: w.committees(epoch)}
+				b.StartTimer()
+				w.watcher.unsigned.note(w.View(), epoch-1)
+			}
+			b.StartTimer()
+			w.watcher.step(b.Context(), w.Session(), w.now())
+		}
+	}
+	require.EqualValues(b, keys, w.watcher.Summary().Pools[0].Attested)
+	b.ReportMetric(float64(w.requests)/float64(b.N), "requests/epoch")
+	summary, err := json.Marshal(w.watcher.Summary())
+	require.NoError(b, err)
+	b.ReportMetric(float64(len(summary)), "summary-bytes")
+	heap := func() float64 {
+		runtime.GC()
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return float64(stats.HeapAlloc) / 1e6
+	}
+	running := heap()
+	w.watcher.end()
+	b.ReportMetric(running-heap(), "MB-kept")
+	runtime.KeepAlive(w)
+}
+
+func TestPaymentIsUnknownIfTheAddressOfItsTimeIs(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 1)
+	w.watcher.nodes.Config.LastTransaction = func(context.Context, [32]byte) (beaconapi.Transaction, error) {
+		return beaconapi.Transaction{}, nil
+	}
+	w.movePool(&fsmpb.PoolSettings{FeeRecipient: keyAt(9)[28:]}, 0)
+	w.confirm(false)
+	w.proposers = map[uint64]uint64{50: 0}
+	w.until(13)
+	w.restore() // The replaced state may have had another address.
+	w.until(14)
+	total, _ := w.total()
+	require.Equal(t, []int64{0, 1}, []int64{total.PaidElsewhere, total.PaymentUnknown})
+}
+
+func TestIdleImportsNeitherStopTheirPoolNorBlameTheNext(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 4)
+	for i := range uint64(4) {
+		signed := &fsmpb.SignedAttestation{Source: 8, Target: 9, SigningRoot: keyAt(1)[16:]}
+		w.Must(&fsmpb.Command{Body: &fsmpb.Command_ImportHistory{ImportHistory: &fsmpb.ImportHistory{
+			Histories: []*fsmpb.SigningHistory{{Pubkey: keyAt(i), Attestation: signed}},
+		}}})
+	}
+	w.confirm(false)
+	w.until(16)
+	require.False(t, w.watcher.Summary().Pools[0].Stopped)
+	require.EqualValues(t, 4, w.watcher.Summary().Pools[0].Failing)
+	for range watchedSlots - 1 {
+		w.nextSlot()
+	}
+	w.movePool(&fsmpb.PoolSettings{Copies: 1}, 0, 1, 2, 3)
+	w.until(18)
+	for _, pool := range w.watcher.Summary().Pools {
+		require.Zero(t, pool.Failing, pool.Pool)
+	}
+}
