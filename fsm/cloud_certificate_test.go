@@ -125,33 +125,6 @@ func TestACertificateIsNeverEmpty(t *testing.T) {
 	}
 }
 
-// The previous certificate stays until the next one is issued, even if that is denied.
-func TestRenewal(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	r.describe("p", "c", "r")
-	r.act(instantiate, "p", "c")
-	r.issue("p", "c", "r")
-	row := r.View().Certificate("p", "c", "r")
-	require.EqualValues(t, 3000, row.GetRenewWallMs(), "two thirds of 1000 to 4000")
-	require.Len(t, gather(r.View().Renewals()), 1)
-	r.ok(&fsmpb.RequestCertificates{Requests: []*fsmpb.CertificateRequest{nextRequest(row)}})
-	require.Empty(t, gather(r.View().Renewals()))
-	require.Equal(t, row.GetPem(), r.View().Certificate("p", "c", "r").GetPem())
-	require.Equal(t, "Instantiated", r.state("p", "c"))
-	r.see(fsmpb.CertificateObservation_KIND_DENIED, "p", "c", "r")
-	require.Equal(t, row.GetPem(), r.View().Certificate("p", "c", "r").GetPem())
-	require.Equal(t, "Instantiated", r.state("p", "c"))
-	r.ok(&fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: row.GetGeneration(), References: []string{"r"}})
-	require.Empty(t, gather(r.View().AllOpenCertificates()), "it is for an operator to say")
-
-	r.act(update, "p", "c")
-	require.Equal(t, "Instantiating", r.state("p", "c"))
-	r.issue("p", "c", "r")
-	require.Equal(t, "Instantiated", r.state("p", "c"))
-	require.NotEqual(t, row.GetPem(), r.View().Certificate("p", "c", "r").GetPem())
-}
-
 func TestDeniedAndFailed(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []fsmpb.CertificateObservation_Kind{

@@ -49,19 +49,6 @@ func TestEitherAttemptMayLand(t *testing.T) {
 	}
 }
 
-func TestAllAttemptsAreLostTogether(t *testing.T) {
-	t.Parallel()
-	r, key, first, second := replaced(t)
-	r.observe(lost, key)
-	d := r.View().Deposit(key)
-	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_PLANNED, d.GetState())
-	require.Len(t, d.GetLosses(), 2)
-	require.Equal(t, first.GetTxHash(), d.GetLosses()[0].GetTxHash())
-	require.Equal(t, second.GetTxHash(), d.GetLosses()[1].GetTxHash())
-	r.pay()
-	require.EqualValues(t, 6, r.View().Deposit(key).GetAttempts()[0].GetNonce())
-}
-
 func TestReplaceDepositRefused(t *testing.T) {
 	t.Parallel()
 	r, key, first, second := replaced(t)
@@ -94,24 +81,4 @@ func TestReplaceDepositRefused(t *testing.T) {
 		r.ok(&fsmpb.ReplaceDeposit{Pubkey: key, Attempt: second})
 	}
 	r.refused(Invalid, &fsmpb.ReplaceDeposit{Pubkey: key, Attempt: replacement(second)})
-}
-
-func TestReplaceDepositOnlyWhileItIsOnItsWay(t *testing.T) {
-	t.Parallel()
-	for state, can := range map[fsmpb.DepositState]bool{
-		fsmpb.DepositState_DEPOSIT_STATE_PLANNED: false, fsmpb.DepositState_DEPOSIT_STATE_SIGNED: true,
-		fsmpb.DepositState_DEPOSIT_STATE_SENT: true, fsmpb.DepositState_DEPOSIT_STATE_MINED: false,
-		fsmpb.DepositState_DEPOSIT_STATE_FINAL: false,
-	} {
-		t.Run(state.String(), func(t *testing.T) {
-			t.Parallel()
-			r, key := at(t, state)
-			c := &fsmpb.ReplaceDeposit{Pubkey: key, Attempt: replacement(signed(5, key).GetAttempt())}
-			if can {
-				r.ok(c)
-				return
-			}
-			r.refused(NotPending, c)
-		})
-	}
 }

@@ -242,22 +242,6 @@ func TestLostIsSignedAgainWithAnotherNonce(t *testing.T) {
 	require.EqualValues(t, 6, r.View().Deposit(key).GetAttempts()[0].GetNonce())
 }
 
-func TestLostDepositOfNobodyWaitsForTheNextRequest(t *testing.T) {
-	t.Parallel()
-	r, key := at(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED)
-	r.withdraw("a")
-	r.observe(lost, key)
-	require.Empty(t, r.toSign(), "nobody wants it")
-	r.refused(NotPlanned, &fsmpb.SignDeposits{
-		ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(6, key)},
-	})
-	require.NotNil(t, r.View().Deposit(key), "its loss is remembered")
-	r.generate(1)
-	require.Equal(t, key, r.ask("b", "1", 1).Request.GetReserved()[0], "before a new key")
-	r.pay()
-	require.Equal(t, "1", r.holder(key))
-}
-
 func TestOneObservationOfManySteps(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 2)

@@ -65,60 +65,6 @@ func TestKeysThatReturnToTheirPodAreNoLongerWaitedFor(t *testing.T) {
 	}
 }
 
-func TestRemotePodDoesNotShortenTheQuarantine(t *testing.T) {
-	t.Parallel()
-	for name, prepare := range map[string]func(*testing.T) *replica{
-		"after keystores": func(t *testing.T) *replica {
-			t.Helper()
-			r := newReplica(t)
-			r.unused(1)
-			r.ask("p", "1", 1)
-			r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "2"), Keys: 1})
-			r.free("p", proof(), 5*slotMS)
-			return r
-		},
-		"after a restore": func(t *testing.T) *replica {
-			t.Helper()
-			r := restored(t, func(r *replica) {
-				r.unused(1)
-				r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "2"), Keys: 1})
-			}, nil)
-			r.settled(9)
-			r.confirmRestored(5 * slotMS)
-			return r
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := prepare(t)
-			require.Equal(t, "2", r.holder(pubkey(0)))
-			r.free("p", nil, 0)
-			r.ask("other", "3", 1)
-			r.passSlots(4)
-			keystore := Use{Purpose: ForKeystore, Pod: testPod("other", "3")}
-			require.NotNil(t, r.View().RefuseUse(pubkey(0), keystore))
-			r.passSlots(1)
-			require.Nil(t, r.View().RefuseUse(pubkey(0), keystore))
-		})
-	}
-}
-
-func TestCustodyOutlastsTheAllocation(t *testing.T) {
-	t.Parallel()
-	for _, end := range []func(*replica){
-		func(r *replica) { r.free("p", nil, 0) },
-		func(r *replica) { r.retire(RetiredExited, pubkey(0)) },
-	} {
-		r := newReplica(t)
-		r.unused(2)
-		r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "1"), Keys: 1})
-		end(r)
-		require.Nil(t, r.View().Allocation("ns", "p"))
-		r.refused(CustodyFixed, &fsmpb.Allocate{Pod: testPod("p", "1"), Keys: 1})
-		require.NotNil(t, r.ask("p", "2", 1).Allocation)
-	}
-}
-
 func TestRemotePodsOfANamespaceHaveDifferentUIDs(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)

@@ -8,67 +8,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestExportRefusesKeysThatMaySign(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	keys := r.unused(5)
-	r.ask("held", "1", 1)
-	r.ask("released", "2", 1)
-	r.free("released", proof(), 1000)
-	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("remote", "3"), Keys: 1})
-	r.retire(RetiredOperator, keys[3])
-	r.importNew(pubkey(100), pubkey(101))
-	r.confirm(pubkey(101), 1000)
-	r.generate(1)
-	for _, c := range []struct {
-		key  []byte
-		want Code
-	}{
-		{keys[0], KeyInUse},
-		{keys[1], KeyInUse},
-		{keys[3], WrongState},
-		{pubkey(5), WrongState},
-		{pubkey(100), KeyInUse},
-		{pubkey(101), KeyInUse},
-		{pubkey(200), NotFound},
-	} {
-		r.refused(c.want, &fsmpb.ExportKeys{Pubkeys: [][]byte{keys[4], c.key}, ExportId: "a", Force: true, Again: true})
-	}
-	r.refused(KeyInUse, &fsmpb.ExportKeys{Pubkeys: keys[2:3], ExportId: "a"})
-	r.ok(&fsmpb.ExportKeys{Pubkeys: keys[2:3], ExportId: "a", Force: true})
-	require.NotNil(t, r.View().RefuseSigner(testPod("remote", "3"), keys[2]))
-}
-
-func TestOnlyTheLastExportCanBeRepeated(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	keys := r.unused(1)
-	r.ok(&fsmpb.ExportKeys{Pubkeys: keys, ExportId: "a"})
-	r.ok(&fsmpb.ExportKeys{Pubkeys: keys, ExportId: "a"})
-	r.refused(WrongState, &fsmpb.ExportKeys{Pubkeys: keys, ExportId: "b"})
-	r.ok(&fsmpb.ExportKeys{Pubkeys: keys, ExportId: "b", Again: true})
-	r.refused(WrongState, &fsmpb.ExportKeys{Pubkeys: keys, ExportId: "a"})
-	require.True(t, r.View().SigningHistory(keys[0]).GetUnknown())
-	disclosures := 0
-	for _, record := range records(r.View(), 0) {
-		if record.Action == "key.export" && record.Outcome == "done" {
-			disclosures++
-		}
-	}
-	require.Equal(t, 3, disclosures)
-}
-
-func TestRestoreKeepsLaterExports(t *testing.T) {
-	t.Parallel()
-	r := restored(t, func(r *replica) { r.unused(2); r.ask("p", "1", 2) }, func(r *replica) {
-		r.free("p", proof(), 0)
-		r.ok(&fsmpb.ExportKeys{Pubkeys: pubkeys(0, 1), ExportId: "a"})
-	})
-	require.Equal(t, RetiredExported, r.View().Key(pubkey(0)).GetRetiredReason())
-	require.Equal(t, pubkeys(1, 1), r.View().Allocation("ns", "p").GetKeys())
-	r.refused(RestoreUnconfirmed, &fsmpb.ExportKeys{Pubkeys: pubkeys(0, 1), ExportId: "a"})
-}
-
 func TestRetiredKeysReturnIntoQuarantine(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)

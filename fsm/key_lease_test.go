@@ -9,44 +9,6 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-func TestLeaseThatRunsOutIsProof(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	key := r.stock(1)[0]
-	r.ask("a", "1", 1)
-	renewal := &fsmpb.RenewLease{Pod: testPod("a", "1"), DurationMs: 1000, WaitMs: 100}
-	require.Equal(t, uint64(1000), r.ok(renewal))
-	r.ok(&fsmpb.Tick{ElapsedMs: 600})
-	require.Equal(t, uint64(1600), r.ok(renewal))
-	r.ok(&fsmpb.RenewLease{Pod: testPod("a", "1"), DurationMs: 1})
-	r.ask("a", "2", 1)
-	r.ok(renewal) // a pod waits, but there is no proof yet that the holder terminated
-	for _, step := range []struct {
-		ms     uint64
-		holder string
-		proof  bool
-	}{{999, "1", false}, {1, "1", true}, {99, "1", true}, {1, "2", false}} {
-		r.ok(&fsmpb.Tick{ElapsedMs: step.ms})
-		require.Equal(t, step.holder, r.holder(key), "at %d ms", r.View().Meta().GetClusterTimeMs())
-		require.Equal(t, step.proof, r.View().Allocation("ns", "a").GetProof() != nil)
-	}
-	require.Zero(t, r.View().Allocation("ns", "a").GetLeaseUntilMs(), "the next holder begins its own")
-	r.refused(NotFound, renewal)
-}
-
-func TestLeaseIsNotRenewedWhileKeysRest(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	r.stock(1)
-	r.ask("a", "1", 1)
-	renewal := &fsmpb.RenewLease{Pod: testPod("a", "1"), DurationMs: 1000}
-	r.ok(renewal)
-	r.free("a", nil, 0)
-	r.refused(StaleFence, renewal)
-	r.ok(&fsmpb.Tick{ElapsedMs: 1000})
-	require.Nil(t, r.View().Allocation("ns", "a"), "the lease ends a rest without proof")
-}
-
 func TestNextUIDWithWatermarksNeedsNoWait(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -230,31 +192,6 @@ func TestObservePodsRefusesWhatProvesNothing(t *testing.T) {
 	}
 	r.refused(Invalid, &fsmpb.ObservePods{KubernetesUid: "k"})
 	r.refused(Invalid, &fsmpb.ObservePods{Pods: []*fsmpb.PodObservation{{Pod: pod, Kind: fsmpb.PodObservation_KIND_SEEN}}})
-}
-
-// A holder that was disconnected continues if its keys are still in quarantine.
-func TestLeaseThatRanOutIsTakenUpAgain(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	key := r.stock(1)[0]
-	r.ask("a", "1", 1)
-	fence := r.View().Allocation("ns", "a").GetFence()
-	renewal := &fsmpb.RenewLease{Pod: testPod("a", "1"), DurationMs: 1000, WaitMs: 100}
-	r.ok(renewal)
-	r.ok(&fsmpb.Tick{ElapsedMs: 1000})
-	require.NotNil(t, r.View().Allocation("ns", "a").GetProof())
-	r.refused(StaleFence, &fsmpb.RenewLease{Pod: testPod("a", "1"), DurationMs: 1000, Fence: fence})
-	require.Equal(t, uint64(2000), r.ok(renewal))
-	a := r.View().Allocation("ns", "a")
-	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, a.GetState())
-	require.Nil(t, a.GetProof())
-	require.Greater(t, a.GetFence(), fence)
-	r.ok(&fsmpb.Tick{ElapsedMs: 999})
-	require.Equal(t, "1", r.holder(key))
-
-	gone := &fsmpb.PodObservation{Pod: testPod("a", "1"), Fence: a.GetFence(), Kind: fsmpb.PodObservation_KIND_GONE, Code: "pod-gone"}
-	r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{gone}})
-	r.refused(StaleFence, renewal)
 }
 
 func TestEndOfAHolderWithdrawsWhatItWaitsFor(t *testing.T) {

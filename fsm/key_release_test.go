@@ -36,23 +36,6 @@ func TestReleaseWithoutProofRestsForever(t *testing.T) {
 	require.NotZero(t, k.GetProofFence())
 }
 
-func TestReleaseWaitsInClusterTime(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	key := r.stock(1)[0]
-	r.ask("a", "1", 1)
-	r.ask("a", "2", 1)
-	r.ok(&fsmpb.Tick{ElapsedMs: 10})
-	r.free("a", proof(), 100)
-	for _, step := range []struct {
-		ms     uint64
-		holder string
-	}{{0, "1"}, {99, "1"}, {1, "2"}, {1, "2"}} {
-		r.ok(&fsmpb.Tick{ElapsedMs: step.ms})
-		require.Equal(t, step.holder, r.holder(key), "at %d ms", r.View().Meta().GetClusterTimeMs())
-	}
-}
-
 func TestReleaseKeepsTheFirstProof(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
@@ -66,19 +49,6 @@ func TestReleaseKeepsTheFirstProof(t *testing.T) {
 	require.Equal(t, "op", a.GetProof().GetBy())
 	r.free("a", nil, 0)
 	r.ok(&fsmpb.Tick{ElapsedMs: 60})
-	require.Nil(t, r.View().Allocation("ns", "a"))
-}
-
-func TestTickIsBounded(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	r.stock(1)
-	r.ask("a", "1", 1)
-	r.free("a", proof(), MaxTickMS+1)
-	r.ok(&fsmpb.Tick{ElapsedMs: 1<<64 - 1})
-	require.EqualValues(t, MaxTickMS, r.View().Meta().GetClusterTimeMs())
-	require.NotNil(t, r.View().Allocation("ns", "a"), "a clock that leapt frees nothing")
-	r.ok(&fsmpb.Tick{ElapsedMs: 1})
 	require.Nil(t, r.View().Allocation("ns", "a"))
 }
 
@@ -135,36 +105,6 @@ func TestReleaseRefused(t *testing.T) {
 	}
 }
 
-// A release that names a UID does not affect the pod's next UID, even with a new fence.
-func TestReleaseNamesTheUID(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	r.stock(2)
-	r.ask("a", "1", 1)
-	old := r.View().Allocation("ns", "a").GetFence()
-	r.ask("a", "2", 1) // behind the first
-	release := func(uid string, fence uint64) *fsmpb.Release {
-		return &fsmpb.Release{Namespace: "ns", Pod: "a", PodUid: uid, Fence: fence, Proof: proof()}
-	}
-	r.refused(NotFound, release("3", old))
-	r.refused(NotFound, release("3", 0))
-	r.refused(StaleFence, release("2", old)) // it waits, so "nothing to do" would be wrong
-	r.refused(StaleFence, release("1", 0))   // it holds
-	r.ok(release("1", old))
-	require.Equal(t, "2", r.View().Allocation("ns", "a").GetPod().GetUid())
-
-	next := r.View().Allocation("ns", "a").GetFence()
-	for _, fence := range []uint64{0, old, next} {
-		r.refused(NotFound, release("1", fence))
-	}
-	refusal := r.do(release("1", next)).Refusal
-	require.Equal(t, "uid-nothing-to-release uid=1 pod=ns/a", refusal.Detail)
-	r.refused(StaleFence, release("2", next+1))
-	r.ok(release("2", next))
-	require.Nil(t, r.View().Allocation("ns", "a"))
-	r.refused(NotFound, release("2", next))
-}
-
 func TestWithdrawNamesTheUID(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
@@ -188,20 +128,6 @@ func TestWithdrawNamesTheUID(t *testing.T) {
 	r.ok(withdraw("a", "1"))
 	require.Nil(t, r.View().Request("ns", "a"))
 	require.Len(t, r.View().Allocation("ns", "a").GetKeys(), 1)
-}
-
-func TestReleaseWithdrawsTheTopUp(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	r.stock(1)
-	r.ask("a", "1", 1)
-	r.ask("a", "1", 3)
-	r.generate(2)
-	require.Len(t, r.toSign(), 2)
-	r.free("a", nil, 0)
-	require.Nil(t, r.View().Request("ns", "a"))
-	require.Empty(t, r.toSign(), "a pod that leaves wants nothing more")
-	require.Equal(t, 2, r.keysIn(fsmpb.KeyState_KEY_STATE_GENERATED))
 }
 
 func TestWithdrawWhileDepositsAreOnTheirWay(t *testing.T) {

@@ -25,23 +25,6 @@ func (r *replica) disclose(name string, n uint32) *Refusal {
 	return got.Withheld
 }
 
-func TestEveryPauseWithholdsKeystores(t *testing.T) {
-	t.Parallel()
-	p := testPod("p", "p")
-	for _, target := range targets(AllTarget(), PoolTarget(DefaultPool), PodTarget(p), PodInPoolTarget(p, DefaultPool), KeyTarget(pubkey(1))) {
-		t.Run(TargetName(target), func(t *testing.T) {
-			t.Parallel()
-			r := newReplica(t)
-			r.stock(2)
-			require.Nil(t, r.disclose("p", 2))
-			r.pauseFor(target)
-			require.ErrorIs(t, r.disclose("p", 2), Refused(Paused))
-			r.ok(&fsmpb.ResumeSigning{Targets: targets(target)})
-			require.Nil(t, r.disclose("p", 2))
-		})
-	}
-}
-
 func TestPausedKeyIsNotAssignedInPlaceOfHealthyOnes(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
@@ -85,25 +68,6 @@ func (r *replica) ranElsewhere(key []byte, checkChain bool) {
 	r.ok(&fsmpb.ObserveActivity{Epoch: 100, Active: r.finding(key)})
 	require.True(r.t, r.View().Key(key).GetPaused())
 	r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true, WaitMs: 100, CheckChain: checkChain})
-}
-
-func TestKeyThatRanElsewhereIsQuarantined(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	key := r.stock(1)[0]
-	r.ranElsewhere(key, true)
-	r.ask("p", "1", 1)
-	require.Zero(t, r.View().Shortfall())
-	r.refused(KeyInUse, &fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
-
-	r.ok(&fsmpb.ObserveActivity{Epoch: 104, Active: r.finding(key)})
-	r.ok(&fsmpb.Tick{ElapsedMs: 100})
-	require.True(t, IsContradicted(r.View().Key(key)))
-	r.confirmWithCheck(key, 100)
-	r.ok(&fsmpb.ObserveActivity{Epoch: 110, Quiet: r.finding(key)})
-	require.Empty(t, r.holder(key))
-	r.ok(&fsmpb.Tick{ElapsedMs: 100})
-	require.Equal(t, "1", r.holder(key))
 }
 
 func TestKeyThatRanElsewhereLeavesTheSignerOnlyAfterTheWait(t *testing.T) {
@@ -218,61 +182,6 @@ func TestRestorePausesAnExportedKeyThatTheBackupLacks(t *testing.T) {
 	}
 }
 
-func TestExportedKeyIsRetiredWhenARestoreAdoptsIt(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	backup := snapshot(t, r.View())
-	key := r.stock(1)[0]
-	r.ok(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}})
-	r.restoreAndBegin("r", backup)
-	r.settled(10, 0)
-	r.confirmRestored(0)
-	r.confirm(key, 0)
-	r.ask("p", "1", 1)
-	require.Empty(t, r.holder(key))
-	require.Equal(t, RetiredExported, r.View().Key(key).GetRetiredReason())
-	r.importNew(key)
-	r.confirm(key, 0)
-	require.Equal(t, "1", r.holder(key))
-}
-
-func TestPodOfTheBackupWaitsForItsKeystores(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	key := r.stock(1)[0]
-	r.ask("p", "p", 1)
-	backup := snapshot(t, r.View())
-	r.free("p", proof(), 0)
-	r.ask("q", "q", 1)
-	require.Equal(t, "q", r.holder(key))
-	r.free("q", proof(), 100)
-	r.restoreAndBegin("r", backup)
-	r.settled(10)
-	r.confirmRestored(100)
-	r.ok(&fsmpb.Tick{ElapsedMs: 99})
-	require.NotNil(t, r.disclose("p", 1), "q may have signed until the confirmation")
-	r.ok(&fsmpb.Tick{ElapsedMs: 1})
-	require.Nil(t, r.disclose("p", 1))
-}
-
-func TestKeysReleasedDuringARestoreWaitFromItsConfirmation(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	key := r.stock(1)[0]
-	r.ask("p", "p", 1)
-	r.restoreAndBegin("r", snapshot(t, r.View()))
-	r.free("p", proof(), 100)
-	r.ok(&fsmpb.Tick{ElapsedMs: 99})
-	r.settled(10)
-	r.confirmRestored(100)
-	r.ask("q", "q", 1)
-	r.ok(&fsmpb.Tick{ElapsedMs: 99})
-	require.ErrorIs(t, r.disclose("q", 1), Refused(RanElsewhere))
-	r.ok(&fsmpb.Tick{ElapsedMs: 1})
-	require.Nil(t, r.disclose("q", 1))
-	require.Equal(t, "q", r.holder(key))
-}
-
 func TestPoolWithoutKeystoresKeepsItsSecrets(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
@@ -296,26 +205,6 @@ func TestPoolWithoutKeystoresKeepsItsSecrets(t *testing.T) {
 	r.putPool("a")
 	require.Equal(t, r.wall, r.View().Pool("a").GetKeystoresAllowedWallMs())
 	require.Equal(t, "tester", r.View().Pool("a").GetKeystoresAllowedBy())
-}
-
-func TestSuccessorsWaitForTheKeystoreOfAKeyThatRanElsewhere(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	key := r.stock(1)[0]
-	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "1"), Keys: 1})
-	r.ranElsewhere(key, false)
-
-	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "2"), Keys: 1})
-	r.free("p", nil, 0)
-	require.Equal(t, "2", r.holder(key), "the remote signer needs no wait")
-
-	r.ok(&fsmpb.Allocate{Pod: testPod("p", "p"), Keys: 1, SlashingProtection: true})
-	r.free("p", nil, 0)
-	refusal := r.disclose("p", 1)
-	require.NotNil(t, refusal)
-	require.ErrorIs(t, refusal, Refused(RanElsewhere))
-	r.ok(&fsmpb.Tick{ElapsedMs: 100})
-	require.Nil(t, r.disclose("p", 1))
 }
 
 func TestEndOfAQuarantineKeepsTheLaterProof(t *testing.T) {

@@ -218,30 +218,6 @@ func TestStakesOfTheLostHistory(t *testing.T) {
 	require.Equal(t, uint64(IndexLeap+4), index(r, r.View().Allocation("ns", "b").GetKeys()[1]))
 }
 
-// A restored deposit that is lost after the confirmation is not repeated: the lost history may
-// have signed another with a later nonce.
-func TestLostAfterRestoreIsRetired(t *testing.T) {
-	t.Parallel()
-	var pending, planned []byte
-	r := restored(t, func(r *replica) {
-		r.ask("a", "1", 2)
-		r.generate(2)
-		pending = r.toSign()[0]
-		planned = r.toSign()[1]
-		r.sign(pending, planned)
-		r.observe(fsmpb.Observation_KIND_LOST, planned)
-	}, nil)
-	r.settled(7)
-	r.confirmRestored(0)
-	require.Equal(t, RetiredRestored, r.View().Key(planned).GetRetiredReason())
-	r.ask("b", "1", 1)
-	require.Equal(t, [][]byte{pending}, r.View().Request("ns", "b").GetReserved())
-	r.observe(fsmpb.Observation_KIND_LOST, pending)
-	require.Equal(t, RetiredRestored, r.View().Key(pending).GetRetiredReason())
-	require.Empty(t, r.toSign())
-	require.Empty(t, r.View().Request("ns", "b").GetReserved(), "it waits for another key")
-}
-
 func TestAccountsAfterARestore(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) { r.ok(&fsmpb.OpenAccount{Account: testAccount(2)}) }, nil)

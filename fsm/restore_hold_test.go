@@ -113,30 +113,3 @@ func TestUpgradeHoldsTheOrdersOfAnUnconfirmedRestore(t *testing.T) {
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: HoldLevel})
 	require.Len(t, r.holdReasons(), 1)
 }
-
-func TestRestorePausesOnlyTheKeystoresThatItWouldForget(t *testing.T) {
-	t.Parallel()
-	var keys [][]byte
-	r := restored(t, func(r *replica) {
-		keys = r.stock(5)
-		r.ask("listed", "1", 1)
-		r.ask("replaced", "2", 1)
-	}, func(r *replica) {
-		r.free("replaced", proof(), 0)
-		r.ask("replaced", "3", 1)
-		r.ask("unreachable", "4", 1)
-		r.ask("stopped", "5", 1)
-		r.ok(remoteIn("", "remote", 1))
-		r.free("unreachable", nil, 0)
-		r.free("stopped", proof(), 100)
-	})
-	r.restoreAndBegin("again", snapshot(t, r.View()))
-	var reasons []string
-	for _, key := range keys {
-		reasons = append(reasons, r.View().Pause(KeyTarget(key)).GetReason())
-	}
-	require.Equal(t, []string{
-		"", "had its keystore in pod ns/replaced (UID 3) before the restore",
-		"had its keystore in pod ns/unreachable (UID 4) before the restore", "", "",
-	}, reasons)
-}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -15,6 +16,7 @@ func (s *script) gate() string {
 	var pod *fsmpb.Pod
 	if !s.args.flag("any-pod") {
 		pod = s.pod()
+		require.Equal(s.t, v.RefuseUse(key, Use{Purpose: ForMessage, Pod: pod}), v.RefuseSigner(pod, key))
 	}
 	ask := func(purpose Purpose) string {
 		return refusalOr(v.RefuseUse(key, Use{Purpose: purpose, Pod: pod, AnyPod: pod == nil}), "allowed")

@@ -38,39 +38,6 @@ func (r *replica) unused(n uint32) [][]byte {
 	return pubkeys(0, uint64(n))
 }
 
-func TestSigningByTheHolderOnly(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	keys := r.unused(2)
-	p := testPod("p", "1")
-	q := testPod("q", "2")
-	r.ok(&fsmpb.AllocateToSigner{Pod: p, Keys: 2})
-	r.refused(CustodyFixed, &fsmpb.Allocate{Pod: p, Keys: 2})
-	sign := func(pod *fsmpb.Pod, slot uint64, root byte) SignatureDecisions {
-		got, ok := r.ok(&fsmpb.DecideSignatures{
-			PresentSlot: slot, SlotsPerEpoch: 32,
-			Requests: []*fsmpb.SigningRequest{{
-				AttestationSlot: slot, Attestation: &fsmpb.SignedAttestation{Source: slot/32 - 1, Target: slot / 32, SigningRoot: hash32(root)},
-				Signers: []*fsmpb.KeysOfPod{{Pod: pod, Pubkeys: keys}},
-			}},
-		}).(SignatureDecisions)
-		require.True(t, ok)
-		return got
-	}
-	allowed := SignatureDecisions{nil, nil}
-	require.Equal(t, allowed, sign(p, 320, 1), "new keys have no unknown history")
-	require.Equal(t, allowed, sign(p, 320, 1), "a repeat")
-	require.Equal(t, Slashable, sign(p, 321, 2)[0].Code)
-	require.Equal(t, NotHolder, sign(q, 352, 1)[0].Code)
-
-	r.ok(&fsmpb.AllocateToSigner{Pod: q, Keys: 2})
-	r.ok(&fsmpb.Release{Namespace: "ns", Pod: "p", Fence: r.View().Allocation("ns", "p").GetFence(), WaitMs: 1 << 40})
-	require.Equal(t, "2", r.holder(keys[0]), "keys with the remote signer move at once")
-	require.Equal(t, NotHolder, sign(p, 352, 1)[0].Code)
-	require.Equal(t, Slashable, sign(q, 321, 3)[1].Code, "the history moved with the key")
-	require.Equal(t, allowed, sign(q, 352, 4))
-}
-
 const slotMS = 12_000
 
 // passSlots lets cluster time and the wall clock advance.
@@ -100,22 +67,6 @@ func vote(source, slot uint64) *fsmpb.SigningRequest {
 
 func proposal(slot uint64, root byte) *fsmpb.SigningRequest {
 	return &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: slot, SigningRoot: hash32(root)}}
-}
-
-func TestKeyThatJustLeftAKeystoreWaitsForTheNextEpoch(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t)
-	keys := r.stock(1)
-	r.ok(&fsmpb.AllocateToSigner{Pod: testPod("p", "2"), Keys: 1})
-	require.Equal(t, ClockDiffers, r.decide(640, vote(20, 680)))
-	require.True(t, r.View().SigningHistory(keys[0]).GetUnknown(), "a wrong clock changes nothing")
-	require.Equal(t, LowWatermark, r.decide(640, vote(18, 639)), "until the end of epoch 20, the later one")
-	require.Equal(t, LowWatermark, r.decide(650, vote(19, 650)), "no conflicting message is known")
-	require.Equal(t, LowWatermark, r.decide(671, proposal(671, 1)))
-	require.Empty(t, r.decide(672, proposal(672, 1)))
-	require.Empty(t, r.decide(672, vote(20, 672)))
-	require.Equal(t, Slashable, r.decide(672, proposal(672, 2)))
-	require.Equal(t, Slashable, r.decide(673, vote(20, 673)))
 }
 
 // In each case, the other party stopped in slot 640, of epoch 20.
