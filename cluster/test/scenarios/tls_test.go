@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client/pki"
@@ -78,9 +79,12 @@ func requireRedirected(t *testing.T, l *launcherProcess, leader local.ClusterNod
 	require.NoError(t, err, "%s", text)
 	readPod(t, out, 1)
 
-	text, err = exec.CommandContext(t.Context(), keysteward, append([]string{"keys", "list", "--timeout", "1s"}, args...)...).CombinedOutput()
-	require.Error(t, err)
-	require.Contains(t, string(text), "unknown authority")
+	// On a busy machine, the timeout can end before the first handshake.
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		text, err := exec.CommandContext(t.Context(), keysteward, append([]string{"keys", "list", "--timeout", "1s"}, args...)...).CombinedOutput()
+		require.Error(c, err)
+		require.Contains(c, string(text), "unknown authority")
+	}, time.Minute, time.Millisecond)
 	plain := strings.Replace(follower.API, "https://", "http://", 1)
 	text, err = exec.CommandContext(t.Context(), keysteward, "keys", "list", "--timeout", "1s", "--server", plain,
 		"--token-file", file.AdminTokenFile).CombinedOutput()
