@@ -76,7 +76,7 @@ func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 		Plan: old.GetPlan(), Key: old.GetKey(), Actions: old.GetActions(), SinceMs: old.GetSinceMs(),
 		Users: old.GetUsers(), Groups: old.GetGroups(), ClusterRoles: old.GetClusterRoles(), Admin: old.GetAdmin(),
 		DefaultRequests: old.GetDefaultRequests(), DefaultLimits: old.GetDefaultLimits(),
-		Annotations: old.GetAnnotations(), KeepNamespace: old.GetKeepNamespace(),
+		Annotations: old.GetAnnotations(), KeepNamespace: old.GetKeepNamespace(), Identities: old.GetIdentities(),
 	}
 	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: c}, CreatedWith: o.GetCreatedWith(), CreatedWallMs: o.GetCreatedWallMs()}, c
 }
@@ -312,11 +312,10 @@ func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
 func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	s := &fsmpb.CloudSettings{
 		Labels: c.GetLabels(), ExpirationSeconds: c.GetExpirationSeconds(), Groups: c.GetGroups(), ClusterRoles: c.GetClusterRoles(),
-		Users: []*fsmpb.CloudUser{{Name: c.GetUser()}}, DefaultRequests: c.GetDefaultRequests(), DefaultLimits: c.GetDefaultLimits(),
-		Annotations: c.GetAnnotations(),
+		DefaultRequests: c.GetDefaultRequests(), DefaultLimits: c.GetDefaultLimits(), Annotations: c.GetAnnotations(),
 	}
-	for _, name := range c.GetUsers() {
-		s.Users = append(s.Users, &fsmpb.CloudUser{Name: name})
+	for _, name := range append([]string{c.GetUser()}, c.GetUsers()...) {
+		s.Users = append(s.Users, &fsmpb.CloudUser{Name: name, Identity: wantedIdentity(c, name)})
 	}
 	return s
 }

@@ -36,7 +36,7 @@ func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	switch cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
 	case o == nil:
 		return Result{Refusal: refuseCloudUnknown(c.GetProject(), c.GetCloud())}
-	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetUser() == "":
+	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetUser() == "", HasIdentity(cloud, c.GetGeneration()):
 		return Result{Refusal: refuseCloudKeyOutdated(c.GetGeneration(), objectText(o), stateText(cloud), cloud.GetGeneration())}
 	case cloud.GetKey() != nil:
 		return Result{Refusal: refuseCloudKeyExists(objectText(o), c.GetGeneration())}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -18,7 +19,7 @@ func (c *checker) checkObjects() {
 		if refusal := checkObject(o); refusal != nil {
 			c.failf("%s: %w", objectText(o), refusal)
 		}
-		if refusal := w.checkParents(o); refusal != nil {
+		if refusal := cmp.Or(w.checkParents(o), w.checkIdentitiesGetTokens(o)); refusal != nil {
 			c.failf("%s: %w", objectText(o), refusal)
 		}
 		if k := o.GetUserKey(); k != nil {
@@ -100,6 +101,10 @@ func (c *checker) checkCertificate(w *entryTxn, row *fsmpb.Certificate) {
 
 func (c *checker) checkCertificateState(row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) {
 	name := certificatePath(row)
+	mayGetCertificate := !row.GetRemoving() && row.GetState() != certificateNotNeeded
+	if HasIdentity(cloud, row.GetGeneration()) && (mayGetCertificate || cloud.GetKey() != nil) {
+		c.failf("certificate %s, or its key, is for a user with an identity", name)
+	}
 	if row.GetState() == certificateNotNeeded {
 		if row.GetPem() != "" || (row.GetAccountRevision() == 0) != (cloud.GetUser() == "") {
 			c.failf("certificate %s is not needed, but its user has no service account", name)
@@ -115,15 +120,16 @@ func (c *checker) checkCertificateState(row *fsmpb.Certificate, cloud *fsmpb.Log
 }
 
 // numberUsers gives each user in the cloud's plan a generation number, which identifies that user's key and certificates.
-// Users in the argument known keep their number, and all others get a new one. Keys whose number no longer belongs to a user
-// are deleted.
+// Users in the argument known keep their number unless their identity has changed, and all others get a new one. Keys whose
+// number no longer belongs to a user are deleted.
 func (w *entryTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) {
 	if c.GetPlan().GetSettings() == nil {
 		return
 	}
 	c.Plan.Settings = proto.CloneOf(c.GetPlan().GetSettings())
 	for _, u := range c.GetPlan().GetSettings().GetUsers() {
-		if i := slices.IndexFunc(known, func(k *fsmpb.CloudUser) bool { return k.GetName() == u.GetName() }); i >= 0 {
+		i := slices.IndexFunc(known, func(k *fsmpb.CloudUser) bool { return k.GetName() == u.GetName() })
+		if i >= 0 && proto.Equal(known[i].GetIdentity(), u.GetIdentity()) {
 			u.Generation = known[i].GetGeneration()
 		} else {
 			u.Generation = w.nextGeneration()

@@ -31,7 +31,8 @@ func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 		return Result{Refusal: refusal}
 	}
 	old := first[*fsmpb.Object](w.txn, tableObjects, objectKey(asked))
-	switch refusal := w.checkParents(asked); {
+	keepIdentities(old.GetCloud(), asked.GetCloud())
+	switch refusal := cmp.Or(w.checkParents(asked), w.checkIdentitiesGetTokens(asked)); {
 	case refusal != nil:
 		return Result{Refusal: refusal}
 	case c.GetReplace() && old == nil:
@@ -60,6 +61,7 @@ func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	}
 	w.putObject(asked)
 	w.recordObject(asked, "create")
+	w.recordIdentities(nil, asked)
 	return Result{Value: asked}
 }
 
@@ -137,6 +139,7 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 	}
 	w.putObject(asked)
 	w.recordObject(asked, "change")
+	w.recordIdentities(old, asked)
 	if asked.GetCloud().GetKeepNamespace() {
 		w.keepNamespace(asked.GetCloud())
 	}
@@ -269,7 +272,7 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	if c := o.GetCloud(); c != nil && !fitsLevel(c) {
 		return refuseCloudIncomplete(objectText(o))
 	}
-	return nil
+	return checkIdentities(o)
 }
 
 // fitsLevel reports whether a cloud has the fields that its EMCO level requires. An ordinary cloud needs a namespace and

@@ -52,7 +52,9 @@ func sameLocation(a, b location) bool {
 func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 	c.Generation = w.nextGeneration()
 	c.Key = nil
-	w.numberUsers(c, []*fsmpb.CloudUser{{Name: PlannedSettings(c).GetUsers()[0].GetName(), Generation: c.GetGeneration()}})
+	defaultUser := proto.CloneOf(PlannedSettings(c).GetUsers()[0])
+	defaultUser.Generation = c.GetGeneration()
+	w.numberUsers(c, []*fsmpb.CloudUser{defaultUser})
 	// Keep the cloud in the Kubernetes clusters that its old certificate rows name. A cluster reference may have been edited
 	// to point elsewhere, but such an edit must not take effect before the cloud is updated.
 	planned := make(map[string]location)
@@ -120,7 +122,7 @@ func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location
 			forgetCertificate(row, certificateNotNeeded)
 			row.AccountRevision = 0
 		case row.GetAccountRevision() != 0:
-		case cluster.GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN && row.GetPem() == "":
+		case HasIdentity(c, generation), cluster.GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN && row.GetPem() == "":
 			forgetCertificate(row, certificateNotNeeded)
 			row.AccountRevision = c.GetPlan().GetRevision()
 		case renew, isRefusedCertificate(row):

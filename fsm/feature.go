@@ -32,7 +32,8 @@ const (
 	// GateLevel made restores carry over every block of a key or an account, and replaced their waits by one barrier.
 	GateLevel = 7
 	// HoldLevel made paying a second decision after a restore, and made restores remember the pods that had keystores. It
-	// also lets a logical cloud have annotations, keep its namespace, and move to a Kubernetes cluster that was rebuilt.
+	// also lets a logical cloud have annotations and identities, keep its namespace, and move to a Kubernetes cluster that
+	// was rebuilt.
 	HoldLevel = 8
 
 	// FeatureLevel is the highest level that this program supports.

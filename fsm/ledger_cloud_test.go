@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,6 +29,7 @@ func anyCloudSequence(t *rapid.T) *sequence {
 	}
 	l := &cloudLedger{
 		keys: map[uint64]string{}, issued: map[string]uint64{}, born: map[uint64]string{}, used: map[uint64]bool{}, users: map[uint64]bool{},
+		people: map[uint64]string{},
 	}
 	for _, o := range []*fsmpb.Object{
 		testProject("p"), testProject("q"), testProvider("cp"), testCluster("cp", "k"), testCluster("cp", "l"),
@@ -52,6 +54,14 @@ func (s *sequence) runFor(c *fsmpb.Command) Result {
 	return s.last
 }
 
+// revokeUsers forgets the tokens of the users who have left a cloud, or have got an identity.
+func (l *ledger) revokeUsers(cloud *fsmpb.LogicalCloud, deleted bool) {
+	maps.DeleteFunc(l.tokens, func(_ string, x *fsmpb.Token) bool {
+		ends := deleted || !namesUser(cloud, x.GetUser()) || cloud.GetIdentities().GetUsers()[x.GetUser()] != nil
+		return ends && IsTokenOf(x, cloud.GetProject(), cloud.GetMetadata().GetName())
+	})
+}
+
 // cloudLedger records the accepted commands with plain maps, to check the state.
 type cloudLedger struct {
 	keys   map[uint64]string // installed key by generation
@@ -59,6 +69,7 @@ type cloudLedger struct {
 	born   map[uint64]string // cloud by generation
 	used   map[uint64]bool   // used generations and revisions
 	users  map[uint64]bool   // generations that a user ever had
+	people map[uint64]string // identity by generation
 }
 
 func (l *cloudLedger) check(t rapid.TB, before *View, c *fsmpb.Command, res Result, after *View) {
@@ -142,7 +153,7 @@ func checkStop(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 	require.Equal(t, gather(before.Certificates(a.GetProject(), a.GetCloud())), gather(after.Certificates(a.GetProject(), a.GetCloud())))
 }
 
-// checkUsers checks that an identity never returns or passes to another user, and that users have
+// checkUsers checks that a generation never returns or passes to another user, and that users have
 // only their own keys and certificates.
 func (l *cloudLedger) checkUsers(t rapid.TB, was, cloud *fsmpb.LogicalCloud, after *View) {
 	t.Helper()
@@ -156,8 +167,10 @@ func (l *cloudLedger) checkUsers(t rapid.TB, was, cloud *fsmpb.LogicalCloud, aft
 		}
 		if l.users[g] {
 			require.Equal(t, u.GetName(), userName(was, g))
+			require.Equal(t, l.people[g], IdentityText(u.GetIdentity()), "a service account or certificate passes to another person")
 		}
 		l.users[g] = true
+		l.people[g] = IdentityText(u.GetIdentity())
 		require.Equal(t, l.keys[g], string(after.CloudFor(project, name, g).GetKey().GetSealed()))
 		for _, reference := range cloud.GetPlan().GetReferences() {
 			if pem := after.CertificateFor(project, name, reference, g).GetPem(); pem != "" {
@@ -239,11 +252,17 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 	row := v.CertificateFor(project, cloud, reference, generation)
 	switch rapid.SampledFrom([]string{
 		"act", "users", "cluster", "put", "put", "delete", "act", "act", "key", "key", "request", "request", "see", "see",
-		"see", "see", "disclose", "move",
+		"see", "see", "disclose", "move", "users", "token",
 	}).Draw(t, "what") {
 	case "users":
 		users := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"u", "v", "w"}), 1, 3, rapid.ID).Draw(t, "users")
-		return &fsmpb.PutObject{Object: withUsers(testCloud(project, cloud), users...), Replace: true}
+		o := withUsers(testCloud(project, cloud), users...)
+		if rapid.Bool().Draw(t, "with identities") {
+			withPeople(o, rapid.MapOf(rapid.SampledFrom(users), rapid.SampledFrom([]string{"a@x", "b@x"})).Draw(t, "people"))
+		}
+		return &fsmpb.PutObject{Object: o, Replace: true}
+	case "token":
+		return tokenOfUser(project, cloud, rapid.SampledFrom([]string{"u", "v", "w"}).Draw(t, "user"))
 	case "cluster":
 		return &fsmpb.ObserveCluster{
 			Provider: "cp", Cluster: "k", UserCredential: fsmpb.UserCredential(rapid.Int32Range(0, 2).Draw(t, "credential")),

@@ -239,6 +239,10 @@ func (l *ledger) check(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Resu
 		}
 	case c.GetCreateToken() != nil, c.GetRevokeToken() != nil, c.GetExtendTokens() != nil:
 		l.token(t, c)
+	case c.GetPutObject().GetObject().GetCloud() != nil:
+		l.revokeUsers(c.GetPutObject().GetObject().GetCloud(), false)
+	case c.GetDeleteObject().GetObject().GetCloud() != nil:
+		l.revokeUsers(c.GetDeleteObject().GetObject().GetCloud(), true)
 	default:
 		l.account(t, c, before)
 	}

@@ -124,6 +124,9 @@ var (
 		"key %d has a public key of %d bytes, index %d, and a transaction of %d bytes")
 	refuseGenerationOutdated = reason4(StaleGeneration, "generation-outdated", "object state current generation",
 		"%s is %s in generation %d, not %d")
+	refuseIdentityBehindRsync    = reason3(WrongState, "identity-behind-rsync", "object provider cluster", "")
+	refuseIdentityExcludesTokens = reason2(WrongState, "identity-excludes-tokens", "user object", "")
+	refuseIdentityInvalid        = reason2(Invalid, "identity-invalid", "user object", "")
 	refuseImportedHistoryInvalid = reason1(Invalid, "imported-history-invalid", "key", "")
 	refuseImportedKeyInvalid     = reason3(Invalid, "imported-key-invalid", "position pubkey-bytes secret-bytes",
 		"key %d has a public key of %d bytes and a sealed secret of %d")

@@ -73,6 +73,6 @@ var restoreRules = map[string]restoreRule{
 	tablePoolPods:  {rows: dropped},
 	tableLastMoves: {rows: merged}, // keepMoves
 
-	tableObjects:      {rows: madeSafe}, // rewindClouds
+	tableObjects:      {rows: madeSafe}, // rewindClouds, suspendIdentities
 	tableCertificates: {rows: madeSafe},
 }

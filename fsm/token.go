@@ -249,6 +249,9 @@ func (c *checker) checkTokens() {
 			c.failf("token %s: %w", t.GetId(), refusal)
 			continue
 		}
+		if t.GetCloud() != "" && signsIn(c.view.Cloud(cmp.Or(t.GetProjects()...), t.GetCloud()), t.GetUser()) {
+			c.failf("token %s is for a user with an identity", t.GetId())
+		}
 		if t.GetId() != tokenID(t) {
 			c.failf("token %s has the hash of %s", t.GetId(), tokenID(t))
 		}
@@ -296,6 +299,8 @@ func (w *entryTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 		return refuseCloudUnknown(t.GetProjects()[0], truncate(cloud))
 	case !namesUser(o.GetCloud(), user):
 		return refuseObjectUnknown("user " + truncate(user) + " of " + objectText(o))
+	case signsIn(o.GetCloud(), user):
+		return refuseIdentityExcludesTokens(user, objectText(o))
 	}
 	t.Cloud = cloud
 	t.User = user
@@ -323,7 +328,7 @@ func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
 
 // revokingFormerUsers wraps a handler that changes or deletes an object. If the handler removes users from a cloud or
 // deletes the cloud, the wrapper revokes those users' tokens. Otherwise an old token would be valid for a later user or
-// cloud with the same name.
+// cloud with the same name. It also revokes the tokens of users who have got an identity.
 func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](handle func(*entryTxn, T) Result) func(*entryTxn, T) Result {
 	return func(w *entryTxn, c T) Result {
 		result := handle(w, c)
@@ -339,7 +344,7 @@ func (w *entryTxn) revokeFormerUsers(o *fsmpb.Object) {
 	name := o.GetCloud().GetMetadata().GetName()
 	cloud := w.cloud(project, name).GetCloud()
 	for _, t := range gather(lowerBound[*fsmpb.Token](w.txn, tableTokens, nil)) {
-		if IsTokenOf(t, project, name) && !namesUser(cloud, t.GetUser()) {
+		if IsTokenOf(t, project, name) && (!namesUser(cloud, t.GetUser()) || signsIn(cloud, t.GetUser())) {
 			w.dropToken(t)
 		}
 	}

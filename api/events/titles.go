@@ -53,6 +53,7 @@ var titles = map[string]string{ //nolint:gosec // no credentials
 	"cloud.apply":                "Cloud applied",
 	"cloud.instantiate":          "Cloud instantiation started",
 	"cloud.keep-namespace":       "Namespace of a cloud kept",
+	"cloud.identity":             "Identity of a cloud user changed",
 	"cloud.key":                  "Cloud key created",
 	"cloud.remove":               "Cloud removed from a cluster",
 	"cloud.rotate-key":           "Cloud key rotated",

@@ -1252,7 +1252,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -1335,7 +1335,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158, 0}
 }
 
 // Batch is one Raft log entry. It has the commands that were waiting at the same time. Each command
@@ -13501,7 +13501,7 @@ type LogicalCloud struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Project  string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`
 	Metadata *Metadata              `protobuf:"bytes,2,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	// The operator sets the fields from here to keep_namespace.
+	// The operator sets the fields from here to identities.
 	Namespace string            `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Labels    map[string]string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	User      string            `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
@@ -13521,6 +13521,8 @@ type LogicalCloud struct {
 	Annotations     map[string]string `protobuf:"bytes,14,rep,name=annotations,proto3" json:"annotations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// No removal of the cloud deletes its namespace. This is no part of the plan, so it holds at once.
 	KeepNamespace bool `protobuf:"varint,15,opt,name=keep_namespace,json=keepNamespace,proto3" json:"keep_namespace,omitempty"`
+	// A PutObject without this message keeps the identities of the users that stay.
+	Identities *Identities `protobuf:"bytes,16,opt,name=identities,proto3" json:"identities,omitempty"`
 	// The state machine sets the remaining fields.
 	State CloudState `protobuf:"varint,20,opt,name=state,proto3,enum=keysteward.fsm.v1.CloudState" json:"state,omitempty"`
 	// The generation grows with instantiate and rotate-key, and is unique among all clouds. It is 0
@@ -13670,6 +13672,13 @@ func (x *LogicalCloud) GetKeepNamespace() bool {
 		return x.KeepNamespace
 	}
 	return false
+}
+
+func (x *LogicalCloud) GetIdentities() *Identities {
+	if x != nil {
+		return x.Identities
+	}
+	return nil
 }
 
 func (x *LogicalCloud) GetState() CloudState {
@@ -13900,6 +13909,7 @@ type CloudUser struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	Identity      *Identity              `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13948,6 +13958,120 @@ func (x *CloudUser) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *CloudUser) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+// Identities ties users of a logical cloud, by their names, to people.
+type Identities struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Users         map[string]*Identity   `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Identities) Reset() {
+	*x = Identities{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Identities) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Identities) ProtoMessage() {}
+
+func (x *Identities) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Identities.ProtoReflect.Descriptor instead.
+func (*Identities) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
+}
+
+func (x *Identities) GetUsers() map[string]*Identity {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+// Identity names a person at the OIDC provider by either email or subject.
+type Identity struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Email   string                 `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
+	Subject string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The person gets nothing. An operator or a restore sets this, and only an operator clears it.
+	Suspended     bool `protobuf:"varint,3,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Identity) Reset() {
+	*x = Identity{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Identity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Identity) ProtoMessage() {}
+
+func (x *Identity) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Identity.ProtoReflect.Descriptor instead.
+func (*Identity) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
+}
+
+func (x *Identity) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *Identity) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Identity) GetSuspended() bool {
+	if x != nil {
+		return x.Suspended
+	}
+	return false
+}
+
 // UserKey is the key of a user with a generation of its own.
 type UserKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -13961,7 +14085,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13973,7 +14097,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13986,7 +14110,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *UserKey) GetProject() string {
@@ -14030,7 +14154,7 @@ type ClusterRoleGrant struct {
 
 func (x *ClusterRoleGrant) Reset() {
 	*x = ClusterRoleGrant{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14042,7 +14166,7 @@ func (x *ClusterRoleGrant) String() string {
 func (*ClusterRoleGrant) ProtoMessage() {}
 
 func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14055,7 +14179,7 @@ func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
 func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ClusterRoleGrant) GetName() string {
@@ -14095,7 +14219,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14107,7 +14231,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14120,7 +14244,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -14164,7 +14288,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14176,7 +14300,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14189,7 +14313,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -14241,7 +14365,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14253,7 +14377,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14266,7 +14390,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -14332,7 +14456,7 @@ type UserPermission struct {
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14344,7 +14468,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14357,7 +14481,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -14443,7 +14567,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14455,7 +14579,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14468,7 +14592,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -14512,7 +14636,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14524,7 +14648,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14537,7 +14661,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -14580,7 +14704,7 @@ type ClusterLabel struct {
 
 func (x *ClusterLabel) Reset() {
 	*x = ClusterLabel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14592,7 +14716,7 @@ func (x *ClusterLabel) String() string {
 func (*ClusterLabel) ProtoMessage() {}
 
 func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14605,7 +14729,7 @@ func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
 func (*ClusterLabel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ClusterLabel) GetProvider() string {
@@ -14642,7 +14766,7 @@ type ClusterKeyValues struct {
 
 func (x *ClusterKeyValues) Reset() {
 	*x = ClusterKeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14654,7 +14778,7 @@ func (x *ClusterKeyValues) String() string {
 func (*ClusterKeyValues) ProtoMessage() {}
 
 func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14667,7 +14791,7 @@ func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
 func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ClusterKeyValues) GetProvider() string {
@@ -14715,7 +14839,7 @@ type Controller struct {
 
 func (x *Controller) Reset() {
 	*x = Controller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14727,7 +14851,7 @@ func (x *Controller) String() string {
 func (*Controller) ProtoMessage() {}
 
 func (x *Controller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14740,7 +14864,7 @@ func (x *Controller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Controller.ProtoReflect.Descriptor instead.
 func (*Controller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Controller) GetCollection() string {
@@ -14836,7 +14960,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14848,7 +14972,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14861,7 +14985,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *Certificate) GetProject() string {
@@ -15065,7 +15189,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15077,7 +15201,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15090,7 +15214,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -15118,7 +15242,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15130,7 +15254,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15143,7 +15267,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -15170,7 +15294,7 @@ type ActOnCloud struct {
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15182,7 +15306,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15195,7 +15319,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -15248,7 +15372,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15260,7 +15384,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15273,7 +15397,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -15321,7 +15445,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15333,7 +15457,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15346,7 +15470,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -15371,7 +15495,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15383,7 +15507,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15396,7 +15520,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -15451,7 +15575,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15463,7 +15587,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15476,7 +15600,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -15515,7 +15639,7 @@ type CertificateObservation struct {
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15527,7 +15651,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15540,7 +15664,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -15671,7 +15795,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15683,7 +15807,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15696,7 +15820,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -15747,7 +15871,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15759,7 +15883,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15772,7 +15896,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -15814,7 +15938,7 @@ type AllowExits_Exit struct {
 
 func (x *AllowExits_Exit) Reset() {
 	*x = AllowExits_Exit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15826,7 +15950,7 @@ func (x *AllowExits_Exit) String() string {
 func (*AllowExits_Exit) ProtoMessage() {}
 
 func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15870,7 +15994,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15882,7 +16006,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17057,7 +17181,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x128\n" +
 	"\x06health\x18\x03 \x01(\v2 .keysteward.fsm.v1.ClusterHealthR\x06health\x12J\n" +
-	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xa6\n" +
+	"\x0fuser_credential\x18\x04 \x01(\x0e2!.keysteward.fsm.v1.UserCredentialR\x0euserCredential\"\xeb\n" +
 	"\n" +
 	"\fLogicalCloud\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x127\n" +
@@ -17075,7 +17199,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x10default_requests\x18\f \x03(\v24.keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntryB\x04\x80\xb5\x18\x05R\x0fdefaultRequests\x12_\n" +
 	"\x0edefault_limits\x18\r \x03(\v22.keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntryB\x04\x80\xb5\x18\x05R\rdefaultLimits\x12X\n" +
 	"\vannotations\x18\x0e \x03(\v20.keysteward.fsm.v1.LogicalCloud.AnnotationsEntryB\x04\x80\xb5\x18\bR\vannotations\x12+\n" +
-	"\x0ekeep_namespace\x18\x0f \x01(\bB\x04\x80\xb5\x18\bR\rkeepNamespace\x123\n" +
+	"\x0ekeep_namespace\x18\x0f \x01(\bB\x04\x80\xb5\x18\bR\rkeepNamespace\x12C\n" +
+	"\n" +
+	"identities\x18\x10 \x01(\v2\x1d.keysteward.fsm.v1.IdentitiesB\x04\x80\xb5\x18\bR\n" +
+	"identities\x123\n" +
 	"\x05state\x18\x14 \x01(\x0e2\x1d.keysteward.fsm.v1.CloudStateR\x05state\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x15 \x01(\x04R\n" +
@@ -17124,12 +17251,24 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10AnnotationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"?\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"~\n" +
 	"\tCloudUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"\x88\x01\n" +
+	"generation\x12=\n" +
+	"\bidentity\x18\x03 \x01(\v2\x1b.keysteward.fsm.v1.IdentityB\x04\x80\xb5\x18\bR\bidentity\"\xa9\x01\n" +
+	"\n" +
+	"Identities\x12D\n" +
+	"\x05users\x18\x01 \x03(\v2(.keysteward.fsm.v1.Identities.UsersEntryB\x04\x80\xb5\x18\bR\x05users\x1aU\n" +
+	"\n" +
+	"UsersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.IdentityR\x05value:\x028\x01\"j\n" +
+	"\bIdentity\x12\x1a\n" +
+	"\x05email\x18\x01 \x01(\tB\x04\x80\xb5\x18\bR\x05email\x12\x1e\n" +
+	"\asubject\x18\x02 \x01(\tB\x04\x80\xb5\x18\bR\asubject\x12\"\n" +
+	"\tsuspended\x18\x03 \x01(\bB\x04\x80\xb5\x18\bR\tsuspended\"\x88\x01\n" +
 	"\aUserKey\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1e\n" +
@@ -17404,7 +17543,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 171)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 174)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                         // 0: keysteward.fsm.v1.KeyState
 	(DepositCheck)(0),                     // 1: keysteward.fsm.v1.DepositCheck
@@ -17565,42 +17704,45 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*CloudPlan)(nil),                     // 156: keysteward.fsm.v1.CloudPlan
 	(*CloudSettings)(nil),                 // 157: keysteward.fsm.v1.CloudSettings
 	(*CloudUser)(nil),                     // 158: keysteward.fsm.v1.CloudUser
-	(*UserKey)(nil),                       // 159: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),              // 160: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                      // 161: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),                   // 162: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),              // 163: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),                // 164: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),                  // 165: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                     // 166: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),                  // 167: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),              // 168: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),                    // 169: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),                   // 170: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                     // 171: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),                  // 172: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),                    // 173: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),               // 174: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),           // 175: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),            // 176: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),           // 177: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),        // 178: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),               // 179: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),            // 180: keysteward.fsm.v1.DiscloseKubeconfig
-	(*AllowExits_Exit)(nil),               // 181: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 182: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 183: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 184: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 185: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 186: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 187: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 188: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 189: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 190: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 191: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 192: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 193: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 194: google.protobuf.EnumValueOptions
+	(*Identities)(nil),                    // 159: keysteward.fsm.v1.Identities
+	(*Identity)(nil),                      // 160: keysteward.fsm.v1.Identity
+	(*UserKey)(nil),                       // 161: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),              // 162: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                      // 163: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),                   // 164: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),              // 165: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),                // 166: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),                  // 167: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                     // 168: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),                  // 169: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),              // 170: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),                    // 171: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),                   // 172: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                     // 173: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),                  // 174: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),                    // 175: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),               // 176: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),           // 177: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),            // 178: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),           // 179: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),        // 180: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),               // 181: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),            // 182: keysteward.fsm.v1.DiscloseKubeconfig
+	(*AllowExits_Exit)(nil),               // 183: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 184: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 185: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 186: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 187: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 188: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 189: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 190: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 191: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 192: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 193: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 194: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 195: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 196: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 197: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	23,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -17634,14 +17776,14 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	42,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
 	43,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
 	44,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
-	171, // 31: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	172, // 32: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	173, // 33: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	174, // 34: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	175, // 35: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	177, // 36: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	180, // 37: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	179, // 38: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	173, // 31: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	174, // 32: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	175, // 33: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	176, // 34: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	177, // 35: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	179, // 36: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	182, // 37: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	181, // 38: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
 	58,  // 39: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
 	60,  // 40: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
 	38,  // 41: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
@@ -17677,7 +17819,7 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	32,  // 71: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
 	24,  // 72: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
 	110, // 73: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
-	181, // 74: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	183, // 74: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
 	104, // 75: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
 	88,  // 76: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
 	88,  // 77: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
@@ -17711,8 +17853,8 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	133, // 105: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
 	74,  // 106: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
 	125, // 107: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	182, // 108: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	182, // 109: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	184, // 108: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	184, // 109: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
 	11,  // 110: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
 	77,  // 111: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
 	12,  // 112: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
@@ -17741,7 +17883,7 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	98,  // 135: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
 	121, // 136: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
 	148, // 137: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	170, // 138: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	172, // 138: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
 	112, // 139: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
 	127, // 140: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
 	130, // 141: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
@@ -17805,69 +17947,73 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	150, // 199: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
 	152, // 200: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
 	155, // 201: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	163, // 202: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	164, // 203: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	165, // 204: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	166, // 205: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	159, // 206: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	167, // 207: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	168, // 208: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	169, // 209: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	165, // 202: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	166, // 203: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	167, // 204: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	168, // 205: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	161, // 206: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	169, // 207: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	170, // 208: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	171, // 209: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
 	147, // 210: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
 	147, // 211: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
 	151, // 212: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
 	147, // 213: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
 	153, // 214: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
 	5,   // 215: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	183, // 216: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	185, // 216: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
 	153, // 217: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
 	5,   // 218: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
 	147, // 219: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	184, // 220: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	160, // 221: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	185, // 222: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	186, // 223: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	187, // 224: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	6,   // 225: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	156, // 226: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	161, // 227: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	162, // 228: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	164, // 229: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	165, // 230: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	157, // 231: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	188, // 232: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	158, // 233: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	160, // 234: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	189, // 235: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	190, // 236: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	191, // 237: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	161, // 238: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	147, // 239: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 240: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 241: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	192, // 242: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	147, // 243: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 244: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 245: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	147, // 246: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 247: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	148, // 248: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	148, // 249: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	20,  // 250: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	174, // 251: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	161, // 252: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	176, // 253: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	176, // 254: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	178, // 255: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	21,  // 256: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	5,   // 257: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	193, // 258: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	194, // 259: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	260, // [260:260] is the sub-list for method output_type
-	260, // [260:260] is the sub-list for method input_type
-	260, // [260:260] is the sub-list for extension type_name
-	258, // [258:260] is the sub-list for extension extendee
-	0,   // [0:258] is the sub-list for field type_name
+	186, // 220: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	162, // 221: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	187, // 222: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	188, // 223: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	189, // 224: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	159, // 225: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	6,   // 226: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	156, // 227: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	163, // 228: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	164, // 229: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	166, // 230: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	167, // 231: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	157, // 232: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	190, // 233: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	158, // 234: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	162, // 235: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	191, // 236: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	192, // 237: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	193, // 238: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	160, // 239: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	194, // 240: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	163, // 241: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	147, // 242: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 243: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 244: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	195, // 245: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	147, // 246: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 247: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 248: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	147, // 249: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 250: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	148, // 251: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	148, // 252: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	20,  // 253: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	176, // 254: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	163, // 255: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	178, // 256: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	178, // 257: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	180, // 258: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	21,  // 259: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	5,   // 260: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	160, // 261: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	196, // 262: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	197, // 263: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	264, // [264:264] is the sub-list for method output_type
+	264, // [264:264] is the sub-list for method input_type
+	264, // [264:264] is the sub-list for extension type_name
+	262, // [262:264] is the sub-list for extension extendee
+	0,   // [0:262] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -17998,7 +18144,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      22,
-			NumMessages:   171,
+			NumMessages:   174,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -92,7 +92,12 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"found-key-duplicate":         "key {position} of the search is a duplicate",
 	"found-key-invalid": "key {position} of the search is invalid: public key of {pubkey-bytes} bytes, seed index {index}, " +
 		"transaction hash of {hash-bytes} bytes",
-	"generation-outdated":      "{object} is {state} in generation {current}, not {generation}",
+	"generation-outdated": "{object} is {state} in generation {current}, not {generation}",
+	"identity-behind-rsync": "{object} cannot have both identities and the cluster {provider}/{cluster}, because rsync cannot request " +
+		"tokens: register the cluster directly, or give it a cloud without identities",
+	"identity-excludes-tokens": "user {user} of {object} has an identity, and so gets no access token: " +
+		"that person runs keysteward login --sso",
+	"identity-invalid":         "the identity of {user} in {object} needs a user of that name, and either an email or a subject",
 	"imported-history-invalid": "invalid slashing protection history of key {key}",
 	"imported-key-invalid": "key {position} is invalid: public key of {pubkey-bytes} bytes, " +
 		"encrypted secret of {secret-bytes} bytes",

@@ -17,12 +17,13 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// AccountNamespace is the namespace for users' service accounts. Users need such accounts in clusters that do not sign
-// client certificates. If the accounts were in the cloud's own namespace, a user who may create pods could act as any other
-// user.
+// AccountNamespace is the namespace for users' service accounts. Users need such accounts if they have an identity, and in
+// clusters that do not sign client certificates. If the accounts were in the cloud's own namespace, a user who may create pods
+// could act as any other user.
 const AccountNamespace = "keysteward-users"
 
-// tokenSeconds is the lifetime of tokens if the cloud sets no expiration.
+// tokenSeconds is the lifetime of tokens if the cloud sets no expiration. It is also the longest one for a user with an
+// identity, whose access must end soon after her account.
 const tokenSeconds = 3600
 
 // Token returns a new service-account token for the user that row belongs to. The token is not stored. The error is a
@@ -34,11 +35,19 @@ func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string,
 	}
 	cloud := cloudOf(view, row)
 	seconds := cmp.Or(int64(cloud.GetExpirationSeconds()), tokenSeconds)
-	token, err := conn.core.Token(ctx, AccountNamespace, owner(view, row).ObjectName(kindUser, cloud.GetUser()), seconds)
+	if fsm.HasIdentity(cloud, row.GetGeneration()) {
+		seconds = min(seconds, tokenSeconds)
+	}
+	token, err := conn.core.Token(ctx, AccountNamespace, AccountName(view, row), seconds)
 	if err != nil {
 		return "", problemOf(err)
 	}
 	return token, nil
+}
+
+// AccountName returns the name of the service account of the user that row belongs to. It changes with the user's generation.
+func AccountName(view *fsm.View, row *fsmpb.Certificate) string {
+	return owner(view, row).ObjectName(kindUser, cloudOf(view, row).GetUser())
 }
 
 // tokenUsers returns the users of a logical cloud who log in to one Kubernetes cluster with tokens instead of certificates.

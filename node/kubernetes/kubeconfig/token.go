@@ -13,19 +13,36 @@ const lastSecond = 253402300799
 // TokenValidity returns the claims iat and exp of a JWT (RFC 7519) in UTC, without verifying it.
 // A time is zero if the claim is missing, or if the token is not a JWT.
 func TokenValidity(token string) (issued, expires time.Time) {
+	claims := claimsOf(token)
+	return claimTime(claims.Issued), claimTime(claims.Expires)
+}
+
+// TokenAccount returns the name of the service account that a token is for, without verifying it. It is empty for other tokens.
+func TokenAccount(token string) string {
+	account, isAccount := strings.CutPrefix(claimsOf(token).Subject, "system:serviceaccount:")
+	if !isAccount {
+		return ""
+	}
+	_, name, _ := strings.Cut(account, ":")
+	return name
+}
+
+type tokenClaims struct {
+	Issued  float64 `json:"iat"`
+	Expires float64 `json:"exp"`
+	Subject string  `json:"sub"`
+}
+
+func claimsOf(token string) (claims tokenClaims) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
-		return issued, expires
-	}
-	var claims struct {
-		Issued  float64 `json:"iat"`
-		Expires float64 `json:"exp"`
+		return tokenClaims{}
 	}
 	payload, err := fromBase64([]byte(parts[1]))
 	if err != nil || json.Unmarshal(payload, &claims) != nil {
-		return issued, expires
+		return tokenClaims{}
 	}
-	return claimTime(claims.Issued), claimTime(claims.Expires)
+	return claims
 }
 
 func claimTime(seconds float64) time.Time {

@@ -1,0 +1,146 @@
+package fsm
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// An identity ties a user of a logical cloud to a person who signs in. That person's access must end with her account, so the
+// user has nothing that lasts: no key, no certificate and no access token. It gets only short tokens of a service account.
+
+// IdentityText returns a text such as "email alice@example.org", or "" for nil.
+func IdentityText(id *fsmpb.Identity) string {
+	if id == nil {
+		return ""
+	}
+	text := "subject " + id.GetSubject()
+	if id.GetEmail() != "" {
+		text = "email " + id.GetEmail()
+	}
+	if id.GetSuspended() {
+		text += " (suspended)"
+	}
+	return text
+}
+
+// People iterates over the users of a live cloud whose credentials a person may get, with that person's identity. The cloud
+// and its plan must agree on it: a removal holds at once, and an addition only after the update that replaces the service account.
+func People(c *fsmpb.LogicalCloud) iter.Seq2[string, *fsmpb.Identity] {
+	return func(yield func(string, *fsmpb.Identity) bool) {
+		if !IsUp(c) {
+			return
+		}
+		for _, u := range c.GetPlan().GetSettings().GetUsers() {
+			id := wantedIdentity(c, u.GetName())
+			inEffect := id != nil && !id.GetSuspended() && proto.Equal(id, u.GetIdentity())
+			if inEffect && !yield(u.GetName(), id) {
+				return
+			}
+		}
+	}
+}
+
+// HasIdentity reports whether the user with this generation number has an identity in the cloud's plan.
+func HasIdentity(c *fsmpb.LogicalCloud, generation uint64) bool {
+	return plansUser(c, func(u *fsmpb.CloudUser) bool { return u.GetGeneration() == generation && u.GetIdentity() != nil })
+}
+
+// IdentitiesSuspended reports whether a cloud has a suspended identity.
+func IdentitiesSuspended(c *fsmpb.LogicalCloud) bool {
+	return slices.ContainsFunc(usersWithIdentity(c), func(user string) bool { return wantedIdentity(c, user).GetSuspended() })
+}
+
+// signsIn reports whether a user has an identity, or has one that is being added or removed.
+func signsIn(c *fsmpb.LogicalCloud, user string) bool {
+	planned := IsUp(c) && plansUser(c, func(u *fsmpb.CloudUser) bool { return u.GetName() == user && u.GetIdentity() != nil })
+	return planned || wantedIdentity(c, user) != nil
+}
+
+func plansUser(c *fsmpb.LogicalCloud, matches func(*fsmpb.CloudUser) bool) bool {
+	return slices.ContainsFunc(c.GetPlan().GetSettings().GetUsers(), matches)
+}
+
+func wantedIdentity(c *fsmpb.LogicalCloud, user string) *fsmpb.Identity {
+	return c.GetIdentities().GetUsers()[user]
+}
+
+func usersWithIdentity(c *fsmpb.LogicalCloud) []string {
+	return slices.Sorted(maps.Keys(c.GetIdentities().GetUsers()))
+}
+
+// keepIdentities completes a cloud from a client that does not know identities. Otherwise such a client would turn every
+// person into a user with a lasting certificate.
+func keepIdentities(old, asked *fsmpb.LogicalCloud) {
+	if asked == nil {
+		return
+	}
+	users := maps.Clone(cmp.Or(asked.GetIdentities(), old.GetIdentities()).GetUsers())
+	maps.DeleteFunc(users, func(user string, _ *fsmpb.Identity) bool { return !namesUser(asked, user) })
+	asked.Identities = nil
+	if len(users) > 0 {
+		asked.Identities = &fsmpb.Identities{Users: users}
+	}
+}
+
+func checkIdentities(o *fsmpb.Object) *Refusal {
+	for _, user := range usersWithIdentity(o.GetCloud()) {
+		id := wantedIdentity(o.GetCloud(), user)
+		hasOneField := (id.GetEmail() == "") != (id.GetSubject() == "")
+		if !hasOneField || !namesUser(o.GetCloud(), user) {
+			return refuseIdentityInvalid(truncate(user), objectText(o))
+		}
+	}
+	return nil
+}
+
+// checkIdentitiesGetTokens refuses a cloud or a reference that would bring an identity into a Kubernetes cluster behind rsync,
+// which cannot request tokens.
+func (w *entryTxn) checkIdentitiesGetTokens(o *fsmpb.Object) *Refusal {
+	cloud := o
+	references := objectsUnder(w.txn, kindReference, o.GetCloud().GetProject(), o.GetCloud().GetMetadata().GetName())
+	if r := o.GetReference(); r != nil {
+		cloud = w.cloud(r.GetProject(), r.GetCloud())
+		references = slices.Values([]*fsmpb.Object{o})
+	}
+	if len(usersWithIdentity(cloud.GetCloud())) == 0 {
+		return nil
+	}
+	for reference := range references {
+		if r := reference.GetReference(); w.object(kindProvider, r.GetProvider()).GetProvider().GetRsync() != nil {
+			return refuseIdentityBehindRsync(objectText(cloud), r.GetProvider(), r.GetCluster())
+		}
+	}
+	return nil
+}
+
+// recordIdentities writes an audit record for each user whose identity differs between two versions of a cloud.
+func (w *entryTxn) recordIdentities(old, now *fsmpb.Object) {
+	users := slices.Concat(usersWithIdentity(old.GetCloud()), usersWithIdentity(now.GetCloud()))
+	slices.Sort(users)
+	for _, user := range slices.Compact(users) {
+		if id := wantedIdentity(now.GetCloud(), user); !proto.Equal(id, wantedIdentity(old.GetCloud(), user)) {
+			w.record("cloud.identity", objectPath(now), truncate("user "+user+": "+cmp.Or(IdentityText(id), "none")))
+		}
+	}
+}
+
+// suspendIdentities runs during a restore. A backup can name people who were removed since, just as it can have revoked tokens.
+func (w *entryTxn) suspendIdentities() {
+	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
+		if o.GetCloud().GetIdentities() == nil {
+			continue
+		}
+		next, c := copyCloud(o)
+		c.Identities = proto.CloneOf(c.GetIdentities())
+		for _, id := range c.GetIdentities().GetUsers() {
+			id.Suspended = true
+		}
+		w.putObject(next)
+	}
+}
