@@ -97,7 +97,9 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 		return nil, nil, err
 	}
 	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, document)}
-	page := page.New(page.Config{Overview: overview, Events: events, Validators: cfg.Validators, WithoutClouds: cfg.WithoutClouds})
+	page := page.New(page.Config{
+		Overview: overview, Events: events, Validators: cfg.Validators, OIDC: cfg.OIDC, WithoutClouds: cfg.WithoutClouds,
+	})
 	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), signin.Routes(cfg.OIDC, gate.Cookies()))
 	cloudRoutes := clouds.New(cfg.Clouds, cfg.Clusters).Routes()
 	if cfg.WithoutClouds {

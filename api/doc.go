@@ -3,9 +3,11 @@
 //	httpserver  routes, redirects to the leader, held requests, answers
 //	access      authentication and authorization
 //	validators  validator keys, allocations and deposits
+//	signer      the remote signer, which has its own port
 //	clouds      logical clouds
 //	operation   health, members, keyring, tokens, audit, backups
 //	overview    figures and attention items, for status and the page
+//	attention   the kinds of those items
 //	page, events, signin  the web page, its live updates and its sessions
 //	problem, jsonbody, naming  shared parts
 //	wire        the types of openapi.yaml, for servers and clients

@@ -18,7 +18,8 @@ info:
     Errors are problems (RFC 9457) with a stable `type`. Every answer has `X-Request-Id`.
     Answers with secrets have `Cache-Control: no-store`. Unknown body fields and query
     parameters are rejected. HEAD works wherever GET does. For the kubeconfig of one cluster
-    reference, its `ETag` has the serial number of the certificate.
+    reference, its `ETag` has the serial number of the certificate, or the name of the service
+    account of a user with an identity.
 
     Callers authenticate with a bearer token, a client certificate, or a pod's projected
     service-account token. If both a token and a certificate are sent, the token counts.
@@ -1137,6 +1138,65 @@ paths:
         "204":
           description: Done.
         default: {$ref: "#/components/responses/Problem"}
+  /v1/session/clouds:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listOwnClouds
+      tags: [clouds]
+      summary: List the logical clouds that name the caller
+      description: For people who have signed in at the OIDC provider, whatever their role. Other callers get 403.
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The person's users in live clouds.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OwnClouds"}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/session/command-line:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: getSignInPage
+      tags: [cluster]
+      summary: Find the page at which a command line signs in
+      description: |
+        A program listens on 127.0.0.1, and sends a browser to `/v1/session/oidc` of this page,
+        with `/sign-in/command-line` and its parameters as `next`. 404 without `--oidc-issuer`.
+      security: []
+      responses:
+        "200":
+          description: The page.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SignInPage"}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: redeemSignInCode
+      tags: [cluster]
+      summary: Exchange a code for the session of a command line
+      description: |
+        The session is a bearer token with the role `user`, whatever the person's role. It gets the
+        kubeconfigs of the users whose identity names the person, and ends with the browser session
+        that confirmed it. A code lasts 60 s, in which the request can be repeated. 401 for a code
+        that is older, or is from another attempt or cluster.
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/SignInCode"}
+      responses:
+        "200":
+          description: The session.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SessionToken"}
+        default: {$ref: "#/components/responses/Problem"}
+
   /v1/session/oidc:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -3510,6 +3570,35 @@ paths:
       security: []
       requestBody: *pageForm
       responses: *pageResponses
+  /sign-in/command-line:
+    get:
+      operationId: pageCommandLineForm
+      tags: [page]
+      summary: Ask a person whether the command line may sign in
+      parameters: &signInAttempt
+        - {name: port, in: query, description: The program's port on 127.0.0.1., schema: {type: integer}}
+        - {name: state, in: query, description: "22 to 128 random characters of base64url, which come back unchanged.", schema: {type: string}}
+        - {name: challenge, in: query, description: The S256 challenge of RFC 7636., schema: {type: string}}
+      responses: *pageResponses
+    post:
+      operationId: pageConfirmCommandLine
+      tags: [page]
+      summary: Send a code to the command line
+      description: |
+        Needs the browser session of a person. Redirects to `http://127.0.0.1:PORT/` with `state`,
+        `code`, and one `server` for each address of this cluster. A program must send the code to
+        no other address. If the person cancels, it receives only `state`.
+      parameters: *signInAttempt
+      requestBody: *pageForm
+      responses: *pageResponses
+
+  /my-clouds:
+    get:
+      operationId: pageOwnClouds
+      tags: [page]
+      summary: Show the logical clouds that name the person who has signed in
+      responses: *pageResponses
+
   /sign-out:
     post:
       operationId: pageSignOut
@@ -4282,6 +4371,7 @@ components:
           description: Checks that must end before the confirmation.
           items: {$ref: "#/components/schemas/RestoreMissing"}
         suspendedTokens: {type: integer, description: Tokens that are still suspended and have not expired.}
+        suspendedClouds: {type: integer, description: Logical clouds that have a suspended identity.}
         restingKeys: {type: integer, description: Keys without an allocation that are quarantined until the confirmation.}
         adoptedKeys: {type: integer, description: "Adopted keys that are quarantined until `keys confirm-stopped`."}
         confirmedAdoptedKeys: {type: integer, description: Those of them that are confirmed and only wait.}
@@ -5288,6 +5378,12 @@ components:
         keepNamespace: {type: boolean, description: "No removal of the cloud deletes its namespace. It holds at once, without `update`. Needs feature level 8."}
         user: {$ref: "#/components/schemas/CloudUser"}
         users: {type: array, maxItems: 64, items: {type: string}, description: "Names of further users. Each has its own key and certificates."}
+        identities:
+          type: object
+          description: "Ties users, by name, to people who sign in to get their kubeconfigs. Such a user gets tokens of at most an hour, and no certificate or access token. An update without this field keeps the identities of the remaining users, and `{}` removes all. Needs feature level 8."
+          x-omitempty: false
+          x-omitzero: true
+          additionalProperties: {$ref: "#/components/schemas/CloudIdentity"}
         groups: {type: array, maxItems: 64, items: {type: string}, description: "Groups that the clusters authenticate themselves, for example by OIDC. They get permissions, but no kubeconfig."}
         clusterRoles:
           type: array
@@ -5429,7 +5525,7 @@ components:
       additionalProperties: false
       required: [kind, change]
       properties:
-        kind: {type: string, description: "`reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `annotation`, `default-request`, `default-limit`, `expiration` or `default-user`."}
+        kind: {type: string, description: "`reference`, `permission`, `quota`, `user`, `identity`, `group`, `cluster-role`, `label`, `annotation`, `default-request`, `default-limit`, `expiration` or `default-user`."}
         name: {type: string}
         change: {type: string, description: "`added`, `changed` or `removed`."}
     CloudAction:
@@ -6011,4 +6107,59 @@ components:
         namespaces: {type: array, items: {type: string}}
         projects: {type: array, items: {type: string}}
         pools: {type: array, items: {type: string}}
-        expires: {type: string, format: date-time, description: "End of the browser session; absent without one."}
+        expires: {type: string, format: date-time, description: "End of the session of a browser or a command line; absent without one."}
+
+    SignInPage:
+      type: object
+      additionalProperties: false
+      required: [url]
+      properties:
+        url: {type: string, description: "The address of the web page, without a path."}
+
+    SignInCode:
+      type: object
+      additionalProperties: false
+      required: [code, verifier]
+      properties:
+        code: {type: string}
+        verifier: {type: string, description: The code verifier of RFC 7636.}
+
+    SessionToken:
+      type: object
+      additionalProperties: false
+      required: [token]
+      properties:
+        token: {type: string, description: A secret bearer token.}
+
+    OwnClouds:
+      type: object
+      additionalProperties: false
+      required: [clouds, subject, contact]
+      properties:
+        clouds:
+          type: array
+          items: {$ref: "#/components/schemas/OwnCloud"}
+        email: {type: string, description: "The person's address; absent unless the provider has verified it."}
+        subject: {type: string}
+        contact: {type: string, description: Whom to ask for access.}
+
+    OwnCloud:
+      type: object
+      additionalProperties: false
+      required: [project, cloud, user, namespace, references]
+      properties:
+        project: {type: string}
+        cloud: {type: string}
+        user: {type: string}
+        namespace: {type: string}
+        references: {type: array, items: {type: string}}
+        inactive: {type: boolean, description: "The identity gets no kubeconfig, because it is suspended, or the cloud was not updated since it was set."}
+
+    CloudIdentity:
+      type: object
+      description: A person at the OIDC provider, named by either `email` or `subject`.
+      additionalProperties: false
+      properties:
+        email: {type: string, description: "It counts only if the provider has verified it. Letter case is ignored."}
+        subject: {type: string, description: "The claim `sub`."}
+        suspended: {type: boolean, description: "The person gets nothing. A restore sets this, and it stays until the identity is sent without it."}

@@ -50,11 +50,14 @@ func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string,
 	return caller, nil
 }
 
-// authenticateToken identifies the caller of an access token or a pod token. Access tokens are looked up before any rate
+// authenticateToken identifies the caller of a bearer token of any kind. Access tokens are looked up before any rate
 // limit applies, so that callers with wrong tokens cannot lock out callers with valid tokens. That lookup is cheap, unlike a
 // token review by Kubernetes.
 func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
 	hash := sha256.Sum256([]byte(token))
+	if g.isCommandLine(token) && !g.hasToken(hash) {
+		return g.authenticateCommandLine(ctx, token, remote)
+	}
 	isPodToken := g.cfg.PodTokens != nil && podtoken.IsJWT(token) && !g.hasToken(hash)
 	if !isPodToken {
 		t, known, err := g.findToken(ctx, hash, remote, rule)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/keysteward/keysteward/api/naming"
 	"github.com/keysteward/keysteward/api/problem"
@@ -16,7 +17,7 @@ import (
 type Role string
 
 // These are the roles. An admin can do everything, an operator manages allocations, and a viewer reads what is not secret. A
-// pod manages its own allocation. A user gets its own credential for one logical cloud.
+// pod manages its own allocation. A user gets only its own credentials for logical clouds.
 const (
 	RoleAdmin    Role = "admin"
 	RoleOperator Role = "operator"
@@ -44,7 +45,7 @@ type Caller struct {
 	Role Role
 	// Remote is the host that the request came from.
 	Remote string
-	// Namespaces, Projects and Pools limit the caller. If all three are empty and Pod is nil, the caller has access to the
+	// Namespaces, Projects and Pools limit the caller. If all three are empty, an admin, operator or viewer has access to the
 	// whole cluster. If both Namespaces and Pools are set, a pod must match both.
 	Namespaces, Projects, Pools []string
 	// Method is how the caller authenticated. Credential is the ID of its token, the serial number
@@ -57,6 +58,10 @@ type Caller struct {
 	MaxKeys int
 	// RemoteKeysOnly means that the pod gets no keystores and must use the remote signer.
 	RemoteKeysOnly bool
+	// Person is set if the caller has signed in at the OIDC provider.
+	Person *User
+	// CommandLineEnd is when the caller's session ends, if it is that of a command line.
+	CommandLineEnd time.Time
 
 	state func() *fsm.View // state is used to look up the pools of pods and keys.
 }
@@ -92,7 +97,7 @@ func (c Caller) Proto() *fsmpb.Caller {
 
 // Limited reports whether the caller has access to a part of the cluster only.
 func (c Caller) Limited() bool {
-	return c.Pod != nil || len(c.Namespaces)+len(c.Projects)+len(c.Pools) > 0
+	return c.Pod != nil || c.Role == RoleUser || len(c.Namespaces)+len(c.Projects)+len(c.Pools) > 0
 }
 
 // Key identifies the caller for rate limits.
@@ -193,6 +198,9 @@ func (c Caller) Limits() string {
 	}
 	if len(c.Pools) > 0 {
 		parts = append(parts, "to the pools "+strings.Join(c.Pools, ", "))
+	}
+	if c.Role == RoleUser && c.Person != nil {
+		parts = append(parts, "to this person's own kubeconfigs")
 	}
 	return strings.Join(parts, " and ")
 }

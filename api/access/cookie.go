@@ -52,6 +52,17 @@ func (c *Cookies) keys() [][]byte {
 	return [][]byte{c.own}
 }
 
+// requireSharedKey makes a client try another node, where this one would wrongly say that a session is unknown.
+func (c *Cookies) requireSharedKey() error {
+	if c.shared == nil {
+		return nil
+	}
+	if _, err := c.shared(); err != nil {
+		return problem.New(problem.Sealed, "this node cannot read sessions, because it is sealed or starting: repeat the request")
+	}
+	return nil
+}
+
 func cookieCipher(key, salt []byte, purpose string) (cipher.AEAD, error) {
 	derived, err := hkdf.Expand(sha256.New, key, string(salt)+purpose, keyBytes)
 	if err != nil {

@@ -42,9 +42,9 @@ type delegation struct {
 	Kind credentialKind `json:"kind,omitempty"`
 	// Session refers to the credential, of whatever kind. Its expiry is that of the delegation.
 	Session session `json:"session"`
-	// PodToken is the whole token, which Kubernetes needs for a review. Of an access token, only the hash is sent.
-	PodToken string `json:"podToken,omitempty"`
-	Remote   string `json:"remote"`
+	// WholeToken is the token of a pod or of a command line's session. Of an access token, only the hash is sent.
+	WholeToken string `json:"podToken,omitempty"`
+	Remote     string `json:"remote"`
 	// Request ties the delegation to one method and URL. Older versions omit it.
 	Request []byte `json:"request,omitempty"`
 }
@@ -79,8 +79,8 @@ func (g *Gate) describeCredential(r *http.Request) delegation {
 	if token, given := bearer(r); given {
 		hash := sha256.Sum256([]byte(token))
 		d := delegation{Kind: kindBearer, Session: session{TokenHash: hash[:]}}
-		if podtoken.IsJWT(token) {
-			d.PodToken = token
+		if podtoken.IsJWT(token) || g.isCommandLine(token) {
+			d.WholeToken = token
 		}
 		return d
 	}
@@ -114,8 +114,8 @@ func (g *Gate) Delegated(r *http.Request, text string) (_ *http.Request, valid b
 // authenticateDelegated identifies the original caller of a forwarded request.
 func (g *Gate) authenticateDelegated(ctx context.Context, d *delegation, remote string, rule Rule) (Caller, error) {
 	switch {
-	case d.PodToken != "":
-		return g.authenticateToken(ctx, d.PodToken, remote, rule)
+	case d.WholeToken != "":
+		return g.authenticateToken(ctx, d.WholeToken, remote, rule)
 	case d.isSession(), d.Kind == kindBearer, d.Kind == kindCertificate:
 		caller, _, err := g.callerOfSession(ctx, d.Session, remote, rule)
 		return caller, err

@@ -1,7 +1,7 @@
 // Package access authenticates and authorizes callers: access tokens (tokenfile.go), client
 // certificates (certificate.go), pod tokens (podtoken.go, podrules.go), roles and limits
-// (permit.go, caller.go), browser sessions (session.go), limits on wrong tokens (logins.go), and limits on
-// what one credential may use (limits.go).
+// (permit.go, caller.go), sessions (session.go, commandline.go), limits on wrong tokens (logins.go),
+// and limits on what one credential may use (limits.go).
 // Every request passes the [Gate].
 package access
 
@@ -168,7 +168,8 @@ func (g *Gate) AdmitAgain(r *http.Request, rule Rule, before Caller) (Caller, er
 }
 
 func (g *Gate) checkRole(caller Caller, rule Rule) error {
-	if slices.Contains(rule.Roles, caller.Role) {
+	asPerson := rule.People && caller.Person != nil
+	if asPerson || slices.Contains(rule.Roles, caller.Role) {
 		return nil
 	}
 	return g.Deny(caller.Remote, "role",

@@ -10,6 +10,9 @@ import (
 // Rule defines which roles may call a route; the zero value denies all requests.
 type Rule struct {
 	Roles []Role
+	// People also admits everyone who has signed in at the OIDC provider, whatever their role. The route must then limit them
+	// to what is their own.
+	People bool
 	// Open reports whether a request needs no authentication. If it is nil, all requests need it.
 	Open func(*http.Request) bool
 	// RecallPods lets a pod authenticate while Kubernetes is unreachable, provided that its token was verified earlier. It

@@ -68,7 +68,7 @@ func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, e
 	caller, expires, err := g.callerOfSession(r.Context(), s, remoteOf(r), Readers)
 	if err == nil {
 		caller.Remote = remoteOf(r)
-		err = g.checkRole(caller, Readers)
+		err = g.checkRole(caller, Rule{Roles: Readers.Roles, People: true})
 	}
 	if err != nil {
 		return Caller{}, nil, err

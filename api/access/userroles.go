@@ -1,10 +1,8 @@
 package access
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,23 +10,6 @@ import (
 )
 
 const byOIDC = "oidc"
-
-// User is a person whom the OIDC provider has authenticated.
-type User struct {
-	Subject string `json:"sub"`
-	// Email is empty unless the provider has verified it.
-	Email  string   `json:"email,omitempty"`
-	Groups []string `json:"groups,omitempty"`
-}
-
-var notInUserName = regexp.MustCompile(`[^A-Za-z0-9._:@/+|-]`)
-
-// name returns the user's email address or subject in a form that is safe for logs and audit records.
-func (u User) name() string {
-	const most = 128
-	name := notInUserName.ReplaceAllString(cmp.Or(u.Email, u.Subject), "_")
-	return name[:min(len(name), most)]
-}
 
 // UserRoles maps users of the OIDC provider to callers:
 //
@@ -75,8 +56,10 @@ func parseUserRoles(data []byte) ([]userEntry, error) {
 			return nil, fmt.Errorf("%s: matches everybody: set subject, email or group", entry())
 		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, func(s string) bool { return s != strings.TrimSpace(s) }):
 			return nil, fmt.Errorf("%s: remove the spaces around subject, email or group", entry())
-		case !slices.Contains(Readers.Roles, e.Role):
-			return nil, fmt.Errorf("%s: role %s must be admin, operator or viewer", entry(), textfile.Quote(string(e.Role)))
+		case e.Role != RoleUser && !slices.Contains(Readers.Roles, e.Role):
+			return nil, fmt.Errorf("%s: role %s must be admin, operator, viewer or user", entry(), textfile.Quote(string(e.Role)))
+		case e.Role == RoleUser && len(e.Namespaces)+len(e.Projects)+len(e.Pools) > 0:
+			return nil, fmt.Errorf("%s: remove namespaces, projects and pools: only the identities of clouds decide what the role user gets", entry())
 		case limits != nil:
 			return nil, fmt.Errorf("%s: %w", entry(), limits)
 		}
@@ -93,12 +76,13 @@ func (r *UserRoles) entries() []userEntry {
 
 func (r *UserRoles) lookup(u User) (_ Caller, found bool) {
 	for _, e := range r.entries() {
-		// The lengths are compared because Unicode case folding would otherwise match different addresses. For example, it treats
-		// the Kelvin sign as the letter k.
-		sameEmail := len(e.Email) == len(u.Email) && strings.EqualFold(e.Email, u.Email)
-		if (e.Subject == "" || e.Subject == u.Subject) && (e.Email == "" || sameEmail) && (e.Group == "" || slices.Contains(u.Groups, e.Group)) {
+		subjectFits := e.Subject == "" || e.Subject == u.Subject
+		emailFits := e.Email == "" || u.hasEmail(e.Email)
+		groupFits := e.Group == "" || slices.Contains(u.Groups, e.Group)
+		if subjectFits && emailFits && groupFits {
 			return Caller{
 				Name: u.name(), Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects, Pools: e.Pools, Method: byOIDC, Credential: u.Subject,
+				Person: &u,
 			}, true
 		}
 	}

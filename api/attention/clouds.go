@@ -14,6 +14,11 @@ var (
 		alert: generalAlert, runbook: byAlert,
 		when: "a logical cloud has waited in a cluster for a minute",
 	})
+	IdentitiesSuspended = declare(Kind{
+		code: "identities-suspended", severity: warning, area: wire.AreaClouds,
+		alert: generalAlert, runbook: byAlert,
+		when: "people get no kubeconfigs of a live logical cloud, because a restore or an operator has suspended their identities",
+	})
 	KubernetesCluster = declare(Kind{
 		code: "kubernetes-cluster", severity: warning, area: wire.AreaClouds,
 		alert: "KeystewardKubernetesClusterUnusable", runbook: byAlert,

@@ -1,6 +1,9 @@
 package clouds
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
@@ -33,16 +36,55 @@ func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true, Project: name}, body.Finish(false)
 }
 
-// kubeconfigReaders is the access rule for getting kubeconfigs. It admits admins, operators and callers with the role
-// "user".
+// kubeconfigReaders is the access rule for getting kubeconfigs. Admins and operators get all in their projects, and others only
+// their own.
 var kubeconfigReaders = httpserver.Access{
-	Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleUser}},
+	Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleUser}, People: true},
 	Object: ownKubeconfig,
 }
 
-// ownKubeconfig restricts a caller with the role "user" to the cloud and the user that are stored in its access token. If
-// the token has no cloud yet, its first request binds it to the requested cloud.
 func ownKubeconfig(c *httpserver.Call) (access.Object, error) {
+	if ownerOnly(c) != nil {
+		return kubeconfigOfPerson(c)
+	}
+	return kubeconfigOfToken(c)
+}
+
+// ownerOnly returns the caller if it is a person who gets only her own kubeconfigs in the path's project, and nil otherwise.
+func ownerOnly(c *httpserver.Call) *access.User {
+	if slices.Contains(access.Changers.Roles, c.Caller.Role) && c.Caller.SeesProject(c.Param(projectParam)) {
+		return nil
+	}
+	return c.Caller.Person
+}
+
+// kubeconfigOfPerson restricts a person to the users that name her. The refusal does not say whether the cloud exists.
+func kubeconfigOfPerson(c *httpserver.Call) (access.Object, error) {
+	names, err := pathNames(c, ofCloud...)
+	if err != nil {
+		return access.Object{}, err
+	}
+	own := c.Caller.Person.UsersIn(c.Node().View().Cloud(names[0], names[1]))
+	user := cmp.Or(requestedUser(c), cmp.Or(own...))
+	if slices.Contains(own, user) {
+		c.Query.Set("user", user)
+		return access.Object{Filtered: true}, nil
+	}
+	what := "a user"
+	if user != "" {
+		what = "the user " + problem.Quote(user)
+	}
+	who := c.Caller.Name
+	if c.Caller.Person.Email == "" {
+		who += ", who has no verified email address,"
+	}
+	return access.Object{}, c.Deny("identity", problem.New(problem.Forbidden,
+		"%s is not %s of logical cloud %s/%s, or is suspended there: ask its operator", who, what, names[0], names[1]))
+}
+
+// kubeconfigOfToken restricts a caller with the role "user" to the cloud and the user that are stored in its access token. If
+// the token has no cloud yet, its first request binds it to the requested cloud.
+func kubeconfigOfToken(c *httpserver.Call) (access.Object, error) {
 	o, err := projectOfPath(c)
 	if err != nil || c.Caller.Role != access.RoleUser || !c.Caller.SeesProject(o.Project) {
 		return o, err // The access check that follows denies other projects.

@@ -52,6 +52,7 @@ func changedSettings(planned, wanted *fsmpb.CloudSettings) []wire.CloudChange {
 	}
 	list := slices.Concat(
 		compare("user", users(planned), users(wanted), func(_, _ *fsmpb.CloudUser) bool { return true }),
+		compare("identity", identitiesIn(planned), identitiesIn(wanted), equalMessages),
 		compare("group", groups(planned), groups(wanted), equal),
 		compare("cluster-role", roles(planned), roles(wanted), equalMessages),
 		compare("label", planned.GetLabels(), wanted.GetLabels(), equal),

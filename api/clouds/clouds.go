@@ -96,7 +96,7 @@ func cloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
 		Namespace: k.GetNamespace(), Level: "1", Labels: k.GetLabels(), Annotations: k.GetAnnotations(), KeepNamespace: k.GetKeepNamespace(),
 		User:         wire.CloudUser{UserName: k.GetUser(), Type: "certificate"},
 		KeyAlgorithm: wire.KeyAlgorithm(k.GetAlgorithm()), ExpirationSeconds: int64(k.GetExpirationSeconds()),
-		Users: k.GetUsers(), Groups: k.GetGroups(), ClusterRoles: clusterRolesOf(k),
+		Users: k.GetUsers(), Groups: k.GetGroups(), ClusterRoles: clusterRolesOf(k), Identities: identitiesOf(k),
 		DefaultRequests: k.GetDefaultRequests(), DefaultLimits: k.GetDefaultLimits(),
 	}}
 }
@@ -128,6 +128,7 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	}
 	_ = user.Finish(true)
 	readMembers(spec, k)
+	k.Identities = readIdentities(c, spec, k)
 	k.Labels = labels(spec)
 	k.Annotations = annotations(spec)
 	k.KeepNamespace = spec.Flag("keepNamespace")

@@ -178,8 +178,8 @@ func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState)
 	if !want.exec {
 		a := got.withWarnings(yamlAnswer(nil))
 		// The exec plugin uses the ETag to validate its cache.
-		if len(got.rows) == 1 && got.rows[0].GetSerial() != "" {
-			a.Header.Set("ETag", `W/"`+got.rows[0].GetSerial()+`"`)
+		if version := got.version(c.Node().View()); version != "" {
+			a.Header.Set("ETag", `W/"`+version+`"`)
 		}
 		return a, nil
 	}
@@ -192,6 +192,18 @@ func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState)
 		return httpserver.Answer{}, fmt.Errorf("kubeconfig of logical cloud %s/%s: %w", want.project, want.cloud, err)
 	}
 	return got.withWarnings(yamlAnswer(text)), nil
+}
+
+// version identifies the credential of a kubeconfig for one cluster: a certificate by its serial number, and the tokens of a user
+// with an identity by their service account.
+func (got kubeconfigState) version(v *fsm.View) string {
+	switch {
+	case len(got.rows) != 1:
+		return ""
+	case fsm.HasIdentity(got.cloud, got.cloud.GetGeneration()):
+		return controller.AccountName(v, got.rows[0])
+	}
+	return got.rows[0].GetSerial()
 }
 
 // yamlAnswer returns an answer that sends the text and then zeroes it in memory.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -24,6 +25,9 @@ type kubeconfigRequest struct {
 	reference string
 	// user selects a user of the cloud. If it is empty, the default user is meant.
 	user string
+	// owner is set if the user must name this person. It is checked with each state from which an answer can come, because the
+	// user can pass to another person while the request runs.
+	owner *access.User
 	// exec is set if the kubeconfig uses the exec plugin instead of a key.
 	exec bool
 	// discloses is set if the answer contains a key or a token.
@@ -92,13 +96,14 @@ func readKubeconfigRequest(c *httpserver.Call, params []string) (want kubeconfig
 		want.reference = names[2]
 	}
 	want.user = requestedUser(c)
+	want.owner = ownerOnly(c)
 	want.exec, err = c.Flag("exec")
 	want.discloses = !want.exec && c.Request().Method != http.MethodHead
 	return want, err
 }
 
 // requestedUser returns the user whose kubeconfig is requested, or "" for the cloud's default user. It must read c.Query and
-// not the request's URL: if the access token is tied to one user, ownKubeconfig has put that user's name into c.Query.
+// not the request's URL: if the caller is tied to one user, ownKubeconfig has put that user's name into c.Query.
 func requestedUser(c *httpserver.Call) string { return c.Query.Get("user") }
 
 // findKubeconfig looks the kubeconfig up in this node's state. A former leader may have old state, so the lookup is repeated
@@ -123,6 +128,9 @@ func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kube
 func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubeconfigState, error) {
 	k := v.Cloud(want.project, want.cloud)
 	switch {
+	case want.owner != nil && !slices.Contains(want.owner.UsersIn(k), want.user):
+		return kubeconfigState{}, problem.New(problem.Forbidden, "user %s of logical cloud %s/%s no longer names you",
+			problem.Quote(want.user), want.project, want.cloud)
 	case k == nil:
 		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist", want.project, want.cloud)
 	case want.reference != "" && v.ClusterReference(want.project, want.cloud, want.reference) == nil:

@@ -42,7 +42,8 @@ func (c *Call) forwards() bool {
 	}
 	wanted, err := strconv.ParseBool(c.Request().Header.Get(wire.ForwardHeader))
 	if err != nil {
-		wanted = c.server.cfg.ForwardToLeader
+		// A person's computer usually reaches only the balancer.
+		wanted = c.server.cfg.ForwardToLeader || c.Caller.Person != nil
 	}
 	return wanted || c.cannotRedirect()
 }

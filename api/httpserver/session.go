@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 
@@ -29,6 +30,22 @@ func (c *Call) beginSession(caller access.Caller, cookie *http.Cookie, err error
 	return nil
 }
 
+// NewCode returns the code with which a browser passes its session to the command line. See [access.Gate.NewCode].
+func (c *Call) NewCode(challenge string) (string, error) {
+	return c.server.gate.NewCode(c.Request(), challenge)
+}
+
+// RedeemCode begins the session of a command line, and sets c.Caller. See [access.Gate.RedeemCode].
+func (c *Call) RedeemCode(code, verifier string) (token string, err error) {
+	caller, token, err := c.server.gate.RedeemCode(c.Request(), code, verifier)
+	if err != nil {
+		return "", err
+	}
+	c.Caller = caller
+	c.Log().Info("command line signed in", "until", caller.CommandLineEnd)
+	return token, nil
+}
+
 // SignOut removes the session's cookie from the browser.
 func (c *Call) SignOut() { c.SetCookie(access.ExpiredCookie(c.Request(), access.SessionCookie)) }
 
@@ -43,7 +60,7 @@ func (c *Call) Session() wire.Session {
 	return wire.Session{
 		Name: c.Caller.Name, Role: string(c.Caller.Role), Method: c.Caller.Method, Namespaces: c.Caller.Namespaces, Projects: c.Caller.Projects,
 		Pools:   c.Caller.Pools,
-		Expires: c.server.gate.SessionEnd(c.Request()).UTC(),
+		Expires: cmp.Or(c.Caller.CommandLineEnd, c.server.gate.SessionEnd(c.Request())).UTC(),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -202,6 +203,25 @@ func (o *Object) Objects(name string) []string {
 		texts = append(texts, text.String())
 	}
 	return texts
+}
+
+// ObjectMap reads all members as objects, in the order of their names. It returns nil if o itself is absent.
+func (o *Object) ObjectMap() iter.Seq2[string, *Object] {
+	if o.members == nil {
+		return nil
+	}
+	return func(yield func(string, *Object) bool) {
+		for _, name := range slices.Sorted(maps.Keys(o.members)) {
+			inner := &Object{path: o.path + problem.QuoteName(name) + ".", wrong: o.wrong}
+			if !inner.open(o.members[name]) {
+				o.Fail(problem.QuoteName(name), "expected an object")
+			}
+			delete(o.members, name)
+			if !yield(name, inner) {
+				return
+			}
+		}
+	}
 }
 
 // TextMap reads all members as strings.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node"
@@ -19,6 +20,10 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 		FailureTolerance: st.FailureTolerance(),
 		FeatureLevel:     int(c.View.Meta().GetFeatureLevel()),
 		Nodes:            make([]wire.Node, 0, len(st.Peers)),
+	}
+	if c.Caller.Role == access.RoleUser && c.Caller.Person != nil {
+		// That can be everyone in a company. They need the cluster's ID, and no members, because followers forward for them.
+		return httpserver.OK(w), nil
 	}
 	if view := c.View; view.RestoreOpen() {
 		w.Restore = restoreOf(view)

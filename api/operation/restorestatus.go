@@ -56,6 +56,11 @@ func restoreOf(view *fsm.View) wire.Restore {
 			w.SuspendedTokens++
 		}
 	}
+	for cloud := range view.AllClouds() {
+		if fsm.IdentitiesSuspended(cloud) {
+			w.SuspendedClouds++
+		}
+	}
 	for k := range view.QuarantinedWithoutPod() {
 		switch {
 		case k.GetRestored():

@@ -78,6 +78,7 @@ func takeCensus(view *fsm.View, all *shares.Shares, now time.Time) *census {
 	c.countClouds(view)
 	c.countUnconfirmedKeys(view)
 	c.checkKubernetesClusters(view)
+	c.checkIdentities(view)
 	c.byKeys = slices.SortedFunc(maps.Values(c.namespaces), func(a, b *namespaceCounts) int {
 		return cmp.Or(cmp.Compare(b.served, a.served), cmp.Compare(a.name, b.name))
 	})

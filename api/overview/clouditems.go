@@ -61,6 +61,25 @@ func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 	return it, true
 }
 
+// checkIdentities adds one item for each project, because a restore suspends the identities of all clouds together.
+func (c *census) checkIdentities(view *fsm.View) {
+	listed := make(map[string]bool)
+	for cloud := range view.AllClouds() {
+		project := cloud.GetProject()
+		if listed[project] || !fsm.IsUp(cloud) || !fsm.IdentitiesSuspended(cloud) {
+			continue
+		}
+		listed[project] = true
+		c.found = append(c.found, item{
+			kind: attention.IdentitiesSuspended, object: project, title: "Identities in project " + project + " are suspended",
+			text:     "These people get no kubeconfigs. A restore suspends all, because the backup can name people who were removed since.",
+			action:   "Apply the clouds' files again, without the people who should have no access.",
+			command:  "keysteward clouds users list " + shell(project),
+			concerns: func(caller *access.Caller) bool { return caller.SeesProject(project) },
+		})
+	}
+}
+
 func (c *census) checkKubernetesClusters(view *fsm.View) {
 	for k := range view.AllKubernetesClusters() {
 		c.rows++

@@ -24,6 +24,7 @@ type cloudPage struct {
 // cloudMember is a user or a group with its rights.
 type cloudMember struct {
 	Name        string
+	Identity    string
 	IsGroup     bool
 	Roles       []string
 	Permissions []permissionLine
@@ -58,7 +59,7 @@ func (v *visit) cloud() (any, error) {
 		permissions = slices.Collect(v.state.UserPermissions(project, name))
 	}
 	for _, u := range p.Settings.GetUsers() {
-		p.addMember(cloudMember{Name: u.GetName()}, permissions)
+		p.addMember(cloudMember{Name: u.GetName(), Identity: fsm.IdentityText(u.GetIdentity())}, permissions)
 	}
 	for _, group := range p.Settings.GetGroups() {
 		p.addMember(cloudMember{Name: group, IsGroup: true}, permissions)

@@ -8,6 +8,7 @@ package page
 
 import (
 	"net/http"
+	"slices"
 	"sync/atomic"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -16,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/page/static"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/signin"
 	"github.com/keysteward/keysteward/api/validators"
 )
 
@@ -24,6 +26,7 @@ type Config struct {
 	Overview   *overview.Service
 	Events     *events.Service
 	Validators validators.Config
+	OIDC       signin.OIDC
 	// WithoutClouds hides logical clouds.
 	WithoutClouds bool
 }
@@ -58,6 +61,9 @@ func (s *Service) Routes() []httpserver.Route {
 	op := httpserver.NewRoute
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
 	changers := httpserver.Access{Rule: access.Changers, Object: httpserver.OwnOnly}
+	people := httpserver.Access{Rule: access.Rule{People: true}, Object: httpserver.OwnOnly}
+	visitors := readers
+	visitors.People = true
 	assignmentReaders := readers
 	assignmentReaders.Open = func(r *http.Request) bool {
 		return s.cfg.Validators.AssignmentsPublic && (!validators.WantsHTML(r) || !access.HasSession(r))
@@ -67,12 +73,15 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/assignments", assignmentReaders.WithSessions(), httpserver.StaleReads, s.anyFormat, viewParameters...),
 		op(get, "/allocations", assignmentReaders.WithSessions(), httpserver.StaleReads, s.anyFormat, viewParameters...),
 		op(get, "/assignments.csv", readers.WithSessions(), localState, s.downloadCSV, "q", "ns", "pool", "state"),
-		op(get, "/ui/{view}", readers.WithSessions(), localState, s.namedView, viewParameters...),
+		op(get, "/ui/{view}", visitors.WithSessions(), localState, s.namedView, viewParameters...),
+		op(get, ownCloudsPath, people.WithSessions(), localState, s.showOwnClouds),
 		op(get, "/actions/{action}", changers.WithSessions(), localState, s.showDialog, "object"),
 		op(post, "/actions/{action}", changers.WithSessions(), localState, s.submitDialog, "object"),
 		op(get, "/static/{file}", httpserver.Public, withoutState, staticFile),
-		op(get, "/sign-in", httpserver.Public, localState, showSignIn, "next", "error"),
+		op(get, "/sign-in", httpserver.Public, localState, s.showSignIn, "next", "error"),
 		op(post, "/sign-in", httpserver.Public, localState, signIn),
+		op(get, commandLinePath, people.WithSessions(), localState, showConfirmation, attemptParameters...),
+		op(post, commandLinePath, people.WithSessions(), localState, s.confirmCommandLine, attemptParameters...),
 		op(post, "/sign-out", httpserver.Public, localState, signOut),
 	}
 	for i, r := range routes {
@@ -102,6 +111,9 @@ func (s *Service) anyFormat(c *httpserver.Call) (httpserver.Answer, error) {
 }
 
 func (s *Service) namedView(c *httpserver.Call) (httpserver.Answer, error) {
+	if !slices.Contains(access.Readers.Roles, c.Caller.Role) {
+		return seeOther(ownCloudsPath), nil
+	}
 	return s.show(c, c.Param("view"))
 }
 

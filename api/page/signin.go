@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"regexp"
@@ -20,11 +21,14 @@ var signInErrors = map[string]string{
 	"ended":            "Your session has ended. Sign in to continue where you were.",
 	"oidc-unavailable": "The identity provider is unreachable. Try again, or use a token.",
 	"oidc-failed":      "The identity provider did not confirm your identity. Try again.",
-	"oidc-no-role":     "Your account has no role in this cluster. Ask an admin.",
+	"oidc-no-role":     "Your account has no role in this cluster.",
 }
 
-func showSignIn(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) showSignIn(c *httpserver.Call) (httpserver.Answer, error) {
 	failure := signInErrors[c.Query.Get("error")]
+	if c.Query.Get("error") == "oidc-no-role" {
+		failure += " Ask " + cmp.Or(s.cfg.OIDC.Contact, "an admin") + "."
+	}
 	if details := signin.Explanation(c); failure != "" && details != "" {
 		failure += " Details: " + details
 	}
@@ -60,7 +64,7 @@ func signOut(c *httpserver.Call) (httpserver.Answer, error) {
 	return seeOther("/sign-in"), nil
 }
 
-var pageAddress = regexp.MustCompile(`^/(assignments|allocations|(ui|actions)/[a-z]+)(\?[!-~]*)?$`)
+var pageAddress = regexp.MustCompile(`^/(assignments|allocations|my-clouds|sign-in/command-line|(ui|actions)/[a-z]+)(\?[!-~]*)?$`)
 
 // localAddress returns its argument if that URL points into Keysteward's own web page, and the home page otherwise. This keeps
 // a link to the sign-in form from redirecting to another site.

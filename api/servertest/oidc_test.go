@@ -128,6 +128,7 @@ func TestFailedOIDCSignInIsExplained(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"role":"admin"}`: "matches everybody", `{"group":"g","role":"pod"}`: "must be admin",
 		`{"group":"g","role":"admin","namespace":["a"]}`: "namespace",
+		`{"group":"g","role":"user","projects":["a"]}`:   "only the identities of clouds decide",
 		`{"group":"g ","role":"admin"}`:                  "remove the spaces",
 	} {
 		require.NoError(t, os.WriteFile(o.roles, []byte(`{"users":[`+text+`]}`), 0o600))

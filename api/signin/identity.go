@@ -19,6 +19,10 @@ func (id *identity) hasEmail() bool {
 	return id.claims["email"] != nil && id.claims["email_verified"] != nil
 }
 
+func (id *identity) hasUnverifiedEmail() bool {
+	return id.claims["email"] != nil && id.user().Email == ""
+}
+
 func (id *identity) hasGroups() bool { return id.claims[id.groupsClaim] != nil }
 
 // complete adds the claims from UserInfo that the ID token lacks. The email address and email_verified are always taken from
@@ -57,7 +61,7 @@ func (id *identity) missing() string {
 	switch {
 	case id.claims["email"] == nil:
 		list = append(list, `the provider sent no claim "email"`)
-	case id.user().Email == "":
+	case id.hasUnverifiedEmail():
 		list = append(list, `the claim "email" does not count, because "email_verified" is not true`)
 	}
 	// _claim_names lists claims that are stored elsewhere (OpenID Connect Core, section 5.6.2).

@@ -54,13 +54,13 @@ func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	if err := s.requireOIDC(); err != nil {
 		return httpserver.Answer{}, err
 	}
-	_, client, err := s.provider.discover(c.Context())
-	if err != nil {
-		return s.failed(c, "oidc-unavailable", err), nil
-	}
 	a := attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Next: "/", Expires: time.Now().Add(attemptLife)}
 	if next := c.Query.Get("next"); ownPath.MatchString(next) {
 		a.Next = next
+	}
+	_, client, err := s.provider.discover(c.Context())
+	if err != nil {
+		return s.failed(c, a, "oidc-unavailable", err), nil
 	}
 	cookie, err := s.cookies.New(c.Request(), attemptCookie, a, attemptLife)
 	if err != nil {
@@ -79,21 +79,21 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	query := c.Request().URL.Query()
 	if !s.cookies.Read(c.Request(), attemptCookie, &a) || time.Now().After(a.Expires) ||
 		subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1 {
-		return s.failed(c, "oidc-failed",
+		return s.failed(c, a, "oidc-failed",
 			errors.New("the sign-in expired, or did not begin in this browser at the host of --oidc-redirect-url")), nil
 	}
 	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
 	if query.Has("error") {
 		answer := "the provider answered " + providerError(query.Get("error"), query.Get("error_description"), "")
 		explain(c, answer)
-		return s.failed(c, "oidc-failed", errors.New(answer)), nil
+		return s.failed(c, a, "oidc-failed", errors.New(answer)), nil
 	}
 	if wait := s.exchanges.Take(c.Caller.Key(), time.Now()); wait > 0 {
 		return httpserver.Answer{}, c.DenyRepeat(wait, "too many sign-ins from this address")
 	}
 	id, err := s.provider.identify(c.Context(), query.Get("code"), a)
 	if err != nil {
-		return s.failed(c, "oidc-failed", err), nil
+		return s.failed(c, a, "oidc-failed", err), nil
 	}
 	if err := c.SignInUser(id.user()); err != nil {
 		if missing := id.missing(); missing != "" {
@@ -103,7 +103,10 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 		if id.userInfoFailure != "" {
 			err = fmt.Errorf("%w; UserInfo failed: %s", err, id.userInfoFailure)
 		}
-		return s.failed(c, "oidc-no-role", err), nil
+		return s.failed(c, a, "oidc-no-role", err), nil
+	}
+	if id.hasUnverifiedEmail() {
+		c.Log().Warn("unverified email address ignored", "subject", id.subject)
 	}
 	return continueAt(a.Next), nil
 }
@@ -143,11 +146,16 @@ func Explanation(c *httpserver.Call) string {
 	return text
 }
 
-func (s *service) failed(c *httpserver.Call, code string, err error) httpserver.Answer {
+// failed leads to the sign-in form, where another attempt has the same destination. A command line may be waiting there.
+func (s *service) failed(c *httpserver.Call, a attempt, code string, err error) httpserver.Answer {
 	if s.logLines.Take("", time.Now()) == 0 {
 		c.Log().Warn("OIDC sign-in failed", "error", err)
 	}
-	return seeOther("/sign-in?error=" + code)
+	query := url.Values{"error": {code}}
+	if a.Next != "" && a.Next != "/" {
+		query.Set("next", a.Next)
+	}
+	return seeOther("/sign-in?" + query.Encode())
 }
 
 func seeOther(location string) httpserver.Answer {

@@ -34,6 +34,8 @@ type OIDC struct {
 	GroupsClaim string
 	// Transport sends the requests to the provider. If it is nil, the default transport is used.
 	Transport http.RoundTripper
+	// Contact says whom people ask for access, such as "platform@example.org". It can be empty.
+	Contact string
 }
 
 // provider caches the provider's endpoints. They are discovered at the first sign-in, so that a node can start while the

@@ -1,4 +1,5 @@
-// Package signin has the handlers that begin and end browser sessions. Package access validates the sessions.
+// Package signin has the handlers that begin and end sessions of browsers and command lines. Package access validates the
+// sessions.
 package signin
 
 import (
@@ -24,10 +25,14 @@ func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route {
 	all := httpserver.Access{
 		Rule: access.Rule{Roles: append([]access.Role{access.RolePod, access.RoleUser}, access.Readers.Roles...)}, Object: httpserver.OwnOnly,
 	}
+	people := httpserver.Access{Rule: access.Rule{People: true}, Object: httpserver.OwnOnly}
 	return []httpserver.Route{
 		op(http.MethodGet, "/v1/session", all.WithSessions(), httpserver.LocalState, describe),
 		op(http.MethodPost, "/v1/session", readers.WithSessions(), httpserver.LocalState, begin),
 		op(http.MethodDelete, "/v1/session", httpserver.Public, httpserver.LocalState, end),
+		op(http.MethodGet, "/v1/session/clouds", people.WithSessions(), httpserver.Reads, s.listOwnClouds),
+		op(http.MethodGet, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, s.describeSignIn),
+		op(http.MethodPost, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, httpserver.WithBody(s.redeemCode)),
 		op(http.MethodGet, startPath, httpserver.Public, httpserver.LocalState, s.startOIDC, "next"),
 		// OIDC providers add their own query parameters to the callback. It is therefore a WithoutState route, because such
 		// routes accept unknown parameters.

@@ -875,6 +875,24 @@ func (e RemoveSealKeyParamsForce) Valid() bool {
 	}
 }
 
+// Defines values for ListOwnCloudsParamsConsistency.
+const (
+	ListOwnCloudsParamsConsistencyLinearizable ListOwnCloudsParamsConsistency = "linearizable"
+	ListOwnCloudsParamsConsistencyStale        ListOwnCloudsParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListOwnCloudsParamsConsistency enum.
+func (e ListOwnCloudsParamsConsistency) Valid() bool {
+	switch e {
+	case ListOwnCloudsParamsConsistencyLinearizable:
+		return true
+	case ListOwnCloudsParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for ListPausesParamsConsistency.
 const (
 	ListPausesParamsConsistencyLinearizable ListPausesParamsConsistency = "linearizable"
@@ -1873,7 +1891,7 @@ type CloudChange struct {
 	// Change `added`, `changed` or `removed`.
 	Change string `json:"change"`
 
-	// Kind `reference`, `permission`, `quota`, `user`, `group`, `cluster-role`, `label`, `annotation`, `default-request`, `default-limit`, `expiration` or `default-user`.
+	// Kind `reference`, `permission`, `quota`, `user`, `identity`, `group`, `cluster-role`, `label`, `annotation`, `default-request`, `default-limit`, `expiration` or `default-user`.
 	Kind string `json:"kind"`
 	Name string `json:"name,omitempty,omitzero"`
 }
@@ -1930,6 +1948,18 @@ type CloudFigures struct {
 
 	// Ready Those with a valid certificate.
 	Ready int `json:"ready"`
+}
+
+// CloudIdentity A person at the OIDC provider, named by either `email` or `subject`.
+type CloudIdentity struct {
+	// Email It counts only if the provider has verified it. Letter case is ignored.
+	Email string `json:"email,omitempty,omitzero"`
+
+	// Subject The claim `sub`.
+	Subject string `json:"subject,omitempty,omitzero"`
+
+	// Suspended The person gets nothing. A restore sets this, and it stays until the identity is sent without it.
+	Suspended bool `json:"suspended,omitempty,omitzero"`
 }
 
 // CloudResource defines model for CloudResource.
@@ -2891,6 +2921,9 @@ type LogicalCloudSpec struct {
 	// Groups Groups that the clusters authenticate themselves, for example by OIDC. They get permissions, but no kubeconfig.
 	Groups []string `json:"groups,omitempty,omitzero"`
 
+	// Identities Ties users, by name, to people who sign in to get their kubeconfigs. Such a user gets tokens of at most an hour, and no certificate or access token. An update without this field keeps the identities of the remaining users, and `{}` removes all. Needs feature level 8.
+	Identities map[string]CloudIdentity `json:"identities,omitzero"`
+
 	// KeepNamespace No removal of the cloud deletes its namespace. It holds at once, without `update`. Needs feature level 8.
 	KeepNamespace bool `json:"keepNamespace,omitempty,omitzero"`
 
@@ -3198,6 +3231,30 @@ type Overview struct {
 
 	// SigningRefusals Most frequent first.
 	SigningRefusals []SigningRefusals `json:"signingRefusals,omitempty,omitzero"`
+}
+
+// OwnCloud defines model for OwnCloud.
+type OwnCloud struct {
+	Cloud string `json:"cloud"`
+
+	// Inactive The identity gets no kubeconfig, because it is suspended, or the cloud was not updated since it was set.
+	Inactive   bool     `json:"inactive,omitempty,omitzero"`
+	Namespace  string   `json:"namespace"`
+	Project    string   `json:"project"`
+	References []string `json:"references"`
+	User       string   `json:"user"`
+}
+
+// OwnClouds defines model for OwnClouds.
+type OwnClouds struct {
+	Clouds []OwnCloud `json:"clouds"`
+
+	// Contact Whom to ask for access.
+	Contact string `json:"contact"`
+
+	// Email The person's address; absent unless the provider has verified it.
+	Email   string `json:"email,omitempty,omitzero"`
+	Subject string `json:"subject"`
 }
 
 // Pace The leader's limits on new deposits.
@@ -3714,6 +3771,9 @@ type Restore struct {
 	// RestingKeys Keys without an allocation that are quarantined until the confirmation.
 	RestingKeys int `json:"restingKeys"`
 
+	// SuspendedClouds Logical clouds that have a suspended identity.
+	SuspendedClouds int `json:"suspendedClouds,omitempty,omitzero"`
+
 	// SuspendedTokens Tokens that are still suspended and have not expired.
 	SuspendedTokens int `json:"suspendedTokens"`
 
@@ -3977,7 +4037,7 @@ type SeenStop struct {
 
 // Session defines model for Session.
 type Session struct {
-	// Expires End of the browser session; absent without one.
+	// Expires End of the session of a browser or a command line; absent without one.
 	Expires time.Time `json:"expires,omitempty,omitzero"`
 
 	// Method token, token-file, certificate or oidc.
@@ -3989,8 +4049,28 @@ type Session struct {
 	Role       string   `json:"role"`
 }
 
+// SessionToken defines model for SessionToken.
+type SessionToken struct {
+	// Token A secret bearer token.
+	Token string `json:"token"`
+}
+
 // Severity defines model for Severity.
 type Severity string
+
+// SignInCode defines model for SignInCode.
+type SignInCode struct {
+	Code string `json:"code"`
+
+	// Verifier The code verifier of RFC 7636.
+	Verifier string `json:"verifier"`
+}
+
+// SignInPage defines model for SignInPage.
+type SignInPage struct {
+	// URL The address of the web page, without a path.
+	URL string `json:"url"`
+}
 
 // SignedByKey defines model for SignedByKey.
 type SignedByKey struct {
@@ -4689,6 +4769,14 @@ type RemoveSealKeyParams struct {
 // RemoveSealKeyParamsForce defines parameters for RemoveSealKey.
 type RemoveSealKeyParamsForce string
 
+// ListOwnCloudsParams defines parameters for ListOwnClouds.
+type ListOwnCloudsParams struct {
+	Consistency ListOwnCloudsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListOwnCloudsParamsConsistency defines parameters for ListOwnClouds.
+type ListOwnCloudsParamsConsistency string
+
 // StartOIDCParams defines parameters for StartOIDC.
 type StartOIDCParams struct {
 	// Next Path to open afterwards, of up to 1,000 characters; anything else means `/`.
@@ -5217,6 +5305,9 @@ type AddSealKeyJSONRequestBody = SealKeyID
 
 // PutSeedJSONRequestBody defines body for PutSeed for application/json ContentType.
 type PutSeedJSONRequestBody = SealedSeed
+
+// RedeemSignInCodeJSONRequestBody defines body for RedeemSignInCode for application/json ContentType.
+type RedeemSignInCodeJSONRequestBody = SignInCode
 
 // SignExitsJSONRequestBody defines body for SignExits for application/json ContentType.
 type SignExitsJSONRequestBody = ExitBatch

@@ -27,7 +27,7 @@ type signInOptions struct {
 }
 
 func (o *signInOptions) bind(f *pflag.FlagSet) {
-	f.DurationVar(&o.duration, "session-duration", access.DefaultSessionDuration, "time after which a browser must sign in again, 1m to 24h")
+	f.DurationVar(&o.duration, "session-duration", access.DefaultSessionDuration, "time after which a person must sign in again, 1m to 24h")
 	f.StringVar(&o.oidc.Issuer, "oidc-issuer", "",
 		"issuer URL of an OpenID Connect provider (needs --oidc-client-id, --oidc-redirect-url and --oidc-roles)")
 	f.StringVar(&o.oidc.ClientID, "oidc-client-id", "", "ID of this cluster's client at the provider")
@@ -37,6 +37,7 @@ func (o *signInOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.roles, "oidc-roles", "", "file that maps the provider's users and groups to roles")
 	f.StringSliceVar(&o.oidc.Scopes, "oidc-scopes", []string{"email"}, "scopes to request besides openid; some providers need groups")
 	f.StringVar(&o.oidc.GroupsClaim, "oidc-groups-claim", "groups", "claim of the ID token that lists the user's groups")
+	f.StringVar(&o.oidc.Contact, "oidc-contact", "", "whom people without access should ask, such as platform@example.org; anyone can read it")
 	f.StringVar(&o.caFile, "oidc-ca-file", "", "PEM file with the provider's CAs (default: those of the system)")
 }
 

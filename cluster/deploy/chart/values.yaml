@@ -82,8 +82,10 @@ oidc:
   scopes: [email]
   groupsClaim: groups
   # Roles; the first match applies. Each entry has subject, email or group, a role, and optionally
-  # namespaces and projects: {group: staking, role: operator}
+  # namespaces and projects: {group: staking, role: operator}. The role user gets only its own kubeconfigs.
   users: []
+  # Whom people without access should ask, such as platform@example.org.
+  contact: ""
   # Name of a Secret with the following keys. Empty: a public client.
   secret: ""
   # Key of the client's secret. Empty: a public client.

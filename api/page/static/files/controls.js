@@ -52,8 +52,8 @@ document.addEventListener("click", (event) => {
 
 // After a link from another site the browser omits the cookie, although there can be a session.
 async function resumeSession() {
-  const response = await fetch("/ui/overview", { method: "HEAD", headers: { Accept: "text/html" }, redirect: "manual" });
-  if (response.ok) location.replace(find("[name=next]").value);
+  const response = await fetch("/ui/overview", { method: "HEAD", headers: { Accept: "text/html" } });
+  if (response.ok && new URL(response.url).pathname !== "/sign-in") location.replace(find("[name=next]").value);
 }
 
 async function copy(button) {

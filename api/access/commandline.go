@@ -1,0 +1,103 @@
+package access
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"golang.org/x/oauth2"
+
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/node/failpoint"
+)
+
+// The command line gets a copy of a person's browser session, in two steps. The browser passes it a code on loopback (RFC 8252),
+// and it exchanges that code and its verifier (RFC 7636) for a bearer token. Both are encrypted like cookies, so any node can
+// serve any step. Each has its own purpose of encryption, so none of the three can stand in for another.
+const (
+	codePurpose        = "code for the command line"
+	commandLinePurpose = "session of the command line"
+
+	commandLinePrefix = "kss_"
+	codeLife          = time.Minute
+)
+
+type signInCode struct {
+	// Session keeps the end of the browser's session. A later end would let access outlast a disabled account by two sessions.
+	Session   session   `json:"session"`
+	Challenge string    `json:"challenge"`
+	Expires   time.Time `json:"expires"`
+}
+
+// NewCode returns a code for the command line that knows the verifier of codeChallenge. The request must have passed [Gate.Admit],
+// with the browser session of a person.
+func (g *Gate) NewCode(r *http.Request, codeChallenge string) (string, error) {
+	s, valid := g.sessionOfCookie(r)
+	if !valid || s.User == nil || HasBearer(r) {
+		return "", g.Deny(remoteOf(r), "sign-in-code",
+			problem.New(problem.Forbidden, "only a browser that has signed in with a company account can confirm a sign-in"))
+	}
+	if err := g.cookies.requireSharedKey(); err != nil {
+		return "", err
+	}
+	return g.cookies.encrypt(codePurpose, signInCode{Session: s, Challenge: codeChallenge, Expires: failpoint.Now().Add(codeLife)})
+}
+
+// RedeemCode returns the bearer token for a code, and whose it is. Repeating it within the code's life gives the same session, so
+// a lost answer does no harm.
+func (g *Gate) RedeemCode(r *http.Request, code, verifier string) (_ Caller, token string, err error) {
+	if err := g.cookies.requireSharedKey(); err != nil {
+		return Caller{}, "", err
+	}
+	remote := remoteOf(r)
+	var c signInCode
+	switch {
+	case !g.cookies.decrypt(codePurpose, code, &c):
+		err = g.wrongToken(remote, "sign-in-code", "this cluster did not issue the code: sign in again")
+	case oauth2.S256ChallengeFromVerifier(verifier) != c.Challenge:
+		err = g.wrongToken(remote, "sign-in-code", "the code belongs to another attempt: sign in again")
+	case !failpoint.Now().Before(c.Expires):
+		err = g.wrongToken(remote, "sign-in-code", "the code of "+c.Session.User.name()+" is older than a minute: sign in again")
+	}
+	if err != nil {
+		return Caller{}, "", err
+	}
+	caller, err := g.callerOfCommandLine(r.Context(), c.Session, remote)
+	if err != nil {
+		return Caller{}, "", err
+	}
+	token, err = g.cookies.encrypt(commandLinePurpose, c.Session)
+	return caller, commandLinePrefix + token, err
+}
+
+// isCommandLine reports whether a bearer token has the form of a session.
+func (g *Gate) isCommandLine(token string) bool {
+	return g.OffersOIDC() && strings.HasPrefix(token, commandLinePrefix)
+}
+
+func (g *Gate) authenticateCommandLine(ctx context.Context, token, remote string) (Caller, error) {
+	if err := g.cookies.requireSharedKey(); err != nil {
+		return Caller{}, err
+	}
+	var s session
+	if !g.cookies.decrypt(commandLinePurpose, strings.TrimPrefix(token, commandLinePrefix), &s) {
+		return Caller{}, g.wrongToken(remote, "unknown-session", "unknown session: it is from another cluster, or from before a new root key")
+	}
+	return g.callerOfCommandLine(ctx, s, remote)
+}
+
+// callerOfCommandLine gives every person the role user. The session lies in a file, which must not be worth an admin's rights.
+func (g *Gate) callerOfCommandLine(ctx context.Context, s session, remote string) (Caller, error) {
+	if !failpoint.Now().Before(s.Expires) {
+		return Caller{}, g.Deny(remote, "ended-session",
+			challenge(`, error="invalid_token"`, "the session of "+s.User.name()+" ended at "+s.Expires.UTC().Format(time.RFC3339)))
+	}
+	c, _, err := g.callerOfSession(ctx, s, remote, Rule{})
+	if err != nil {
+		return Caller{}, err
+	}
+	return Caller{
+		Name: c.Name, Role: RoleUser, Remote: remote, Method: c.Method, Credential: c.Credential, Person: c.Person, CommandLineEnd: s.Expires,
+	}, nil
+}

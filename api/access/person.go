@@ -1,0 +1,50 @@
+package access
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// User is a person whom the OIDC provider has authenticated.
+type User struct {
+	Subject string `json:"sub"`
+	// Email is empty unless the provider has verified it.
+	Email  string   `json:"email,omitempty"`
+	Groups []string `json:"groups,omitempty"`
+}
+
+var notInUserName = regexp.MustCompile(`[^A-Za-z0-9._:@/+|-]`)
+
+// name returns the user's email address or subject in a form that is safe for logs and audit records.
+func (u User) name() string {
+	const most = 128
+	name := notInUserName.ReplaceAllString(cmp.Or(u.Email, u.Subject), "_")
+	return name[:min(len(name), most)]
+}
+
+// hasEmail ignores letter case. The lengths are compared because Unicode case folding would otherwise match different addresses.
+// For example, it treats the Kelvin sign as the letter k.
+func (u User) hasEmail(email string) bool {
+	return email != "" && len(email) == len(u.Email) && strings.EqualFold(email, u.Email)
+}
+
+// Has reports whether an identity names the person.
+func (u User) Has(id *fsmpb.Identity) bool {
+	sameSubject := id.GetSubject() != "" && id.GetSubject() == u.Subject
+	return sameSubject || u.hasEmail(id.GetEmail())
+}
+
+// UsersIn returns the users of a logical cloud whose kubeconfigs are the person's own.
+func (u User) UsersIn(cloud *fsmpb.LogicalCloud) []string {
+	var users []string
+	for user, id := range fsm.People(cloud) {
+		if u.Has(id) {
+			users = append(users, user)
+		}
+	}
+	return users
+}

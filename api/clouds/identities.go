@@ -1,0 +1,83 @@
+package clouds
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+var (
+	// emailAddress excludes what comes along when an address is copied: a name, "mailto:", a second address, or an invisible character.
+	emailAddress = regexp.MustCompile(`^[^@<>,;:*\pZ\pC]{1,64}@[\pL\pN._-]{1,190}$`)
+	// subjectText follows OpenID Connect Core, section 2: at most 255 characters of ASCII.
+	subjectText = regexp.MustCompile(`^[!-~]([ -~]{0,253}[!-~])?$`)
+)
+
+// readIdentities returns nil if the field is absent or null, which makes the state machine keep the cloud's identities.
+func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalCloud) *fsmpb.Identities {
+	all := spec.Object("identities")
+	entries := all.ObjectMap()
+	if entries == nil {
+		return nil
+	}
+	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName()).GetIdentities().GetUsers()
+	users := make(map[string]*fsmpb.Identity)
+	for user, entry := range entries {
+		if user != k.GetUser() && !slices.Contains(k.GetUsers(), user) {
+			all.Fail(problem.QuoteName(user), "not among the cloud's users: add the user, or remove the identity")
+			return nil
+		}
+		users[user] = readIdentity(entry)
+		if old[user] == nil && !c.OffersOIDC() {
+			all.Fail(problem.QuoteName(user), "the user would lose its credentials, and nobody can sign in: first set --oidc-issuer on the servers")
+		}
+	}
+	if len(users) == 0 && c.Node().View().Meta().GetFeatureLevel() < fsm.HoldLevel {
+		return nil // There are none to remove, and older members do not know the field.
+	}
+	return &fsmpb.Identities{Users: users}
+}
+
+func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
+	email := o.Text("email")
+	subject := o.Text("subject")
+	suspended := o.Flag("suspended")
+	_ = o.Finish(true)
+	switch {
+	case (email == "") == (subject == ""):
+		o.Fail("email", "give either email or subject")
+	case email != "" && !emailAddress.MatchString(email):
+		o.Fail("email", "%s: expected one address alone, such as alice@example.org", problem.Quote(email))
+	case subject != "" && !subjectText.MatchString(subject):
+		o.Fail("subject", "%s: expected at most 255 ASCII characters, without spaces around them", problem.Quote(subject))
+	}
+	return &fsmpb.Identity{Email: email, Subject: subject, Suspended: suspended}
+}
+
+func identitiesOf(k *fsmpb.LogicalCloud) map[string]wire.CloudIdentity {
+	if k.GetIdentities() == nil {
+		return nil
+	}
+	all := make(map[string]wire.CloudIdentity)
+	for user, id := range k.GetIdentities().GetUsers() {
+		all[user] = wire.CloudIdentity{Email: id.GetEmail(), Subject: id.GetSubject(), Suspended: id.GetSuspended()}
+	}
+	return all
+}
+
+// identitiesIn returns the identities of a cloud's settings by user.
+func identitiesIn(s *fsmpb.CloudSettings) map[string]*fsmpb.Identity {
+	all := make(map[string]*fsmpb.Identity)
+	for _, u := range s.GetUsers() {
+		if u.GetIdentity() != nil {
+			all[u.GetName()] = u.GetIdentity()
+		}
+	}
+	return all
+}

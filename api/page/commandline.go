@@ -1,0 +1,72 @@
+package page
+
+import (
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// commandLinePath is the page on which a person confirms that the command line may have her session.
+const commandLinePath = "/sign-in/command-line"
+
+var (
+	attemptParameters = []string{"port", "state", "challenge"}
+	randomText        = regexp.MustCompile(`^[\w-]{22,128}$`)
+)
+
+// attempt is a command line that waits for its code. A link chooses only the port, so a code never leaves the browser's machine.
+type attempt struct{ loopback, state, challenge string }
+
+func readAttempt(c *httpserver.Call) (attempt, error) {
+	port, err := strconv.ParseUint(c.Query.Get("port"), 10, 16)
+	a := attempt{loopback: "http://127.0.0.1:" + strconv.FormatUint(port, 10), state: c.Query.Get("state"), challenge: c.Query.Get("challenge")}
+	if err != nil || port == 0 || !randomText.MatchString(a.state) || !randomText.MatchString(a.challenge) {
+		return a, problem.BadField("port", "this link is incomplete: open the whole address that keysteward login --sso prints")
+	}
+	return a, nil
+}
+
+func (a attempt) callback(query url.Values) string {
+	query.Set("state", a.state)
+	return a.loopback + "/?" + query.Encode()
+}
+
+type confirmation struct {
+	Session wire.Session
+	Cancel  string
+}
+
+func showConfirmation(c *httpserver.Call) (httpserver.Answer, error) {
+	a, err := readAttempt(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	answer, err := sendPage(c, http.StatusOK, "command-line", confirmation{Session: c.Session(), Cancel: a.callback(url.Values{})})
+	// Browsers apply form-action also to the redirect that follows a form.
+	answer.Header.Set("Content-Security-Policy", strings.Replace(policy, "form-action", "form-action "+a.loopback, 1))
+	return answer, err
+}
+
+func (s *Service) confirmCommandLine(c *httpserver.Call) (httpserver.Answer, error) {
+	a, err := readAttempt(c)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	code, err := c.NewCode(a.challenge)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	// The command line sends the code only to these addresses. Otherwise another server could lead a person to this page, and
+	// receive her code and its verifier (the mix-up of RFC 9207).
+	servers := []string{s.cfg.OIDC.PageURL()}
+	for _, peer := range c.Node().Status().Peers {
+		servers = append(servers, peer.API)
+	}
+	return seeOther(a.callback(url.Values{"code": {code}, "server": servers})), nil
+}

@@ -1,0 +1,31 @@
+package signin
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// PageURL returns the address at which browsers open the web page, without a path.
+func (o OIDC) PageURL() string { return strings.TrimSuffix(o.RedirectURL, CallbackPath) }
+
+// describeSignIn tells the command line where a browser must begin. The provider returns only to one host, which needs the
+// attempt's cookie.
+func (s *service) describeSignIn(*httpserver.Call) (httpserver.Answer, error) {
+	return httpserver.OK(wire.SignInPage{URL: s.provider.PageURL()}), s.requireOIDC()
+}
+
+func (s *service) redeemCode(c *httpserver.Call, body wire.SignInCode) (httpserver.Answer, error) {
+	if err := s.requireOIDC(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	token, err := c.RedeemCode(body.Code, body.Verifier)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	answer := httpserver.OK(wire.SessionToken{Token: token})
+	answer.Header = http.Header{"Cache-Control": {"no-store"}}
+	return answer, nil
+}
