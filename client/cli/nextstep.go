@@ -46,6 +46,10 @@ func contextStep(cmd *cobra.Command, err error) string {
 	unreachable := errors.Is(err, client.ErrUnavailable) && !client.IsType(err, client.TypeNoLeader)
 	contextRejected := rejected && from == kit.FlagContext
 	switch {
+	case rejected && kit.UsesSSO(cmd):
+		return "sign in again: keysteward login " + name + " --sso"
+	case kit.UsesSSO(cmd) && client.IsType(err, client.TypeForbidden):
+		return "a sign-in with --sso gets only your own kubeconfigs: keysteward kubeconfig get --merge"
 	case rejected && cmd.Annotations[kit.LoggedOut] != "":
 		return fmt.Sprintf("context %s has no credentials: run keysteward login %s", name, name)
 	case dir != "" && (unreachable || contextRejected):

@@ -27,6 +27,8 @@ type Context struct {
 	TokenFile  string   `json:"tokenFile,omitempty"  yaml:"token-file,omitempty"`
 	ClientCert string   `json:"clientCert,omitempty" yaml:"client-cert,omitempty"`
 	ClientKey  string   `json:"clientKey,omitempty"  yaml:"client-key,omitempty"`
+	// SSO means that a person signs in with a company account. TokenFile then has her session.
+	SSO bool `json:"sso,omitempty" yaml:"sso,omitempty"`
 	// Kubernetes is set if the servers are reached through a Kubernetes API.
 	Kubernetes Kubernetes `json:"kubernetes,omitzero" yaml:"kubernetes,omitempty"`
 	// LocalDir is the folder of a development cluster. keysteward-local replaces a context only if this field is set.

@@ -56,6 +56,9 @@ func Update(ctx context.Context, path string, change func(*File) error) error {
 	}
 	after := f.storedTokens()
 	for _, token := range slices.DeleteFunc(before, func(token string) bool { return slices.Contains(after, token) }) {
+		if err := os.RemoveAll(CacheOf(token)); err != nil {
+			return fmt.Errorf("delete cached credentials: %w", err)
+		}
 		if err := os.Remove(token); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("delete unused token: %w", err)
 		}
@@ -89,11 +92,18 @@ func (f *File) StoreToken(c *Context, token string) error {
 	// that refers to the file would send such a token to the wrong servers.
 	servers := sha256.Sum256([]byte(strings.Join(c.Servers, ",")))
 	c.TokenFile = filepath.Join(f.tokenFolder(), fmt.Sprintf("%s-%x", c.Name, servers[:8]))
+	if err := os.RemoveAll(CacheOf(c.TokenFile)); err != nil {
+		return fmt.Errorf("delete cached credentials: %w", err)
+	}
 	if err := atomicfile.Write(c.TokenFile, []byte(token+"\n")); err != nil {
 		return fmt.Errorf("store token: %w", err)
 	}
 	return nil
 }
+
+// CacheOf returns the folder for credentials that were obtained with a stored token. It is deleted when that token is deleted
+// or replaced.
+func CacheOf(tokenFile string) string { return tokenFile + ".cache" }
 
 func (f *File) tokenFolder() string { return f.path + ".tokens" }
 

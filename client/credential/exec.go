@@ -36,6 +36,12 @@ func CheckExecInfo(text string) error {
 	return nil
 }
 
+// IsInteractive reports whether the value of [ExecInfo] says that kubectl reads from a terminal.
+func IsInteractive(text string) bool {
+	var info clientauthentication.ExecCredential
+	return json.Unmarshal([]byte(text), &info) == nil && info.Spec.Interactive
+}
+
 // Write prints c as the ExecCredential that client-go expects from a plugin. The parameter "until" becomes its expiration
 // time.
 func Write(w io.Writer, c Credential, until time.Time) error {

@@ -2,9 +2,13 @@ package kubefile
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
 // WithFullNames renames the contexts, clusters and users of a received kubeconfig to USER@REFERENCE/PROJECT/CLOUD. The names
@@ -32,6 +36,23 @@ func WithFullNames(text []byte, origin Origin) ([]byte, error) {
 		return nil, fmt.Errorf("encode kubeconfig: %w", err)
 	}
 	return written, nil
+}
+
+// Join makes one kubeconfig of several results of [WithFullNames]. The first one has the current context, and any short name that
+// occurs twice.
+func Join(texts ...[]byte) ([]byte, error) {
+	all := clientcmdapi.NewConfig()
+	for _, text := range slices.Backward(texts) {
+		one, err := kubeconfig.Load(text)
+		if err != nil {
+			return nil, fmt.Errorf("join kubeconfigs: %w", err)
+		}
+		maps.Copy(all.Contexts, one.Contexts)
+		maps.Copy(all.Clusters, one.Clusters)
+		maps.Copy(all.AuthInfos, one.AuthInfos)
+		all.CurrentContext = one.CurrentContext
+	}
+	return clientcmd.Write(*all)
 }
 
 func (e entry) withFullName() entry {

@@ -2,6 +2,7 @@ package kubefile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,8 @@ type Options struct {
 	Context string
 	// SetCurrent makes the new kubeconfig's current context the one that kubectl uses.
 	SetCurrent bool
+	// SetCurrentIfNone does the same only if kubectl has no current context.
+	SetCurrentIfNone bool
 	// Force replaces existing entries of the same name, even if they have a different [Origin].
 	Force bool
 	// FullNames adds each context under the name USER@REFERENCE/PROJECT/CLOUD, and also under its short name,
@@ -45,6 +48,8 @@ type Merged struct {
 	// Taken lists the short context names that were not added, because unrelated entries already use them. The affected
 	// contexts appear in the Contexts field under their full names.
 	Taken []string
+	// Current is the context that kubectl now uses. It can be empty.
+	Current string
 }
 
 // Paths returns the files that kubectl reads: those in the variable KUBECONFIG, or
@@ -100,9 +105,11 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 	if len(taken) > 0 {
 		return Merged{}, fmt.Errorf("%w: %s, not of logical cloud %s/%s", ErrTaken, strings.Join(taken, ", "), o.Origin.Project, o.Origin.Cloud)
 	}
-	if o.SetCurrent {
+	becomesFirst := o.SetCurrentIfNone && files.current() == ""
+	if o.SetCurrent || becomesFirst {
 		files.setCurrent(merged.Contexts[0])
 	}
+	merged.Current = files.current()
 	merged.Files, err = files.save()
 	return merged, err
 }
@@ -258,6 +265,13 @@ func (s fileSet) fallback() *file {
 		}
 	}
 	return s[len(s)-1]
+}
+
+func (s fileSet) current() (name string) {
+	for _, f := range s {
+		name = cmp.Or(name, f.config.CurrentContext)
+	}
+	return name
 }
 
 // setCurrent sets the current context in the first file that has one, because kubectl uses that file's setting.

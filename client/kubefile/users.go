@@ -24,6 +24,8 @@ type Plugin struct {
 	Args func(reference string) []string
 	// Env is added to the command's environment.
 	Env map[string]string
+	// Interactive makes kubectl tell the command whether it has a terminal.
+	Interactive bool
 }
 
 // Check checks a kubeconfig that was received from a server, and returns it. The error wraps [ErrUnsafe] unless all
@@ -48,6 +50,10 @@ func Check(text []byte, plugin *Plugin) ([]byte, error) {
 	for _, name := range slices.Sorted(maps.Keys(plugin.Env)) {
 		env = append(env, clientcmdapi.ExecEnvVar{Name: name, Value: plugin.Env[name]})
 	}
+	mode := clientcmdapi.NeverExecInteractiveMode
+	if plugin.Interactive {
+		mode = clientcmdapi.IfAvailableExecInteractiveMode
+	}
 	config.AuthInfos = map[string]*clientcmdapi.AuthInfo{}
 	for _, c := range config.Contexts {
 		config.AuthInfos[c.AuthInfo] = &clientcmdapi.AuthInfo{Exec: &clientcmdapi.ExecConfig{
@@ -55,7 +61,7 @@ func Check(text []byte, plugin *Plugin) ([]byte, error) {
 			Command:         plugin.Command,
 			Args:            plugin.Args(c.Cluster),
 			Env:             env,
-			InteractiveMode: clientcmdapi.NeverExecInteractiveMode,
+			InteractiveMode: mode,
 			InstallHint:     "kubectl needs the program keysteward to get your certificate: install it on your PATH.",
 		}}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
@@ -52,13 +54,19 @@ func (p *Plan) Apply(ctx context.Context) error {
 func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.LogicalCloud {
 	s := &cloud.Spec
 	old := cloud.Spec
-	users := common(Users(old), Users(wanted))
+	// A changed identity both ends an access and begins one, so it counts as the removal of a user and the addition of another.
+	changed := func(user string) bool { return old.Identities[user] != wanted.Identities[user] }
+	users := slices.DeleteFunc(common(Users(old), Users(wanted)), changed)
 	if len(users) == 0 {
 		// A cloud needs at least one user.
 		users = Users(wanted)[:1]
 	}
 	SetUsers(s, users)
 	s.KeepNamespace = old.KeepNamespace || wanted.KeepNamespace
+	if len(old.Identities)+len(wanted.Identities) > 0 {
+		s.Identities = map[string]wire.CloudIdentity{}
+		maps.Copy(s.Identities, wanted.Identities)
+	}
 	s.Groups = common(old.Groups, wanted.Groups)
 	s.ClusterRoles = nil
 	for _, was := range old.ClusterRoles {

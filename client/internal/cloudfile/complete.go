@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/keysteward/keysteward/client"
 )
@@ -28,6 +30,9 @@ func (c *Cloud) complete() error {
 	}
 	for i := range s.Permissions {
 		errs = append(errs, within("permission", s.Permissions[i].Name, s.Permissions[i].complete()))
+	}
+	for _, user := range slices.Sorted(maps.Keys(s.Identities)) {
+		errs = append(errs, within("identity", user, s.checkIdentity(user)))
 	}
 	for _, role := range s.ClusterRoles {
 		errs = append(errs, within("cluster role", role.Name, checkSubjects(role.Users, role.Groups)))
@@ -68,6 +73,16 @@ func (s *spec) expand() (err error) {
 		if err != nil {
 			return fmt.Errorf("spec.podSecurity %w", err)
 		}
+	}
+	return nil
+}
+
+func (s *spec) checkIdentity(user string) error {
+	switch id := s.Identities[user]; {
+	case !slices.Contains(Users(s.LogicalCloudSpec), user):
+		return errors.New("not among spec.users: add the user, or remove the identity")
+	case (id.Email == "") == (id.Subject == ""):
+		return errors.New("give either email or subject")
 	}
 	return nil
 }

@@ -65,6 +65,8 @@ func shortForm(text string, target any) (ok bool) {
 		to.UserName = text
 	case *wire.CloudClusterRole:
 		to.Name = text
+	case *wire.CloudIdentity:
+		to.Email = text
 	case *cluster:
 		to.Provider, to.Cluster, _ = strings.Cut(text, "/")
 	default:
@@ -96,6 +98,9 @@ func (d *decoder) mapping(node *yaml.Node, to reflect.Value, field string) error
 	if err := node.Decode(&entries); err != nil {
 		return textfile.YAMLError(err)
 	}
+	if to.Kind() == reflect.Map && to.Type().Elem().Kind() == reflect.Struct {
+		return d.structsByName(entries, to, field)
+	}
 	if to.Kind() == reflect.Map {
 		d.values += len(entries)
 		if node.Decode(to.Addr().Interface()) != nil {
@@ -118,6 +123,19 @@ func (d *decoder) mapping(node *yaml.Node, to reflect.Value, field string) error
 		if err := d.decode(&value, to.FieldByIndex(known[name]), name); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (d *decoder) structsByName(entries map[string]yaml.Node, to reflect.Value, field string) error {
+	to.Set(reflect.MakeMap(to.Type()))
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		node := entries[name]
+		value := reflect.New(to.Type().Elem()).Elem()
+		if err := d.decode(&node, value, field); err != nil {
+			return err
+		}
+		to.SetMapIndex(reflect.ValueOf(name), value)
 	}
 	return nil
 }

@@ -168,6 +168,10 @@ const howToKeep = " (not with --keep-namespace or the field keepNamespace)"
 
 func (p *Plan) compareCloud() {
 	wanted := p.wanted.object()
+	if len(wanted.Spec.Identities) == 0 && len(p.old.Spec.Identities) > 0 {
+		// The server keeps the identities if the field is absent, and older servers refuse it if it is present.
+		wanted.Spec.Identities = map[string]wire.CloudIdentity{}
+	}
 	if p.state == "" {
 		p.Changes = append(p.Changes, Change{Add, "cloud", p.Cloud, Differences(nil, wanted), p.create})
 	} else if lines := Differences(p.old.object(), wanted); len(lines) > 0 {

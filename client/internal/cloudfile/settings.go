@@ -79,8 +79,11 @@ func SetUsers(s *wire.LogicalCloudSpec, users []string) {
 }
 
 // TrimGrants removes users and groups from a cloud's ClusterRoles if they no longer belong to the cloud. It drops a role
-// that loses all its users and groups, because that role would otherwise apply to every user of the cloud.
+// that loses all its users and groups, because that role would otherwise apply to every user of the cloud. It also removes
+// the identities of former users.
 func TrimGrants(s *wire.LogicalCloudSpec) {
+	s.Identities = maps.Clone(s.Identities)
+	maps.DeleteFunc(s.Identities, func(user string, _ wire.CloudIdentity) bool { return !slices.Contains(Users(*s), user) })
 	var kept []wire.CloudClusterRole
 	for _, role := range s.ClusterRoles {
 		left := wire.CloudClusterRole{Name: role.Name, Users: common(role.Users, Users(*s)), Groups: common(role.Groups, s.Groups)}

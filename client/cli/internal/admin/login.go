@@ -13,6 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/sso"
 	"github.com/keysteward/keysteward/client/contexts"
 )
 
@@ -22,6 +23,8 @@ type loginFlags struct {
 	force      bool
 	kubernetes bool
 	release    contexts.Kubernetes
+	sso        bool
+	browser    sso.Browser
 }
 
 func LoginCommand(a *kit.App) *cobra.Command {
@@ -37,6 +40,10 @@ Of --token-file, --client-cert, --client-key and --ca-file the paths are saved.
 Without them the token comes from KEYSTEWARD_TOKEN, a prompt, or standard input.
 It is stored unencrypted, in a file that only you can read.
 
+With --sso you sign in with your company's account, in a browser ($BROWSER, or
+the system's). That gets you the kubeconfigs of your logical clouds and nothing
+else, whatever your role. The context then keeps signing in this way.
+
 With --kubernetes, commands reach the members through the Kubernetes API, with
 your kubeconfig. Unless you give credentials, they read the administrator's
 certificate from the Secret RELEASE-admin each time, and no secret is stored.
@@ -44,26 +51,36 @@ The context's name is then CONTEXT, or the release's.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward login prod --server https://node-1:8200 --ca-file ca.pem
+  keysteward login --sso --server https://keys.example.org
   keysteward login --kubernetes --namespace keysteward
   pass show keysteward | keysteward login prod`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().BoolVar(&f.force, "force", false, "replace a context that has other servers")
+	cmd.Flags().BoolVar(&f.force, "force", false, "replace a context that has other servers, or with --sso other credentials")
+	cmd.Flags().BoolVar(&f.sso, "sso", false, "sign in with your company's account, to get your own kubeconfigs")
+	f.browser.AddTo(cmd)
 	f.addKubernetesFlags(cmd)
 	return cmd
 }
 
 func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
+	if err := f.checkSSO(cmd); err != nil {
+		return err
+	}
 	name, err := f.target(cmd, a, cmp.Or(args...))
 	if err != nil {
 		return err
 	}
-	if !f.Saved.Kubernetes.IsSet() || f.TokenFile != "" {
-		if err := f.readToken(cmd, a); err != nil {
-			return err
-		}
+	switch {
+	case f.wantsSSO(cmd):
+		err = f.signIn(cmd, a)
+	case !f.Saved.Kubernetes.IsSet() || f.TokenFile != "":
+		err = f.readToken(cmd, a)
+	}
+	if err != nil {
+		return err
 	}
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 		session, err := c.Session(ctx)
@@ -84,6 +101,9 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 			return nil
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "logged in%s; current context: %s\n", kit.OneLine(who), name)
+		if f.sso {
+			printOwnClouds(ctx, cmd, c)
+		}
 		warnOfVariables(a, cmd)
 		return nil
 	})(cmd, args)
@@ -158,6 +178,7 @@ func (f *loginFlags) save(ctx context.Context, a *kit.App, name string) (err err
 	c.TokenFile = f.TokenFile
 	c.ClientCert = f.Cert
 	c.ClientKey = f.Key
+	c.SSO = f.sso
 	return contexts.Update(ctx, contexts.Path(a.LookupEnv), func(file *contexts.File) error {
 		if f.Token != "" {
 			if err := file.StoreToken(&c, string(f.Token)); err != nil {

@@ -18,6 +18,7 @@ func LogoutCommand(a *kit.App) *cobra.Command {
 		Long: `Remove the credentials from CONTEXT, or from the current context, and delete the token that
 login stored. Your own token and certificate files stay. So do the servers, for the next
 keysteward login. A context of login --kubernetes is deleted, because it needs no credentials.
+After login --sso, the session and the tokens that kubectl got with it are deleted.
 
 The command needs no server and revokes nothing: see keysteward tokens revoke.`,
 		Args: kit.OptionalArgument("context"),

@@ -111,6 +111,11 @@ func stepsAfter(r wire.Restore) []restoreStep {
 				"pods of the remote signer and of shared pools keep running",
 		},
 		{
+			!r.Open && r.SuspendedClouds > 0, "keysteward apply -f FILE",
+			format.Plural(r.SuspendedClouds, "logical cloud") + " with suspended identities, which keysteward clouds users list shows: " +
+				"use files without the people who were removed after the backup",
+		},
+		{
 			r.UnplacedKeys > 0, "keysteward keys move PUBLICKEY… --pool NAME",
 			format.Plural(r.UnplacedKeys, "key") + " without a pool: keysteward keys list shows them",
 		},

@@ -44,6 +44,9 @@ func (l *listing) whoami(ctx context.Context, cmd *cobra.Command, c *client.Clie
 		limit("pools", session.Pools)
 		limit("projects", session.Projects)
 		g.Row("credential", session.Method)
+		if !session.Expires.IsZero() {
+			g.Row("signed in until", kit.TimeText(session.Expires))
+		}
 		g.Row("context", l.Saved.Name)
 		g.Row("servers", strings.Join(l.Servers, ", "))
 	})

@@ -38,7 +38,7 @@ func subjectCommands(a *kit.App) []*cobra.Command {
 	addRole.PreRunE = func(cmd *cobra.Command, _ []string) error { return kit.RejectEmptyLimits(cmd, "users", "groups") }
 	return []*cobra.Command{
 		kit.Group("users", "Manage users of logical clouds", subjectListCommand(a, "user", usersOf),
-			specCommand(a, "add", "user", addCloudUser), specCommand(a, "delete", "user", deleteCloudUser)),
+			addUserCommand(a), specCommand(a, "delete", "user", deleteCloudUser)),
 		kit.Group("groups", "Manage groups of logical clouds", subjectListCommand(a, "group", groupsOf),
 			specCommand(a, "add", "group", addCloudGroup), specCommand(a, "delete", "group", deleteCloudGroup)),
 		kit.Group("roles", "Grant existing ClusterRoles in a cloud's namespace", subjectListCommand(a, "role", rolesOf),
@@ -80,9 +80,50 @@ func specCommand(a *kit.App, verb, what string, edit specEdit) *cobra.Command {
 
 var errNotInCloud = errors.New("not found: see keysteward clouds get")
 
-func addCloudUser(s *wire.LogicalCloudSpec, name string) error {
-	cloudfile.SetUsers(s, append(cloudfile.Users(*s), name))
+func addUserCommand(a *kit.App) *cobra.Command {
+	var id wire.CloudIdentity
+	cmd := specCommand(a, "add", "user", func(s *wire.LogicalCloudSpec, name string) error {
+		cloudfile.SetUsers(s, append(cloudfile.Users(*s), name))
+		return addIdentity(s, name, id)
+	})
+	cmd.Example = "  keysteward clouds users add shop web carol --email carol@example.org --update"
+	cmd.Flags().StringVar(&id.Email, "email", "",
+		"verified address of the person who signs in as this user; an existing user loses its access tokens and its certificate")
+	cmd.Flags().StringVar(&id.Subject, "subject", "", "instead of --email: that person's subject at the OIDC provider")
+	kit.WithoutVariable(cmd, "email")
+	kit.WithoutVariable(cmd, "subject")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		given := cmd.Flags().Changed("email") || cmd.Flags().Changed("subject")
+		if given && (id.Email == "") == (id.Subject == "") {
+			return kit.Usagef("give a value for either --email or --subject")
+		}
+		return nil
+	}
+	return cmd
+}
+
+func addIdentity(s *wire.LogicalCloudSpec, user string, id wire.CloudIdentity) error {
+	switch old, tied := s.Identities[user]; {
+	case id == wire.CloudIdentity{}:
+		return nil
+	case tied && (old.Email != id.Email || old.Subject != id.Subject):
+		return fmt.Errorf("already belongs to %s: choose another name, or change the identity in the cloud's file", identityText(old))
+	case s.Identities == nil:
+		s.Identities = make(map[string]wire.CloudIdentity)
+	}
+	s.Identities[user] = id
 	return nil
+}
+
+func identityText(id wire.CloudIdentity) string {
+	text := id.Email
+	if id.Subject != "" {
+		text = "subject:" + id.Subject
+	}
+	if id.Suspended {
+		text += " (suspended)"
+	}
+	return text
 }
 
 func deleteCloudUser(s *wire.LogicalCloudSpec, name string) error {

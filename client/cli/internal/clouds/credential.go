@@ -2,6 +2,7 @@ package clouds
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -17,7 +18,10 @@ import (
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/sso"
+	"github.com/keysteward/keysteward/client/contexts"
 	"github.com/keysteward/keysteward/client/credential"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
 const cacheFor = time.Minute
@@ -27,6 +31,9 @@ type credentialFlags struct {
 
 	project, cloud, reference, user string
 	cacheFor                        time.Duration
+
+	ssoContext string
+	browser    sso.Browser
 }
 
 func CredentialCommand(a *kit.App) *cobra.Command {
@@ -46,6 +53,10 @@ After --cache-for, the command checks whether the cluster has a newer one. While
 cluster is unreachable, the cached certificate is used until it expires. If the cluster
 rejects the request, the cached certificate is deleted.
 
+With --sso-context, the only credential is the session of "keysteward login --sso", and the
+cache lies beside it. If the session has ended, the command signs in again in a browser.
+Without a terminal it fails at once instead.
+
 ` + kit.ExitHelp,
 		Example: "  keysteward credential --project shop --cloud web --ref eu --server https://node-1:8200 --token-file token",
 		Args:    kit.NoArguments,
@@ -60,7 +71,10 @@ rejects the request, the cached certificate is deleted.
 	flags.StringVar(&f.reference, "ref", "", "cluster reference (required)")
 	flags.StringVar(&f.user, "user", "", "user of the cloud (default: that of the token, or the cloud's first one)")
 	flags.DurationVar(&f.cacheFor, "cache-for", cacheFor, "how long to use a cached certificate without checking for a newer one; 0: no cache")
+	flags.StringVar(&f.ssoContext, "sso-context", "", "context of keysteward login --sso whose session to use; it must have the same --server")
+	f.browser.AddTo(cmd)
 	kit.WithoutVariable(cmd, "user")
+	kit.WithoutVariable(cmd, "sso-context")
 	return cmd
 }
 
@@ -95,6 +109,9 @@ func (f *credentialFlags) connect(cmd *cobra.Command, a *kit.App) (*client.Clien
 }
 
 func (f *credentialFlags) run(cmd *cobra.Command, a *kit.App) error {
+	if f.ssoContext != "" {
+		return f.runSignedIn(cmd, a)
+	}
 	c, err := f.connect(cmd, a)
 	if err != nil {
 		return err
@@ -163,10 +180,14 @@ func (f *credentialFlags) options() client.KubeconfigOptions {
 	return client.KubeconfigOptions{Project: f.project, Cloud: f.cloud, Reference: f.reference, User: f.user, Hold: -1}
 }
 
-// current reports whether the cached certificate is still the newest one. A cached token is never current, because only
-// Kubernetes knows whether its service account still exists.
+// tokenReuse is how long a token is used before it is replaced. Each new one costs an audit record. But a token must outlast an
+// outage, and only Kubernetes knows whether its service account was deleted and created again.
+const tokenReuse = 10 * time.Minute
+
+// current reports whether the cached credential is still the newest one.
 func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept credential.Credential) (bool, error) {
-	if kept.Token != "" {
+	reusable := f.Saved.SSO && time.Since(kept.NotBefore) < min(tokenReuse, kept.NotAfter.Sub(kept.NotBefore)/2)
+	if kept.Token != "" && !reusable {
 		return false, nil
 	}
 	serial, err := c.CertificateSerial(ctx, f.options())
@@ -175,7 +196,7 @@ func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept cr
 		// and the answer to that request gives the reason.
 		return false, nil
 	}
-	return serial == kept.Serial, err
+	return serial != "" && serial == cmp.Or(kept.Serial, kubeconfig.TokenAccount(kept.Token)), err
 }
 
 // meaning decides what an error of the server means for the cached certificate.
@@ -195,13 +216,9 @@ func meaning(err error) credential.Meaning {
 
 // cache opens the credential cache for this combination of cloud, cluster and connection.
 func (f *credentialFlags) cache(a *kit.App) (*credential.Cache, error) {
-	folder, found := a.LookupEnv("XDG_CACHE_HOME")
-	if !found || !filepath.IsAbs(folder) {
-		var err error
-		folder, err = os.UserCacheDir()
-		if err != nil {
-			return nil, err
-		}
+	folder, err := f.cacheFolder(a)
+	if err != nil {
+		return nil, err
 	}
 	subject := strings.Join([]string{
 		strings.Join(slices.Sorted(slices.Values(f.Servers)), ","), f.project, f.cloud, f.reference, f.TokenFile, f.Cert,
@@ -209,5 +226,16 @@ func (f *credentialFlags) cache(a *kit.App) (*credential.Cache, error) {
 	if f.Token != "" || f.user != "" {
 		subject += fmt.Sprintf("\n%s\n%x", f.user, sha256.Sum256([]byte(f.Token)))
 	}
-	return credential.OpenCache(filepath.Join(folder, "keysteward", "credentials"), subject)
+	return credential.OpenCache(folder, subject)
+}
+
+func (f *credentialFlags) cacheFolder(a *kit.App) (folder string, err error) {
+	if f.Saved.SSO && f.Saved.TokenFile != "" {
+		return contexts.CacheOf(f.Saved.TokenFile), nil
+	}
+	folder, _ = a.LookupEnv("XDG_CACHE_HOME")
+	if !filepath.IsAbs(folder) {
+		folder, err = os.UserCacheDir()
+	}
+	return filepath.Join(folder, "keysteward", "credentials"), err
 }

@@ -1,21 +1,18 @@
 package clouds
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"sigs.k8s.io/yaml"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/kubefile"
 	"github.com/keysteward/keysteward/node/format"
-	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
 const kubeconfigHelp = `Get the kubeconfig for one or all clusters of a logical cloud. The command waits until
@@ -36,6 +33,10 @@ credential" to get a valid one from the current --server. Instead of a key the k
 then contains a new SECRET access token with the role user, which can get this user's
 credential and nothing else.
 
+After "keysteward login --sso", the kubeconfig has no secret: kubectl uses your session.
+Without arguments you get all your clouds. --merge then also sets the current context, if
+there is none.
+
 `
 
 type kubeconfigFlags struct {
@@ -54,13 +55,14 @@ func KubeconfigCommand(a *kit.App) *cobra.Command {
 func kubeconfigGetCommand(a *kit.App) *cobra.Command {
 	f := &kubeconfigFlags{}
 	cmd := &cobra.Command{
-		Use:   "get PROJECT CLOUD [REFERENCE]",
+		Use:   "get [PROJECT CLOUD [REFERENCE]]",
 		Short: "Get the kubeconfig for one or all clusters of a logical cloud",
 		Long:  kubeconfigHelp + kit.ExitHelp,
 		Example: `  keysteward kubeconfig get shop web eu --merge && kubectl --context alice@eu get pods
   keysteward kubeconfig get shop web eu --merge --exec --set-current
-  keysteward kubeconfig get shop web --user bob --exec --out bob.kubeconfig`,
-		Args: cloudAndMaybeReference,
+  keysteward kubeconfig get shop web --user bob --exec --out bob.kubeconfig
+  keysteward kubeconfig get --merge`,
+		Args: cloudOrNothing,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
 	}
 	f.AddTo(cmd, waitTimeout)
@@ -80,6 +82,14 @@ func kubeconfigGetCommand(a *kit.App) *cobra.Command {
 	return cmd
 }
 
+// cloudOrNothing leaves it to the command to demand a cloud, because that depends on the credentials.
+func cloudOrNothing(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	return cloudAndMaybeReference(cmd, args)
+}
+
 func cloudAndMaybeReference(cmd *cobra.Command, args []string) error {
 	if len(args) == 3 {
 		return nil
@@ -96,6 +106,10 @@ func (f *kubeconfigFlags) check(args []string) error {
 		return kit.Usagef("--set-current and --kube-context need --merge")
 	case f.context != "" && len(args) < 3:
 		return kit.Usagef("--kube-context needs a cluster REFERENCE")
+	case f.merge && f.force && len(args) == 0:
+		return kit.Usagef("--force with --merge needs a cloud, because several clouds would take each other's short names")
+	case f.user != "" && len(args) == 0:
+		return kit.Usagef("--user needs a cloud")
 	case f.out == "":
 		return kit.Usagef("--out is empty: expected a file, or - for standard output")
 	}
@@ -110,25 +124,22 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 		return err
 	}
 	return f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-		var warnings []string
-		o := client.KubeconfigOptions{Project: args[0], Cloud: args[1], User: f.user, Exec: f.exec, Warnings: &warnings}
-		if len(args) > 2 {
-			o.Reference = args[2]
+		if kit.UsesSSO(cmd) {
+			return f.getOwn(ctx, cmd, a, c, args)
 		}
-		text, err := f.get(ctx, cmd, a, c, o)
+		if err := cloudAndMaybeReference(cmd, args); err != nil {
+			return fmt.Errorf("%w; only after keysteward login --sso can you omit them", err)
+		}
+		o := f.options(args)
+		got, err := f.receive(ctx, cmd, a, c, o)
 		if err != nil {
 			return err
 		}
-		defer clear(text)
-		for _, warning := range warnings {
-			kit.Warn(cmd, warning)
+		defer clear(got.text)
+		deliver := func(plugin *kubefile.Plugin) error {
+			got.plugin = plugin
+			return f.deliver(ctx, cmd, a, got)
 		}
-		cluster, err := c.Cluster(ctx)
-		if err != nil {
-			return err
-		}
-		origin := kubefile.Origin{ClusterID: cluster.ClusterID, Project: o.Project, Cloud: o.Cloud}
-		deliver := func(plugin *kubefile.Plugin) error { return f.deliver(ctx, cmd, a, origin, text, plugin) }
 		if f.exec {
 			return f.withPlugin(ctx, cmd, a, c, o, deliver)
 		}
@@ -136,49 +147,36 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 	})(cmd, args)
 }
 
-func (f *kubeconfigFlags) deliver(
-	ctx context.Context, cmd *cobra.Command, a *kit.App, origin kubefile.Origin, text []byte, plugin *kubefile.Plugin,
-) error {
-	safe, err := kubefile.Check(text, plugin)
-	if err != nil {
-		return err
-	}
-	defer clear(safe)
-	if ends := tokenExpiry(safe); !ends.IsZero() && !f.Quiet {
-		printNotes(cmd, "note: a cluster signs no certificates, so the kubeconfig has a token that expires at "+kit.TimeText(ends)+
-			"; with --exec it is renewed")
-	}
-	if f.merge {
-		return f.mergeInto(ctx, cmd, a, origin, safe)
-	}
-	whole, err := kubefile.WithFullNames(safe, origin)
-	if err != nil {
-		return err
-	}
-	defer clear(whole)
-	if f.out == "-" {
-		return kit.PrintDocument(cmd, whole, yamlDocument(whole))
-	}
-	return f.write(cmd, whole)
+func (f *kubeconfigFlags) options(args []string) client.KubeconfigOptions {
+	return client.KubeconfigOptions{Project: args[0], Cloud: args[1], Reference: cmp.Or(args[2:]...), User: f.user, Exec: f.exec}
 }
 
-// yamlDocument is a text in YAML that --output can print as JSON.
-type yamlDocument []byte
+// received is the kubeconfig of one user of one cloud, as the server sent it.
+type received struct {
+	origin kubefile.Origin
+	text   []byte
+	// plugin, if set, replaces the credentials.
+	plugin *kubefile.Plugin
+}
 
-func (d yamlDocument) MarshalJSON() ([]byte, error) { return yaml.YAMLToJSON(d) }
-
-// tokenExpiry returns the earliest expiry of the tokens in a kubeconfig, or the zero time if there is none.
-func tokenExpiry(text []byte) (first time.Time) {
-	// The error is ignored, because the caller has already validated the kubeconfig.
-	config, _ := kubeconfig.Load(text)
-	for _, user := range pointedTo(config).AuthInfos {
-		_, ends := kubeconfig.TokenValidity(user.Token)
-		endsSooner := !ends.IsZero() && ends.Before(first)
-		if first.IsZero() || endsSooner {
-			first = ends
-		}
+func (f *kubeconfigFlags) receive(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions,
+) (received, error) {
+	var warnings []string
+	o.Warnings = &warnings
+	text, err := f.get(ctx, cmd, a, c, o)
+	if err != nil {
+		return received{}, err
 	}
-	return first
+	for _, warning := range warnings {
+		kit.Warn(cmd, warning)
+	}
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		clear(text)
+		return received{}, err
+	}
+	return received{origin: kubefile.Origin{ClusterID: cluster.ClusterID, Project: o.Project, Cloud: o.Cloud}, text: text}, nil
 }
 
 func (f *kubeconfigFlags) get(
@@ -207,61 +205,4 @@ func pendingLine(p wire.PendingKubeconfig) string {
 		line += " (" + p.Reason + ")"
 	}
 	return line
-}
-
-func (f *kubeconfigFlags) write(cmd *cobra.Command, text []byte) error {
-	err := kubefile.Write(f.out, text, f.force)
-	if errors.Is(err, kubefile.ErrOccupied) {
-		return fmt.Errorf("%w: use --merge to add to it, or --force to replace it", err)
-	}
-	if err != nil {
-		return err
-	}
-	kit.SetResult(cmd, kit.Fields{"files": []string{f.out}})
-	if f.Quiet {
-		return nil
-	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "kubeconfig written to %s%s\n", f.out, f.secretNote())
-	return nil
-}
-
-func (f *kubeconfigFlags) secretNote() string {
-	if f.exec {
-		return "; it contains an access token"
-	}
-	return "; it contains a private key"
-}
-
-func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *kit.App, origin kubefile.Origin, text []byte) error {
-	paths := []string{f.out}
-	if f.out == "-" {
-		variable, _ := a.LookupEnv("KUBECONFIG")
-		paths = kubefile.Paths(variable)
-	}
-	merged, err := kubefile.Merge(ctx, paths, text, kubefile.Options{
-		Origin: origin, FullNames: true, Context: f.context, SetCurrent: f.setCurrent, Force: f.force,
-	})
-	if errors.Is(err, kubefile.ErrTaken) {
-		return fmt.Errorf("%w: choose another name with --kube-context and a REFERENCE, or replace them with --force", err)
-	}
-	for _, name := range merged.Taken {
-		printNotes(cmd, fmt.Sprintf("warning: the name %s is taken and does not lead to this cloud: use kubectl --context %[1]s/%s/%s",
-			name, origin.Project, origin.Cloud))
-	}
-	if err != nil {
-		return err
-	}
-	kit.SetResult(cmd, kit.Fields{"files": kit.OrEmpty(merged.Files), "contexts": merged.Contexts})
-	if f.Quiet {
-		return nil
-	}
-	if len(merged.Files) == 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s: already up to date\n", kit.OneLine(strings.Join(paths, ", ")))
-	} else {
-		fmt.Fprintf(cmd.ErrOrStderr(), "merged into %s%s\n", kit.OneLine(strings.Join(merged.Files, ", ")), f.secretNote())
-	}
-	for _, name := range merged.Contexts {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s\n", kit.OneLine(name))
-	}
-	return nil
 }

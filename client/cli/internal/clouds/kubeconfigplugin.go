@@ -38,7 +38,7 @@ func (f *kubeconfigFlags) withPlugin(
 		return err
 	}
 	plugin := &kubefile.Plugin{Command: a.Command(), Env: map[string]string{}, Args: func(reference string) []string {
-		return []string{"credential", "--project", o.Project, "--cloud", o.Cloud, "--ref", reference, "--server", strings.Join(f.Servers, ",")}
+		return f.pluginArguments(o, reference)
 	}}
 	if f.CAFile != "" {
 		plugin.Env[userCAVariable], err = onlyCertificates(f.CAFile)
@@ -69,6 +69,10 @@ func (f *kubeconfigFlags) withPlugin(
 				created.ID, created.User, kit.ExpiryOf(created), o.Project, o.Cloud))
 	}
 	return err
+}
+
+func (f *kubeconfigFlags) pluginArguments(o client.KubeconfigOptions, reference string) []string {
+	return []string{"credential", "--project", o.Project, "--cloud", o.Cloud, "--ref", reference, "--server", strings.Join(f.Servers, ",")}
 }
 
 // ownUserToken returns the caller's token if the caller has the role "user". Otherwise it returns refusal as the error.

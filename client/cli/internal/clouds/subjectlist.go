@@ -16,9 +16,10 @@ import (
 
 // listedSubject is a user, group or ClusterRole of a logical cloud.
 type listedSubject struct {
-	Project string `json:"project"`
-	Cloud   string `json:"cloud"`
-	Name    string `json:"name"`
+	Project  string             `json:"project"`
+	Cloud    string             `json:"cloud"`
+	Name     string             `json:"name"`
+	Identity wire.CloudIdentity `json:"identity,omitzero"`
 	// Roles are the ClusterRoles of a user or group.
 	Roles []string `json:"roles,omitempty"`
 	// Users and Groups have a ClusterRole. If both are empty, all do.
@@ -29,7 +30,11 @@ type listedSubject struct {
 func usersOf(s wire.LogicalCloudSpec) []listedSubject {
 	// A cloud of level 0 has no user.
 	names := slices.DeleteFunc(cloudfile.Users(s), func(name string) bool { return name == "" })
-	return withRoles(s, names, func(r wire.CloudClusterRole) []string { return r.Users })
+	users := withRoles(s, names, func(r wire.CloudClusterRole) []string { return r.Users })
+	for i, user := range users {
+		users[i].Identity = s.Identities[user.Name]
+	}
+	return users
 }
 
 func groupsOf(s wire.LogicalCloudSpec) []listedSubject {
@@ -92,23 +97,31 @@ func cloudsAt(ctx context.Context, c *client.Client, path []string) ([]placed[wi
 }
 
 func subjectTable(g *kit.Grid, what string, list []listedSubject, withParents bool) {
-	title := "ROLES"
-	detail := func(s listedSubject) string { return strings.Join(s.Roles, ",") }
-	if what == "role" {
-		title = "FOR"
-		detail = func(s listedSubject) string { return cmp.Or(subjectsText(s.Users, s.Groups), "all") }
+	titles := []any{"NAME", "ROLES"}
+	cells := func(s listedSubject) []any { return []any{s.Name, strings.Join(s.Roles, ",")} }
+	switch what {
+	case "role":
+		titles = []any{"NAME", "FOR"}
+		cells = func(s listedSubject) []any {
+			return []any{s.Name, cmp.Or(subjectsText(s.Users, s.Groups), "all")}
+		}
+	case "user":
+		titles = []any{"NAME", "ROLES", "IDENTITY"}
+		cells = func(s listedSubject) []any {
+			return []any{s.Name, strings.Join(s.Roles, ","), identityText(s.Identity)}
+		}
 	}
 	if !withParents {
-		g.Header("NAME", title)
+		g.Header(titles...)
 		for _, s := range list {
-			g.Row(s.Name, detail(s))
+			g.Row(cells(s)...)
 		}
 		return
 	}
 	// The cloud has its own column, because these names can have slashes themselves.
-	g.Header("CLOUD", "NAME", title)
+	g.Header(append([]any{"CLOUD"}, titles...)...)
 	g.NameCells = 2
 	for _, s := range list {
-		g.Row(s.Project+"/"+s.Cloud, s.Name, detail(s))
+		g.Row(append([]any{s.Project + "/" + s.Cloud}, cells(s)...)...)
 	}
 }

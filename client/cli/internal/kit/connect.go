@@ -90,22 +90,30 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 			return nil, err
 		}
 	}
-	// A negative duration makes the client retry until --timeout ends the wait.
-	retryFor := time.Duration(-1)
-	if n.NoRetries {
-		retryFor = time.Nanosecond
-	}
-	config := client.Config{
-		Servers: n.Servers, TokenFile: n.TokenFile, CAFile: n.CAFile, CertFile: n.Cert, KeyFile: n.Key,
-		Token: n.Token, RetryFor: retryFor, WaitTimeout: n.Timeout, Dial: a.Dial,
-		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd),
-	}
+	config := n.WithoutCredentials(cmd, a)
+	config.Token = n.Token
+	config.TokenFile = n.TokenFile
+	config.CertFile = n.Cert
+	config.KeyFile = n.Key
 	if n.Saved.Kubernetes.IsSet() {
 		if err := n.throughKubernetes(cmd.Context(), &config); err != nil {
 			return nil, err
 		}
 	}
 	return client.New(config)
+}
+
+// WithoutCredentials returns the configuration of an anonymous client.
+func (n *Connection) WithoutCredentials(cmd *cobra.Command, a *App) client.Config {
+	// A negative duration makes the client retry until --timeout ends the wait.
+	retryFor := time.Duration(-1)
+	if n.NoRetries {
+		retryFor = time.Nanosecond
+	}
+	return client.Config{
+		Servers: n.Servers, CAFile: n.CAFile, RetryFor: retryFor, WaitTimeout: n.Timeout, Dial: a.Dial,
+		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd),
+	}
 }
 
 // kubernetesDialTimeout limits the time to connect to a member through a Kubernetes port forward. It leaves time to run the

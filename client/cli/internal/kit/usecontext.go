@@ -3,6 +3,7 @@ package kit
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,8 @@ const (
 	CredentialsFrom = "source"
 	// LoggedOut is set if neither the context nor anything else has credentials.
 	LoggedOut = "logged-out"
+	// signedIn is set if the credential is the session of a person.
+	signedIn = "signed-in"
 )
 
 func Annotate(cmd *cobra.Command, name, value string) {
@@ -133,11 +136,15 @@ func (n *Connection) useSaved(cmd *cobra.Command) {
 		n.Cert = n.Saved.ClientCert
 		n.Key = n.Saved.ClientKey
 		Annotate(cmd, CredentialsFrom, FlagContext)
+		Annotate(cmd, signedIn, strconv.FormatBool(n.Saved.SSO))
 	}
 	if !n.HasCredentials() && !n.Saved.Kubernetes.IsSet() {
 		Annotate(cmd, LoggedOut, "true")
 	}
 }
+
+// UsesSSO reports whether a command has resolved its credentials to those of "login --sso".
+func UsesSSO(cmd *cobra.Command) bool { return cmd.Annotations[signedIn] == "true" }
 
 func (n *Connection) Files() map[string]*string {
 	return map[string]*string{"token-file": &n.TokenFile, "ca-file": &n.CAFile, "client-cert": &n.Cert, "client-key": &n.Key}

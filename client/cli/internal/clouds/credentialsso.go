@@ -1,0 +1,65 @@
+package clouds
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/cli/internal/sso"
+	"github.com/keysteward/keysteward/client/contexts"
+	"github.com/keysteward/keysteward/client/credential"
+)
+
+var errSignedOut = errors.New("you are not signed in")
+
+// runSignedIn answers kubectl with a person's session, and renews the session if it has ended.
+func (f *credentialFlags) runSignedIn(cmd *cobra.Command, a *kit.App) error {
+	saved := sso.Saved{Path: contexts.Path(a.LookupEnv), Name: f.ssoContext, Servers: f.Servers}
+	err := f.answerWithSession(cmd, a, saved)
+	if !errors.Is(err, errSignedOut) {
+		return err
+	}
+	// kubectl is not interactive in "cat pod.yaml | kubectl apply -f -", although a person is there.
+	info, _ := a.LookupEnv(credential.ExecInfo)
+	if !credential.IsInteractive(info) && !a.Terminal(cmd.ErrOrStderr()) {
+		return fmt.Errorf("%w: run %s", err, saved.LoginCommand())
+	}
+	signIn := func() (client.Token, error) { return f.browser.SignIn(cmd.Context(), cmd, a, &f.Connection) }
+	waiting := func() { printNotes(cmd, "waiting for the sign-in that another command has begun") }
+	if err := saved.Renew(cmd.Context(), f.Token, signIn, waiting); err != nil {
+		return err
+	}
+	return f.answerWithSession(cmd, a, saved)
+}
+
+func (f *credentialFlags) answerWithSession(cmd *cobra.Command, a *kit.App, saved sso.Saved) (err error) {
+	f.Saved, f.Token, err = saved.Read()
+	if err != nil {
+		return err
+	}
+	f.CAFile = f.Saved.CAFile
+	if f.Token == "" {
+		return errSignedOut
+	}
+	config := f.WithoutCredentials(cmd, a)
+	config.Token = f.Token
+	c, err := client.New(config)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := f.Limit(cmd.Context())
+	defer cancel()
+	err = f.answer(ctx, cmd, a, c)
+	// Refusals are not wrapped, because the usual advice about tokens is wrong here.
+	switch refusal, _ := errors.AsType[*client.Problem](err); {
+	case client.IsType(err, client.TypeUnauthenticated):
+		return fmt.Errorf("%w (%s)", errSignedOut, refusal.Detail)
+	case client.IsType(err, client.TypeForbidden):
+		return errors.New(refusal.Detail)
+	}
+	return err
+}

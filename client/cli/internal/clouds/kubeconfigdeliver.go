@@ -1,0 +1,162 @@
+package clouds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"sigs.k8s.io/yaml"
+
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/client/kubefile"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
+)
+
+// deliver checks kubeconfigs, and then merges them, or writes them as one.
+func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *kit.App, all ...received) error {
+	var copies [][]byte
+	defer func() { clearAll(copies) }()
+	for i, got := range all {
+		safe, err := kubefile.Check(got.text, got.plugin)
+		if err != nil {
+			return err
+		}
+		all[i].text = safe
+		copies = append(copies, safe)
+		if ends := tokenExpiry(safe); !ends.IsZero() && !f.Quiet {
+			printNotes(cmd, "note: the kubeconfig has a token that expires at "+kit.TimeText(ends)+
+				"; with --exec it is renewed, or for a user with an identity after keysteward login --sso")
+		}
+	}
+	if f.merge {
+		return f.mergeInto(ctx, cmd, a, all)
+	}
+	whole, err := joined(all)
+	if err != nil {
+		return err
+	}
+	defer clear(whole)
+	if f.out == "-" {
+		return kit.PrintDocument(cmd, whole, yamlDocument(whole))
+	}
+	return f.write(cmd, whole)
+}
+
+func joined(all []received) (_ []byte, err error) {
+	texts := make([][]byte, len(all))
+	defer clearAll(texts)
+	for i, got := range all {
+		texts[i], err = kubefile.WithFullNames(got.text, got.origin)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return kubefile.Join(texts...)
+}
+
+func clearAll(secrets [][]byte) {
+	for _, secret := range secrets {
+		clear(secret)
+	}
+}
+
+// yamlDocument is a text in YAML that --output can print as JSON.
+type yamlDocument []byte
+
+func (d yamlDocument) MarshalJSON() ([]byte, error) { return yaml.YAMLToJSON(d) }
+
+// tokenExpiry returns the earliest expiry of the tokens in a kubeconfig, or the zero time if there is none.
+func tokenExpiry(text []byte) (first time.Time) {
+	// The error is ignored, because the caller has already validated the kubeconfig.
+	config, _ := kubeconfig.Load(text)
+	for _, user := range pointedTo(config).AuthInfos {
+		_, ends := kubeconfig.TokenValidity(user.Token)
+		endsSooner := !ends.IsZero() && ends.Before(first)
+		if first.IsZero() || endsSooner {
+			first = ends
+		}
+	}
+	return first
+}
+
+func (f *kubeconfigFlags) write(cmd *cobra.Command, text []byte) error {
+	err := kubefile.Write(f.out, text, f.force)
+	if errors.Is(err, kubefile.ErrOccupied) {
+		return fmt.Errorf("%w: use --merge to add to it, or --force to replace it", err)
+	}
+	if err != nil {
+		return err
+	}
+	kit.SetResult(cmd, kit.Fields{"files": []string{f.out}})
+	if f.Quiet {
+		return nil
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "kubeconfig written to %s%s\n", f.out, f.secretNote(cmd))
+	return nil
+}
+
+func (f *kubeconfigFlags) secretNote(cmd *cobra.Command) string {
+	switch {
+	case kit.UsesSSO(cmd):
+		return ""
+	case f.exec:
+		return "; it contains an access token"
+	}
+	return "; it contains a private key"
+}
+
+func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *kit.App, all []received) error {
+	paths := []string{f.out}
+	if f.out == "-" {
+		variable, _ := a.LookupEnv("KUBECONFIG")
+		paths = kubefile.Paths(variable)
+	}
+	var total kubefile.Merged
+	for i, got := range all {
+		merged, err := kubefile.Merge(ctx, paths, got.text, kubefile.Options{
+			Origin: got.origin, FullNames: true, Context: f.context, Force: f.force,
+			SetCurrent: f.setCurrent && i == 0, SetCurrentIfNone: kit.UsesSSO(cmd),
+		})
+		if errors.Is(err, kubefile.ErrTaken) {
+			return fmt.Errorf("%w: choose another name with --kube-context and a REFERENCE, or replace them with --force", err)
+		}
+		if err != nil {
+			return err
+		}
+		// Among a person's own clouds, short names are bound to collide.
+		warnOfTakenNames(cmd, got.origin, slices.DeleteFunc(merged.Taken, func(name string) bool { return slices.Contains(total.Contexts, name) }))
+		total.Contexts = append(total.Contexts, merged.Contexts...)
+		total.Files = slices.Compact(append(total.Files, merged.Files...))
+		total.Current = merged.Current
+	}
+	kit.SetResult(cmd, kit.Fields{"files": kit.OrEmpty(total.Files), "contexts": total.Contexts})
+	if !f.Quiet {
+		f.printMerged(cmd, paths, total)
+	}
+	return nil
+}
+
+func (f *kubeconfigFlags) printMerged(cmd *cobra.Command, paths []string, merged kubefile.Merged) {
+	if len(merged.Files) == 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: already up to date\n", kit.OneLine(strings.Join(paths, ", ")))
+	} else {
+		fmt.Fprintf(cmd.ErrOrStderr(), "merged into %s%s\n", kit.OneLine(strings.Join(merged.Files, ", ")), f.secretNote(cmd))
+	}
+	for _, name := range merged.Contexts {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s\n", kit.OneLine(name))
+	}
+	if kit.UsesSSO(cmd) {
+		printNotes(cmd, "kubectl uses the context "+merged.Current+"; to choose another: kubectl config use-context NAME")
+	}
+}
+
+func warnOfTakenNames(cmd *cobra.Command, origin kubefile.Origin, names []string) {
+	for _, name := range names {
+		printNotes(cmd, fmt.Sprintf("warning: the name %s is taken and does not lead to this cloud: use kubectl --context %[1]s/%s/%s",
+			name, origin.Project, origin.Cloud))
+	}
+}

@@ -1,0 +1,100 @@
+package sso
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/contexts"
+)
+
+const lockPause = 50 * time.Millisecond
+
+// Saved is the session of a context, as a kubeconfig refers to it.
+type Saved struct {
+	// Path is the contexts file.
+	Path, Name string
+	Servers    []string
+}
+
+// LoginCommand returns what a person runs to get this session.
+func (s Saved) LoginCommand() string {
+	return "keysteward login " + s.Name + " --sso --server " + strings.Join(s.Servers, ",")
+}
+
+// find refuses a context that was replaced since the kubeconfig was written. Its credential may be an admin's, or for other servers.
+func (s Saved) find(file *contexts.File) (contexts.Context, error) {
+	c, _ := file.Get(s.Name)
+	if !c.SSO || !slices.Equal(c.Servers, s.Servers) {
+		return c, fmt.Errorf("this kubeconfig needs a sign-in on this computer: run %s", s.LoginCommand())
+	}
+	return c, nil
+}
+
+// Read returns the context and its session, which is empty if there is none.
+func (s Saved) Read() (contexts.Context, client.Token, error) {
+	file, err := contexts.Read(s.Path)
+	if err != nil {
+		return contexts.Context{}, "", err
+	}
+	c, err := s.find(file)
+	if err != nil || c.TokenFile == "" {
+		return c, "", err
+	}
+	token, _ := client.ReadToken(c.TokenFile) // Signing in replaces a missing or damaged file.
+	return c, token, nil
+}
+
+// Renew replaces a session that has ended. Of the processes that do so together, one signs in, and the others share its outcome.
+func (s Saved) Renew(ctx context.Context, ended client.Token, signIn func() (client.Token, error), waiting func()) error {
+	lock := flock.New(s.Path + "." + s.Name + ".sign-in")
+	defer lock.Close()
+	first, err := lock.TryLock()
+	if err == nil && !first {
+		waiting()
+		err = awaitLock(ctx, lock)
+	}
+	if err != nil {
+		return fmt.Errorf("lock %s: %w: run %s", lock.Path(), err, s.LoginCommand())
+	}
+	switch _, token, err := s.Read(); {
+	case err != nil:
+		return err
+	case token != "" && token != ended:
+		return nil
+	case !first:
+		return fmt.Errorf("the sign-in that another command began has failed: run %s", s.LoginCommand())
+	}
+	token, err := signIn()
+	if err != nil {
+		return err
+	}
+	return s.store(ctx, token)
+}
+
+// awaitLock has a limit, because the process that holds the lock can be stopped.
+func awaitLock(ctx context.Context, lock *flock.Flock) error {
+	ctx, cancel := context.WithTimeout(ctx, patience+time.Minute)
+	defer cancel()
+	_, err := lock.TryLockContext(ctx, lockPause)
+	return err
+}
+
+func (s Saved) store(ctx context.Context, token client.Token) error {
+	return contexts.Update(ctx, s.Path, func(file *contexts.File) error {
+		c, err := s.find(file)
+		if err != nil {
+			return err
+		}
+		if err := file.StoreToken(&c, string(token)); err != nil {
+			return err
+		}
+		file.Set(c)
+		return nil
+	})
+}

@@ -1,0 +1,68 @@
+package sso
+
+import (
+	"errors"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/contexts"
+)
+
+func savedAs(t *testing.T, c contexts.Context) Saved {
+	t.Helper()
+	s := Saved{Path: filepath.Join(t.TempDir(), "config"), Name: "work", Servers: []string{"https://a"}}
+	require.NoError(t, contexts.Update(t.Context(), s.Path, func(f *contexts.File) error {
+		err := f.StoreToken(&c, "ended")
+		f.Set(c)
+		return err
+	}))
+	return s
+}
+
+func TestTenCommandsShareOneSignIn(t *testing.T) {
+	t.Parallel()
+	for _, outcome := range []error{nil, errors.New("canceled")} {
+		s := savedAs(t, contexts.Context{Name: "work", Servers: []string{"https://a"}, SSO: true})
+		results := make([]error, 10)
+		var arrived, commands sync.WaitGroup
+		arrived.Add(len(results))
+		var browsers atomic.Int32
+		signIn := func() (client.Token, error) {
+			browsers.Add(1)
+			arrived.Done()
+			arrived.Wait()
+			return "new", outcome
+		}
+		for i := range results {
+			commands.Go(func() { results[i] = s.Renew(t.Context(), "ended", signIn, arrived.Done) })
+		}
+		commands.Wait()
+		for _, err := range results {
+			require.Equal(t, outcome == nil, err == nil, err)
+		}
+		if outcome == nil {
+			require.NoError(t, s.Renew(t.Context(), "ended", signIn, nil), "a command that comes late")
+		}
+		require.EqualValues(t, 1, browsers.Load())
+	}
+}
+
+func TestReplacedContextIsNeitherUsedNorOverwritten(t *testing.T) {
+	t.Parallel()
+	for _, c := range []contexts.Context{
+		{Name: "work", Servers: []string{"https://a"}},
+		{Name: "work", Servers: []string{"https://b"}, SSO: true},
+		{Name: "other", Servers: []string{"https://a"}, SSO: true},
+	} {
+		s := savedAs(t, c)
+		_, token, err := s.Read()
+		require.ErrorContains(t, err, "run keysteward login work --sso --server https://a")
+		require.Empty(t, token)
+		require.Error(t, s.store(t.Context(), "new"))
+	}
+}

@@ -1,0 +1,96 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"golang.org/x/oauth2"
+
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+const commandLinePath = "/v1/session/command-line"
+
+// ErrSignInCanceled means that the person did not confirm a sign-in.
+var ErrSignInCanceled = errors.New("the sign-in was canceled in the browser")
+
+// SignIn is one attempt of a person to sign in with a company account.
+type SignIn struct {
+	// URL is the page that the person must open. The browser then comes to the port that [Client.BeginSignIn] was given.
+	URL string
+
+	client   *Client
+	state    string
+	verifier Token
+}
+
+// BeginSignIn prepares a sign-in for a program that listens on a port of 127.0.0.1. It needs no credentials.
+func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) {
+	page, err := get[wire.SignInPage](ctx, c, call{method: http.MethodGet, path: commandLinePath})
+	if IsType(err, TypeNotFound) {
+		return nil, fmt.Errorf("the server offers no sign-in with a company account, which needs version 0.6.0 and OIDC: %w", err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("begin the sign-in: %w", err)
+	}
+	base, err := parseServer(page.URL)
+	if err != nil {
+		return nil, fmt.Errorf("the server's sign-in page: %w", err)
+	}
+	s := &SignIn{client: c, state: rand.Text(), verifier: Token(oauth2.GenerateVerifier())}
+	attempt := url.Values{
+		"port": {strconv.Itoa(int(port))}, "state": {s.state}, "challenge": {oauth2.S256ChallengeFromVerifier(string(s.verifier))},
+	}
+	// The way through the provider begins a new session, where the browser's present one may be about to end.
+	s.URL = requestURL(base, call{path: "/v1/session/oidc", query: url.Values{"next": {"/sign-in/command-line?" + attempt.Encode()}}}).String()
+	return s, nil
+}
+
+// Matches reports whether the query of a request to the program's port belongs to this attempt. Any web page can send others.
+func (s *SignIn) Matches(query url.Values) bool {
+	return subtle.ConstantTimeCompare([]byte(query.Get("state")), []byte(s.state)) == 1
+}
+
+// Finish exchanges the code in the browser's query for a session, which is a token that gets only the person's own kubeconfigs.
+func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
+	switch {
+	case !s.Matches(query):
+		return "", errors.New("the browser's answer belongs to another sign-in")
+	case !query.Has("code"):
+		return "", ErrSignInCanceled
+	}
+	// A server could have led the browser to another cluster's page, in order to receive a code of that cluster.
+	for _, server := range s.client.candidates() {
+		if !slices.ContainsFunc(query["server"], func(issuer string) bool { return hasOrigin(issuer, server) }) {
+			return "", fmt.Errorf("the browser signed in at %.200q, which does not know the address %s: "+
+				"if that is the right cluster, give its address as the server", query.Get("server"), origin(server))
+		}
+	}
+	code := wire.SignInCode{Code: query.Get("code"), Verifier: string(s.verifier)}
+	session, err := get[wire.SessionToken](ctx, s.client, call{method: http.MethodPost, path: commandLinePath, json: code})
+	if err != nil {
+		return "", fmt.Errorf("finish the sign-in: %w", err)
+	}
+	return Token(session.Token), nil
+}
+
+func hasOrigin(address string, of *url.URL) bool {
+	u, err := url.Parse(address)
+	return err == nil && origin(u) == origin(of)
+}
+
+// OwnClouds returns the logical clouds that name the person whose session the client has.
+func (c *Client) OwnClouds(ctx context.Context) (wire.OwnClouds, error) {
+	own, err := get[wire.OwnClouds](ctx, c, call{method: http.MethodGet, path: "/v1/session/clouds"})
+	if err != nil {
+		return own, fmt.Errorf("list your clouds: %w", err)
+	}
+	return own, nil
+}

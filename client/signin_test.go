@@ -1,0 +1,44 @@
+package client
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/porttest"
+)
+
+func TestCodeGoesOnlyToTheClusterThatIssuedIt(t *testing.T) {
+	t.Parallel()
+	var codes atomic.Int32
+	server := porttest.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			codes.Add(1)
+		}
+		fmt.Fprint(w, `{"url":"https://keys.example","token":"session"}`)
+	}))
+	defer server.Close()
+	c, err := New(Config{Servers: []string{server.URL}})
+	require.NoError(t, err)
+	defer c.Close()
+	attempt, err := c.BeginSignIn(t.Context(), 4711)
+	require.NoError(t, err)
+	require.NotContains(t, attempt.URL, string(attempt.verifier))
+
+	for reason, query := range map[string]url.Values{
+		"another sign-in":           {"state": {"guessed"}, "code": {"c"}, "server": {server.URL}},
+		"canceled":                  {"state": {attempt.state}},
+		"does not know the address": {"state": {attempt.state}, "code": {"c"}, "server": {"https://keys.example"}},
+	} {
+		_, err := attempt.Finish(t.Context(), query)
+		require.ErrorContains(t, err, reason)
+	}
+	require.Zero(t, codes.Load())
+	token, err := attempt.Finish(t.Context(), url.Values{"state": {attempt.state}, "code": {"c"}, "server": {"https://keys.example", server.URL}})
+	require.NoError(t, err)
+	require.Equal(t, Token("session"), token)
+}
