@@ -48,6 +48,8 @@ func TestDecidedAsEver(t *testing.T) {
 		files = append(files, "testdata/scenarios-5.gob.gz", "testdata/scenarios-6.gob.gz")
 		// Short logs up to level 6, and at level 7. With them, entries take both sides of every branch on a rule of rules.go.
 		files = append(files, "testdata/branches-6.gob.gz", "testdata/branches-7.gob.gz")
+		// Random sequences in which clouds have identities, keep their namespaces and move.
+		files = append(files, "testdata/clouds-8.gob.gz")
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
