@@ -37,7 +37,12 @@ func (s summary) String() string {
 		}
 		fmt.Fprintf(&b, "  %-12s %s   PID %d%s\n", n.ID, n.API, n.PID, note)
 	}
-	fmt.Fprintf(&b, "\n  %-12s %s   sign in with the admin token\n", "web page", s.Nodes[0].API+"/")
+	// The page is that of a follower, because the summary suggests killing the leader.
+	page := s.Nodes[0]
+	if page.ID == leader.ID {
+		page = s.Nodes[len(s.Nodes)-1]
+	}
+	fmt.Fprintf(&b, "\n  %-12s %s   sign in with the admin token\n", "web page", page.API+"/")
 	fmt.Fprintf(&b, "  %-12s %s   chain ID %d\n", "chain RPC", s.Chain.RPC, s.Chain.ChainID)
 	fmt.Fprintf(&b, "  %-12s %s\n", "admin token", s.AdminTokenFile)
 	if s.CAFile != "" {
