@@ -70,8 +70,10 @@ func (c *census) checkIdentities(view *fsm.View) {
 			continue
 		}
 		listed[project] = true
+		lastAction := cloud.GetActions()[len(cloud.GetActions())-1] // A restore is one, too.
 		c.found = append(c.found, item{
 			kind: attention.IdentitiesSuspended, object: project, title: "Identities in project " + project + " are suspended",
+			since:    httpserver.Time(lastAction.GetWallMs()),
 			text:     "These people get no kubeconfigs. A restore suspends all, because the backup can name people who were removed since.",
 			action:   "Apply the clouds' files again, without the people who should have no access.",
 			command:  "keysteward clouds users list " + shell(project),

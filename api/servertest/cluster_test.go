@@ -132,7 +132,7 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	for _, r := range routes() {
 		// In tests of their own.
 		if r.Method != http.MethodGet || slices.Contains([]string{"/", "/v1/snapshot", "/debug/pprof"}, r.Path) ||
-			strings.Contains(r.Path, "/oidc") ||
+			strings.HasPrefix(r.Path, "/v1/session/") || routeRights["GET "+r.Path].roles == "people" ||
 			r.Path == "/static/{file}" || r.Path == "/v1/stake-changes/{id}" || strings.HasSuffix(r.Path, "/deposit-data") {
 			continue
 		}

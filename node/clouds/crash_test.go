@@ -188,7 +188,7 @@ func (s *scene) requireApplied() {
 	}, "c", "exactly what is wanted is there")
 }
 
-// walk tests every step of each change, each in a new scene.
+// walk tests the steps of each change, a stride apart, each in a new scene.
 func walk(t *testing.T, s *scene, do func(s *scene, step int, ask func(*scene)) bool) {
 	t.Helper()
 	for _, lifetime := range changesUnderTest {
