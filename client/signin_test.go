@@ -38,7 +38,8 @@ func TestCodeGoesOnlyToTheClusterThatIssuedIt(t *testing.T) {
 		require.ErrorContains(t, err, reason)
 	}
 	require.Zero(t, codes.Load())
-	token, err := attempt.Finish(t.Context(), url.Values{"state": {attempt.state}, "code": {"c"}, "server": {"https://keys.example", server.URL}})
+	query := url.Values{"state": {attempt.state}, "code": {"c"}, "server": {"https://keys.example", server.URL}}
+	token, err := attempt.Finish(t.Context(), query)
 	require.NoError(t, err)
 	require.Equal(t, Token("session"), token)
 }

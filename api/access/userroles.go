@@ -59,7 +59,8 @@ func parseUserRoles(data []byte) ([]userEntry, error) {
 		case e.Role != RoleUser && !slices.Contains(Readers.Roles, e.Role):
 			return nil, fmt.Errorf("%s: role %s must be admin, operator, viewer or user", entry(), textfile.Quote(string(e.Role)))
 		case e.Role == RoleUser && len(e.Namespaces)+len(e.Projects)+len(e.Pools) > 0:
-			return nil, fmt.Errorf("%s: remove namespaces, projects and pools: only the identities of clouds decide what the role user gets", entry())
+			return nil, fmt.Errorf("%s: remove namespaces, projects and pools: only the identities of clouds decide what the role user gets",
+				entry())
 		case limits != nil:
 			return nil, fmt.Errorf("%s: %w", entry(), limits)
 		}

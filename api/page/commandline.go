@@ -25,7 +25,9 @@ type attempt struct{ loopback, state, challenge string }
 
 func readAttempt(c *httpserver.Call) (attempt, error) {
 	port, err := strconv.ParseUint(c.Query.Get("port"), 10, 16)
-	a := attempt{loopback: "http://127.0.0.1:" + strconv.FormatUint(port, 10), state: c.Query.Get("state"), challenge: c.Query.Get("challenge")}
+	a := attempt{
+		loopback: "http://127.0.0.1:" + strconv.FormatUint(port, 10), state: c.Query.Get("state"), challenge: c.Query.Get("challenge"),
+	}
 	if err != nil || port == 0 || !randomText.MatchString(a.state) || !randomText.MatchString(a.challenge) {
 		return a, problem.BadField("port", "this link is incomplete: open the whole address that keysteward login --sso prints")
 	}

@@ -5,7 +5,7 @@ package browser
 import (
 	"bufio"
 	"encoding/pem"
-	"log"
+	"log/slog"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -56,7 +56,7 @@ func startCompany(t *testing.T, sessionDuration string) *company {
 		"--node-flag=--oidc-redirect-url="+c.url+signin.CallbackPath, "--node-flag=--oidc-contact=the platform team",
 		"--node-flag=--oidc-roles="+texttest.File(t, `{"users":[{"group":"staff","role":"user"}]}`),
 		"--node-flag=--session-duration="+sessionDuration)
-	balancer.Config.ErrorLog = log.New(t.Output(), "balancer: ", 0)
+	balancer.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo) // Chromium aborts its first handshakes.
 	balancer.StartTLS()
 	t.Cleanup(balancer.Close)
 	c.caFile = texttest.File(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: balancer.Certificate().Raw})))
@@ -67,7 +67,8 @@ func startCompany(t *testing.T, sessionDuration string) *company {
 func (c *company) startProvider(t *testing.T) (issuer string) {
 	t.Helper()
 	require.NoError(t, os.CopyFS(c.providerDir, os.DirFS("testdata")))
-	require.NoError(t, os.Symlink(filepath.Join(programs.Path(t, "oidc-provider"), "node_modules"), filepath.Join(c.providerDir, "node_modules")))
+	modules := filepath.Join(programs.Path(t, "oidc-provider"), "node_modules")
+	require.NoError(t, os.Symlink(modules, filepath.Join(c.providerDir, "node_modules")))
 	cmd := exec.CommandContext(t.Context(), "node", "provider.mjs", c.url+signin.CallbackPath)
 	cmd.Dir = c.providerDir
 	cmd.Stderr = t.Output()
@@ -92,7 +93,8 @@ func (c *company) operate(t *testing.T, args ...string) {
 func (c *company) apply(t *testing.T, name, users string) {
 	t.Helper()
 	c.operate(t, "apply", "-f", texttest.File(t, `{apiVersion: keysteward.io/v1, kind: LogicalCloud, metadata: {project: shop, name: `+name+`},
-  spec: {namespace: `+name+`, clusters: [acme/eu], expiration: 90d, permissions: [{name: pods, resources: pods, verbs: list}], `+users+`}}`))
+  spec: {namespace: `+name+`, clusters: [acme/eu], expiration: 90d,
+    permissions: [{name: pods, resources: pods, verbs: list}], `+users+`}}`))
 }
 
 func (c *company) killLeader(t *testing.T) {

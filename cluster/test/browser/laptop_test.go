@@ -123,7 +123,7 @@ func (l *laptop) login(name string) string {
 func (l *laptop) secrets() (sessions, tokens []string) {
 	l.Helper()
 	require.NoError(l, filepath.Walk(l.home, func(path string, info fs.FileInfo, err error) error {
-		text, _ := os.ReadFile(path)
+		text, _ := os.ReadFile(path) //nolint:gosec // the test's own folder
 		var cached struct{ Token string }
 		switch {
 		case bytes.Contains(text, []byte("kss_")):

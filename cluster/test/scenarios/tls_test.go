@@ -79,9 +79,10 @@ func requireRedirected(t *testing.T, l *launcherProcess, leader local.ClusterNod
 	require.NoError(t, err, "%s", text)
 	readPod(t, out, 1)
 
+	withoutCA := append([]string{"keys", "list", "--timeout", "1s"}, args...)
 	// On a busy machine, the timeout can end before the first handshake.
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		text, err := exec.CommandContext(t.Context(), keysteward, append([]string{"keys", "list", "--timeout", "1s"}, args...)...).CombinedOutput()
+		text, err := exec.CommandContext(t.Context(), keysteward, withoutCA...).CombinedOutput()
 		require.Error(c, err)
 		require.Contains(c, string(text), "unknown authority")
 	}, time.Minute, time.Millisecond)

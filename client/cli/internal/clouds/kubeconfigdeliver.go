@@ -128,7 +128,8 @@ func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *
 			return err
 		}
 		// Among a person's own clouds, short names are bound to collide.
-		warnOfTakenNames(cmd, got.origin, slices.DeleteFunc(merged.Taken, func(name string) bool { return slices.Contains(total.Contexts, name) }))
+		byOthers := slices.DeleteFunc(merged.Taken, func(name string) bool { return slices.Contains(total.Contexts, name) })
+		warnOfTakenNames(cmd, got.origin, byOthers)
 		total.Contexts = append(total.Contexts, merged.Contexts...)
 		total.Files = slices.Compact(append(total.Files, merged.Files...))
 		total.Current = merged.Current

@@ -54,7 +54,7 @@ func (b *Browser) SignIn(ctx context.Context, cmd *cobra.Command, a *kit.App, n 
 	if !b.onlyPrint && openBrowser(a, attempt.URL) {
 		request = "Sign in with your browser. If it does not open, use this address:"
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s\n\n  %s\n\nIf the browser is on another computer, first run there: ssh -L %d:127.0.0.1:%[3]d THIS-HOST\n",
-		request, attempt.URL, port)
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s\n\n  %s\n\n", request, attempt.URL)
+	fmt.Fprintf(cmd.ErrOrStderr(), "If the browser is on another computer, first run there: ssh -L %d:127.0.0.1:%[1]d THIS-HOST\n", port)
 	return awaitBrowser(ctx, listener, attempt)
 }
