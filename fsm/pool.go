@@ -176,8 +176,8 @@ func (w *entryTxn) putPool(c *fsmpb.PutPool) Result {
 		detail.Keystores = new(!s.GetNoKeystores())
 	}
 	w.record(audit.ActionPutPool, c.GetName(), truncate(detail.String()))
-	if paymentsHeld(w.meta) {
-		w.correctHeldDeposits(poolByName(w.txn, c.GetName()))
+	if w.follows(unsignedDepositsFollowTheirPool) {
+		w.correctUnsignedDeposits(poolByName(w.txn, c.GetName()))
 	}
 	if s.GetNoKeystores() {
 		w.withdrawKeystoreRequests(poolByName(w.txn, c.GetName()).GetId())

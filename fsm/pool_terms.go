@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"iter"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
@@ -31,6 +32,33 @@ func CredentialsOf(s *fsmpb.PoolSettings) []byte {
 		prefix[0] = 2
 	}
 	return append(prefix[:], s.GetWithdrawalAddress()...)
+}
+
+// correctUnsignedDeposits gives the pool's present terms to its deposits that were never signed. The others keep theirs, even
+// if all their transactions were lost: a signed deposit may be public, and anyone can pay it.
+func (w *entryTxn) correctUnsignedDeposits(p *fsmpb.Pool) {
+	for _, d := range gather(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
+		if k := w.key(d.GetPubkey()); k.GetOrigin() != originIn(p) {
+			k = copyKey(k)
+			k.Origin = originIn(p)
+			w.putKey(k)
+		}
+	}
+}
+
+// KeysWithFixedTerms iterates over a pool's keys whose deposits are not final, and no longer follow a change of the pool.
+func (v *View) KeysWithFixedTerms(pool uint32) iter.Seq[*fsmpb.Key] {
+	return func(yield func(*fsmpb.Key) bool) {
+		for state := fsmpb.DepositState_DEPOSIT_STATE_PLANNED; state < fsmpb.DepositState_DEPOSIT_STATE_FINAL; state++ {
+			for d := range v.DepositsIn(state) {
+				k := v.Key(d.GetPubkey())
+				follows := isUnpaid(d) && unsignedDepositsFollowTheirPool.holdsIn(v.Meta())
+				if PoolID(k) == pool && !follows && !yield(k) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // termsID returns the ID of a combination of withdrawal credentials, amount and payer (external means that another party

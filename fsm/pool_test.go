@@ -171,31 +171,55 @@ func TestPoolsNeedTheirFeatureLevel(t *testing.T) {
 	}
 }
 
-func TestDepositHasTheTermsOfItsKey(t *testing.T) {
+func TestDepositHasThePresentTermsOfItsPool(t *testing.T) {
 	t.Parallel()
-	r := newReplica(t)
-	r.putPool("a")
-	r.ok(inPool("a", "p", 1))
-	r.generate(2)
-	later := poolSettings(2, func(s *fsmpb.PoolSettings) {
+	former := poolSettings(1)
+	present := poolSettings(2, func(s *fsmpb.PoolSettings) {
 		s.Compounding = true
 		s.AmountGwei = 64e9
 	})
-	r.ok(&fsmpb.PutPool{Name: "a", Settings: later})
-	r.ok(inPool("a", "p", 2))
-	keys := r.toSign()
-	require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[0])), slices.Concat([]byte{1}, make([]byte, 11), bytes.Repeat([]byte{1}, 20)),
-		32e9))
-	require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[1])), slices.Concat([]byte{2}, make([]byte, 11), bytes.Repeat([]byte{2}, 20)),
-		64e9))
-	for _, wrong := range []func(*fsmpb.SignedDeposit){
-		func(s *fsmpb.SignedDeposit) { s.Credentials = CredentialsOf(later) }, func(s *fsmpb.SignedDeposit) { s.AmountGwei = 64e9 },
-	} {
-		s := signedFor(r.View(), 5, keys[0])
-		wrong(s)
-		r.refused(Invalid, &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{s}})
+	for _, c := range []struct {
+		level        uint32
+		right, wrong *fsmpb.PoolSettings
+		fixed        int
+	}{{GateLevel, former, present, 1}, {HoldLevel, present, former, 0}} {
+		r := newReplicaAt(t, c.level)
+		r.ok(&fsmpb.PutPool{Name: "a", Settings: former})
+		r.ok(inPool("a", "p", 1))
+		r.generate(2)
+		require.Len(t, slices.Collect(r.View().KeysWithFixedTerms(1)), c.fixed)
+		r.ok(&fsmpb.PutPool{Name: "a", Settings: present})
+		r.ok(inPool("a", "p", 2))
+		keys := r.toSign()
+		require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[0])), CredentialsOf(c.right), c.right.GetAmountGwei()))
+		require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[1])), slices.Concat([]byte{2}, make([]byte, 11), bytes.Repeat([]byte{2}, 20)),
+			64e9))
+		for _, wrong := range []func(*fsmpb.SignedDeposit){
+			func(s *fsmpb.SignedDeposit) { s.Credentials = CredentialsOf(c.wrong) },
+			func(s *fsmpb.SignedDeposit) { s.AmountGwei = c.wrong.GetAmountGwei() },
+		} {
+			s := signedFor(r.View(), 5, keys[0])
+			wrong(s)
+			r.refused(Invalid, &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{s}})
+		}
+		require.Len(t, r.payPools(), 2)
+		require.Empty(t, slices.Collect(r.View().KeysWithFixedTerms(1)))
 	}
-	require.Len(t, r.payPools(), 2)
+}
+
+func TestSignedDepositKeepsItsTerms(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.putPool("a", sharedAt(2))
+	r.generate(2)
+	keys := r.toSign()
+	signed := signedFor(r.View(), 5, keys[0])
+	r.ok(&fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed}})
+	r.ok(&fsmpb.PutPool{Name: "a", Settings: poolSettings(2, sharedAt(2))})
+	fixed := slices.Collect(r.View().KeysWithFixedTerms(1))
+	require.Len(t, fixed, 1)
+	require.Equal(t, signed.GetCredentials(), r.View().TermsOf(fixed[0]).GetCredentials())
+	require.Equal(t, CredentialsOf(poolSettings(2)), r.View().TermsOf(r.View().Key(keys[1])).GetCredentials())
 }
 
 func TestMaxKeysCountsEveryKeyEverPaidFor(t *testing.T) {

@@ -185,13 +185,3 @@ func (w *entryTxn) revertedImports(backup *View, old *entryTxn) [][]byte {
 	}
 	return pubkeys
 }
-
-// correctHeldDeposits gives the unsigned deposits of a pool its present withdrawal credentials and amount. A deposit normally keeps
-// those that it was planned with, but a held one may have been planned from the very settings that the operator is correcting.
-func (w *entryTxn) correctHeldDeposits(p *fsmpb.Pool) {
-	for _, d := range gather(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
-		k := copyKey(w.key(d.GetPubkey()))
-		k.Origin = originIn(p)
-		w.putKey(k)
-	}
-}

@@ -30,12 +30,12 @@ var brokenRules = map[string]brokenRule{
 	"discarded keys are named": {"restore_rewind.go", "w.noteDiscardedImports(backup, old)", ""},
 	"imports need a deposit":   {"key_import.go", "c.GetReadsChain()", "false"},
 
-	"doubtful payments wait":    {"restore_rewind.go", "w.holdDoubtfulPayments(backup, old)", ""},
-	"unpaid orders wait":        {"restore_hold.go", "poolsWithOrders(backup)", "nil"},
-	"the flag holds payments":   {"restore_confirm.go", "c.GetHoldDeposits()", "false"},
-	"holds carry over":          {"restore_hold.go", "old.meta.GetRestore().GetHoldReasons()", "nil"},
-	"held orders are corrected": {"restore_hold.go", "k.Origin = originIn(p)", ""},
-	"keystores carry over":      {"restore_rewind.go", "w.carryKeystores(backup, old)", ""},
+	"doubtful payments wait":  {"restore_rewind.go", "w.holdDoubtfulPayments(backup, old)", ""},
+	"unpaid orders wait":      {"restore_hold.go", "poolsWithOrders(backup)", "nil"},
+	"the flag holds payments": {"restore_confirm.go", "c.GetHoldDeposits()", "false"},
+	"holds carry over":        {"restore_hold.go", "old.meta.GetRestore().GetHoldReasons()", "nil"},
+	"orders are corrected":    {"pool_terms.go", "k.Origin = originIn(p)", ""},
+	"keystores carry over":    {"restore_rewind.go", "w.carryKeystores(backup, old)", ""},
 }
 
 func (b brokenRule) source(t *testing.T) string {

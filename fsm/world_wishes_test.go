@@ -54,16 +54,9 @@ func (w *world) changePayer() {
 	w.changePool(customerPool, func(s *fsmpb.PoolSettings) { s.External = !s.GetExternal() })
 }
 
-// correctAddress gives a pool another owner. It first withdraws the planned deposits, which would keep their address.
+// correctAddress gives a pool another owner.
 func (w *world) correctAddress() {
-	name := pick(w, []string{sharedPool, customerPool})
-	w.changePool(name, func(s *fsmpb.PoolSettings) {
-		withdrawn := proto.CloneOf(s)
-		withdrawn.External = true
-		withdrawn.SharedKeys = 0
-		w.try(&fsmpb.PutPool{Name: name, Settings: withdrawn})
-		s.WithdrawalAddress[0]++
-	})
+	w.changePool(pick(w, []string{sharedPool, customerPool}), func(s *fsmpb.PoolSettings) { s.WithdrawalAddress[0]++ })
 }
 
 func (w *world) askForCustomer() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/keysteward/keysteward/api"
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -74,6 +75,21 @@ func TestInvalidPoolIsRefused(t *testing.T) {
 	requireProblem(t, h.post(wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "u", Keys: 1, Pool: "a"}, ""),
 		http.StatusNotFound, problem.NotFound, "pool")
 	require.Equal(t, before, h.node.proposals())
+}
+
+func TestChangeOfOwnerWarnsAboutSignedDeposits(t *testing.T) {
+	t.Parallel()
+	h := withPools(t)
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{
+		Name: "a", Settings: &fsmpb.PoolSettings{WithdrawalAddress: apitest.Account[:], AmountGwei: 32e9, Copies: 1, SharedKeys: 2},
+	}}})
+	warnings := func() []string {
+		return read[wire.Pool](t, h.admin(http.MethodPut, "/v1/pools/a?dryRun=true", external+"}", http.StatusOK)).Warnings
+	}
+	h.node.generate()
+	require.Empty(t, warnings())
+	h.node.sign()
+	require.Contains(t, strings.Join(warnings(), "\n"), "2 pending deposits stay "+validator.AddressCredentials(apitest.Account).String())
 }
 
 func TestOffersAreRepeatableAndCanBeRegistered(t *testing.T) {

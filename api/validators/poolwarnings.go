@@ -3,6 +3,7 @@ package validators
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -49,18 +50,27 @@ func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (wa
 	return warnings
 }
 
-func formerCredentialsWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) []string {
-	keys := 0
-	former := make(map[string]bool)
-	for k := range view.OfferedKeys(pool.GetId(), 0) {
-		if credentials := view.TermsOf(k).GetCredentials(); !bytes.Equal(credentials, fsm.CredentialsOf(s)) {
-			keys++
-			former[validator.Credentials(credentials).String()] = true
+// formerCredentialsWarnings names the keys that can still be paid with other withdrawal credentials than those of s.
+func formerCredentialsWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
+	if keys, former := otherCredentials(view, view.OfferedKeys(pool.GetId(), 0), s); keys > 0 {
+		warnings = append(warnings, fmt.Sprintf("the withdrawal credentials of %s stay %s: files that were handed out still pay to "+
+			"them, so ask for those back, and generate new keys", format.Plural(keys, "offered key"), former))
+	}
+	if keys, former := otherCredentials(view, view.KeysWithFixedTerms(pool.GetId()), s); keys > 0 {
+		warnings = append(warnings, fmt.Sprintf("the withdrawal credentials of %s stay %s: see keysteward deposits list",
+			format.Plural(keys, "pending deposit"), former))
+	}
+	return warnings
+}
+
+// otherCredentials counts the keys whose withdrawal credentials are not those of s, and lists these credentials.
+func otherCredentials(view *fsm.View, keys iter.Seq[*fsmpb.Key], s *fsmpb.PoolSettings) (count int, list string) {
+	others := make(map[string]bool)
+	for k := range keys {
+		if t := view.TermsOf(k); t != nil && !bytes.Equal(t.GetCredentials(), fsm.CredentialsOf(s)) {
+			count++
+			others[validator.Credentials(t.GetCredentials()).String()] = true
 		}
 	}
-	if keys == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("the withdrawal credentials of %s stay %s: files that were handed out still pay to them, so ask for "+
-		"those back, and generate new keys", format.Plural(keys, "offered key"), strings.Join(slices.Sorted(maps.Keys(former)), ", "))}
+	return count, strings.Join(slices.Sorted(maps.Keys(others)), ", ")
 }
