@@ -4474,7 +4474,8 @@ components:
           type: boolean
           description: |
             Pay nothing new until `POST /v1/deposits/resume`. Needs feature level 8. A restore with
-            `holdReasons` holds payments in any case.
+            `holdReasons` holds payments in any case. If the restore is already confirmed and payments are
+            not held, the answer is 409 `wrong-state`.
     TokenExtension:
       type: object
       additionalProperties: false

@@ -46,5 +46,11 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 		}
 	}
 	confirmation.Proof = &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name, Detail: detail}
-	return c.Change(cmd)
+	answer, err := c.Change(cmd)
+	if err == nil && body.HoldDeposits && !c.Node().View().PaymentsHeld() {
+		// Confirming again changes nothing, because a late repetition must not undo a "deposits resume".
+		return httpserver.Answer{}, problem.New(problem.WrongState, "restore %d was already confirmed by %s, and payments are not held: "+
+			"see keysteward deposits list", body.Number, c.Node().View().Meta().GetRestore().GetConfirmedBy())
+	}
+	return answer, err
 }

@@ -56,6 +56,20 @@ func TestHeldPaymentsAreShownBeforeTheyResume(t *testing.T) {
 	require.False(t, h.node.View().PaymentsHeld())
 }
 
+func TestSecondConfirmationClaimsNoHold(t *testing.T) {
+	t.Parallel()
+	for first, status := range map[string]int{
+		confirmWithHold: http.StatusNoContent,
+		`{"number":1,"validatorsStopped":true,"noDeposits":true}`: http.StatusConflict,
+	} {
+		h := seeded(t)
+		h.node.RaiseFeatureLevel()
+		h.node.restored()
+		h.admin(http.MethodPost, "/v1/restore/confirm", first, http.StatusNoContent)
+		h.admin(http.MethodPost, "/v1/restore/confirm", confirmWithHold, status)
+	}
+}
+
 func TestHoldIsRefusedBelowItsFeatureLevel(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
