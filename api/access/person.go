@@ -26,10 +26,12 @@ func (u User) name() string {
 	return name[:min(len(name), most)]
 }
 
-// hasEmail ignores letter case. The lengths are compared because Unicode case folding would otherwise match different addresses.
-// For example, it treats the Kelvin sign as the letter k.
+// hasEmail ignores letter case. Unicode case folding would also match different addresses, such as those with σ and with ς. The
+// lengths are compared because the Kelvin sign has the letter k as its lower case.
 func (u User) hasEmail(email string) bool {
-	return email != "" && len(email) == len(u.Email) && strings.EqualFold(email, u.Email)
+	own := strings.ToLower(u.Email)
+	other := strings.ToLower(email)
+	return email != "" && len(email) == len(u.Email) && other == own
 }
 
 // Has reports whether an identity names the person.

@@ -120,6 +120,9 @@ func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kube
 	}
 	view = c.Node().View()
 	got, err = decideKubeconfig(view, want, failpoint.Now())
+	if p, isProblem := errors.AsType[*problem.Problem](err); isProblem && p.Kind == problem.Forbidden {
+		err = c.Deny("identity", p)
+	}
 	return view, got, err
 }
 
@@ -129,8 +132,8 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	k := v.Cloud(want.project, want.cloud)
 	switch {
 	case want.owner != nil && !slices.Contains(want.owner.UsersIn(k), want.user):
-		return kubeconfigState{}, problem.New(problem.Forbidden, "user %s of logical cloud %s/%s no longer names you",
-			problem.Quote(want.user), want.project, want.cloud)
+		return kubeconfigState{}, problem.New(problem.Forbidden, "user %s of logical cloud %s/%s no longer names %s",
+			problem.Quote(want.user), want.project, want.cloud, problem.Quote(cmp.Or(want.owner.Email, want.owner.Subject)))
 	case k == nil:
 		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist", want.project, want.cloud)
 	case want.reference != "" && v.ClusterReference(want.project, want.cloud, want.reference) == nil:

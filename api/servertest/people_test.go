@@ -128,6 +128,20 @@ func TestPersonGetsOnlyTheUsersThatNameHer(t *testing.T) {
 	}
 }
 
+func TestPersonWhoIsRemovedDuringHerRequestIsRefused(t *testing.T) {
+	t.Parallel()
+	h := cloudWithPeople(t)
+	alice := h.browserOf(person("alice", "user"))
+	h.node.onBarrier = func(context.Context) error {
+		h.node.onBarrier = nil
+		require.Equal(t, http.StatusOK, h.changeCloud(`"users":["bob"]`))
+		return nil
+	}
+	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?exec=true", alice).Code)
+	require.InDelta(t, 1, h.refused("identity"), 0)
+	require.Regexp(t, "no longer names .*alice@example.org", h.log.String())
+}
+
 func TestEveryRouteForPeopleWithTheRoleUser(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t, withPeople(t))
