@@ -5376,7 +5376,7 @@ components:
           type: object
           description: "Annotations of the namespace: at most 64, of 64 KiB together, and not in `keysteward.io`. A limited caller cannot change them. Needs feature level 8."
           additionalProperties: {type: string}
-        keepNamespace: {type: boolean, description: "No removal of the cloud deletes its namespace. It holds at once, without `update`. Needs feature level 8."}
+        keepNamespace: {type: boolean, x-go-type-skip-optional-pointer: false, description: "No removal of the cloud deletes its namespace. It holds at once, without `update`. A request without this field leaves the stored value, and only `false` clears it. Needs feature level 8."}
         user: {$ref: "#/components/schemas/CloudUser"}
         users: {type: array, maxItems: 64, items: {type: string}, description: "Names of further users. Each has its own key and certificates."}
         identities:

@@ -92,13 +92,17 @@ func cloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
 	if k.GetAdmin() {
 		return adminCloudOf(k)
 	}
-	return wire.LogicalCloud{Metadata: metadataOf(k.GetMetadata()), Spec: wire.LogicalCloudSpec{
-		Namespace: k.GetNamespace(), Level: "1", Labels: k.GetLabels(), Annotations: k.GetAnnotations(), KeepNamespace: k.GetKeepNamespace(),
+	w := wire.LogicalCloud{Metadata: metadataOf(k.GetMetadata()), Spec: wire.LogicalCloudSpec{
+		Namespace: k.GetNamespace(), Level: "1", Labels: k.GetLabels(), Annotations: k.GetAnnotations(),
 		User:         wire.CloudUser{UserName: k.GetUser(), Type: "certificate"},
 		KeyAlgorithm: wire.KeyAlgorithm(k.GetAlgorithm()), ExpirationSeconds: int64(k.GetExpirationSeconds()),
 		Users: k.GetUsers(), Groups: k.GetGroups(), ClusterRoles: clusterRolesOf(k), Identities: identitiesOf(k),
 		DefaultRequests: k.GetDefaultRequests(), DefaultLimits: k.GetDefaultLimits(),
 	}}
+	if k.GetKeepNamespace() {
+		w.Spec.KeepNamespace = new(true)
+	}
+	return w
 }
 
 func cloudState(k *fsmpb.LogicalCloud) wire.CloudState {
@@ -131,7 +135,9 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	k.Identities = readIdentities(c, spec, k)
 	k.Labels = labels(spec)
 	k.Annotations = annotations(spec)
-	k.KeepNamespace = spec.Flag("keepNamespace")
+	// A client that does not know the field must not end the namespace's protection.
+	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
+	k.KeepNamespace = spec.FlagOr("keepNamespace", stored.GetKeepNamespace())
 	readDefaults(spec, k)
 	algorithm, err := certificate.ParseAlgorithm(spec.Text("keyAlgorithm"))
 	if err != nil {

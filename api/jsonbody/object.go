@@ -152,9 +152,12 @@ func (o *Object) Number(name string) int64 {
 }
 
 // Flag reads a boolean member. It returns false if the member is absent.
-func (o *Object) Flag(name string) bool {
+func (o *Object) Flag(name string) bool { return o.FlagOr(name, false) }
+
+// FlagOr is like [Object.Flag], but returns fallback if the member is absent or null.
+func (o *Object) FlagOr(name string, fallback bool) bool {
 	_, raw := o.Take(name)
-	var set bool
+	set := fallback
 	if raw != nil && json.Unmarshal(raw, &set) != nil {
 		o.Fail(name, "expected true or false")
 	}

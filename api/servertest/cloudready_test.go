@@ -88,3 +88,17 @@ func TestPageOfACloudIsOnlyForItsProject(t *testing.T) {
 	require.NotContains(t, page("q"), "jane")
 	require.Contains(t, page("q"), "No such cloud")
 }
+
+func TestRequestWithoutKeepNamespaceLeavesIt(t *testing.T) {
+	t.Parallel()
+	h := liveCloud(t)
+	keepsAfter := func(fields string) bool {
+		require.Equal(t, http.StatusOK, h.changeCloud(fields))
+		return strings.Contains(h.do(access.RoleViewer, http.MethodGet, cloudUnderTest, "").Body.String(), "keepNamespace")
+	}
+	require.True(t, keepsAfter(`"keepNamespace":true`))
+	require.True(t, keepsAfter(`"labels":{}`))
+	require.True(t, keepsAfter(`"keepNamespace":null`))
+	require.False(t, keepsAfter(`"keepNamespace":false`))
+	require.False(t, keepsAfter(`"labels":{}`))
+}

@@ -2924,8 +2924,8 @@ type LogicalCloudSpec struct {
 	// Identities Ties users, by name, to people who sign in to get their kubeconfigs. Such a user gets tokens of at most an hour, and no certificate or access token. An update without this field keeps the identities of the remaining users, and `{}` removes all. Needs feature level 8.
 	Identities map[string]CloudIdentity `json:"identities,omitzero"`
 
-	// KeepNamespace No removal of the cloud deletes its namespace. It holds at once, without `update`. Needs feature level 8.
-	KeepNamespace bool `json:"keepNamespace,omitempty,omitzero"`
+	// KeepNamespace No removal of the cloud deletes its namespace. It holds at once, without `update`. A request without this field leaves the stored value, and only `false` clears it. Needs feature level 8.
+	KeepNamespace *bool `json:"keepNamespace,omitempty"`
 
 	// KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share. The default is ECDSA-P256.
 	KeyAlgorithm KeyAlgorithm `json:"keyAlgorithm,omitempty,omitzero"`

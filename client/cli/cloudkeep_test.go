@@ -67,3 +67,22 @@ func TestAnnotationsByFileAndFlags(t *testing.T) {
 	require.Regexp(t, `annotations:\s+nodes: a=b,c=d\n`, sh.do(t, "clouds change lab api --annotation nodes=a=b,c=d", show))
 	require.NotContains(t, sh.do(t, "clouds change lab api --annotation=", show), "annotations")
 }
+
+func TestOnlyFalseClearsKeepNamespace(t *testing.T) {
+	t.Parallel()
+	_, sh := described(t)
+	const show = "clouds get lab api -o yaml"
+	sh.do(t, applyWith(t), "clouds change lab api --keep-namespace")
+	require.Equal(t, "lab/api: unchanged\n", sh.do(t, applyWith(t)))
+	require.Contains(t, sh.do(t, applyWith(t, ", acme/us", "", "30d", "20d")), "keeps namespace api")
+	require.Contains(t, sh.do(t, "clouds change lab api --expiration 10d", show), "keepNamespace: true")
+
+	cleared := applyWith(t, ", acme/us", "", "expiration: 30d", "keepNamespace: false")
+	require.Contains(t, sh.do(t, cleared), "needs --prune, which deletes namespace api")
+	require.NotContains(t, sh.do(t, show), "keepNamespace")
+	require.NotContains(t, sh.do(t, cleared), "~ cloud")
+
+	sh.do(t, "clouds change lab api --keep-namespace", "clouds change lab api --keep-namespace=false")
+	require.NotContains(t, sh.do(t, show), "keepNamespace")
+	require.Contains(t, sh.run(t, strings.Fields(applyWith(t, "expiration: 30d", "keepNamespace: maybe"))...).err, "true or false")
+}

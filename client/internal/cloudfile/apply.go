@@ -62,7 +62,9 @@ func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.Lo
 		users = Users(wanted)[:1]
 	}
 	SetUsers(s, users)
-	s.KeepNamespace = old.KeepNamespace || wanted.KeepNamespace
+	if keepsNamespace(wanted) {
+		s.KeepNamespace = wanted.KeepNamespace
+	}
 	if len(old.Identities)+len(wanted.Identities) > 0 {
 		s.Identities = map[string]wire.CloudIdentity{}
 		maps.Copy(s.Identities, wanted.Identities)
@@ -140,7 +142,7 @@ func planRemoval(c *client.Client, project string, cloud wire.LogicalCloud, o Op
 		return p
 	}
 	effect := "deletes namespace " + cloud.Spec.Namespace + " with its content, where Keysteward created it" + howToKeep
-	if o.KeepNamespace || cloud.Spec.KeepNamespace {
+	if o.KeepNamespace || keepsNamespace(cloud.Spec) {
 		effect = "keeps namespace " + cloud.Spec.Namespace + " with its content"
 	}
 	p.Action = client.Terminate

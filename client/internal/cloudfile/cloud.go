@@ -113,3 +113,15 @@ func (k keyValues) object(string) wire.KeyValues {
 func (c *Cloud) object() wire.LogicalCloud {
 	return wire.LogicalCloud{Metadata: c.Metadata.ObjectMetadata, Spec: c.Spec.LogicalCloudSpec}
 }
+
+func keepsNamespace(s wire.LogicalCloudSpec) bool { return s.KeepNamespace != nil && *s.KeepNamespace }
+
+// withStoredKeep returns a copy of the document that has the stored keepNamespace, unless the document changes that field.
+// Servers omit false, so a document's false is no difference from a stored cloud without the field.
+func (c *Cloud) withStoredKeep(stored wire.LogicalCloudSpec) *Cloud {
+	completed := *c
+	if keep := c.Spec.KeepNamespace; keep == nil || *keep == keepsNamespace(stored) {
+		completed.Spec.KeepNamespace = stored.KeepNamespace
+	}
+	return &completed
+}

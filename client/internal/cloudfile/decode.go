@@ -53,7 +53,11 @@ func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error 
 		}
 	case node.Decode(target) != nil:
 		expected := map[reflect.Kind]string{reflect.String: "a single value", reflect.Bool: "true or false", reflect.Int64: "a whole number"}
-		return fmt.Errorf("line %d: %s: expected %s", node.Line, field, cmp.Or(expected[to.Kind()], "a single value"))
+		kind := to.Kind()
+		if kind == reflect.Pointer {
+			kind = to.Type().Elem().Kind()
+		}
+		return fmt.Errorf("line %d: %s: expected %s", node.Line, field, cmp.Or(expected[kind], "a single value"))
 	}
 	return nil
 }

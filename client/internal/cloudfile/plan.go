@@ -77,8 +77,8 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", wanted.Path(), err)
 	}
-	// A file that drops the field and a cluster at once still keeps the namespace there: it may just be an old copy.
-	keeps := o.KeepNamespace || wanted.Spec.KeepNamespace || p.old.Spec.KeepNamespace
+	p.wanted = wanted.withStoredKeep(p.old.Spec.LogicalCloudSpec)
+	keeps := o.KeepNamespace || keepsNamespace(p.wanted.Spec.LogicalCloudSpec)
 	p.keepNamespace = keeps && IsLive(p.state)
 	// The server checks permissions against the cloud's users and clusters, so changes to users and clusters are sent before
 	// changes to permissions.

@@ -37,7 +37,8 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags.StringToStringVar(&f.labels, "label", nil, "namespace labels, such as team=web; repeat the flag or separate them by commas")
 	flags.StringArrayVar(&f.annotations, "annotation", nil,
 		"namespace annotation, such as contact=web@example.org; repeat the flag to name all; '': none")
-	flags.BoolVar(&f.keepNamespace, keepNamespaceFlag, false, "keep the namespace with its content whenever the cloud leaves a cluster")
+	flags.BoolVar(&f.keepNamespace, keepNamespaceFlag, false,
+		"keep the namespace with its content whenever the cloud leaves a cluster; =false: stop keeping it")
 	kit.WithoutVariable(cmd, keepNamespaceFlag)
 	flags.StringSliceVar(&f.requests, "default-requests", nil, "requests of containers that state none, such as cpu=100m; '': none")
 	flags.StringSliceVar(&f.limits, "default-limits", nil, "limits of containers that state none, such as cpu=500m,memory=512Mi; '': none")
@@ -110,7 +111,6 @@ func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Cli
 		"group":            func() { s.Groups = f.groups },
 		"label":            func() { s.Labels = replaceLabels(s.Labels, f.labels) },
 		"annotation":       func() { s.Annotations = parsePairs(f.annotations) },
-		keepNamespaceFlag:  func() { s.KeepNamespace = f.keepNamespace },
 		"key-algorithm":    func() { s.KeyAlgorithm = f.key },
 		"expiration":       func() { s.ExpirationSeconds = f.seconds },
 		"default-requests": func() { s.DefaultRequests = parsePairs(f.requests) },
@@ -122,6 +122,9 @@ func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Cli
 		if fresh || cmd.Flags().Changed(flag) {
 			set()
 		}
+	}
+	if cmd.Flags().Changed(keepNamespaceFlag) {
+		s.KeepNamespace = &f.keepNamespace
 	}
 	cloudfile.TrimGrants(s)
 	if f.podSecurity != "" {
