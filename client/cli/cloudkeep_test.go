@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
 )
 
 func TestEveryRemovalCanKeepTheNamespace(t *testing.T) {
@@ -85,4 +87,24 @@ func TestOnlyFalseClearsKeepNamespace(t *testing.T) {
 	sh.do(t, "clouds change lab api --keep-namespace", "clouds change lab api --keep-namespace=false")
 	require.NotContains(t, sh.do(t, show), "keepNamespace")
 	require.Contains(t, sh.run(t, strings.Fields(applyWith(t, "expiration: 30d", "keepNamespace: maybe"))...).err, "true or false")
+}
+
+func TestApplyKeepsTheNamespaceOfAnUnfinishedRemoval(t *testing.T) {
+	t.Parallel()
+	smaller := applyWith(t, ", acme/us", "") + " --prune --wait=false"
+	for name, lines := range map[string][2]string{
+		"pruned":             {smaller, smaller + " --keep-namespace"},
+		"terminated":         {"clouds terminate lab api", applyWith(t) + " --wait=false --keep-namespace"},
+		"terminated, a file": {"clouds terminate lab api", applyWith(t, "expiration: 30d", "keepNamespace: true") + " --wait=false"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster, sh := described(t)
+			sh.do(t, applyWith(t))
+			cluster.Await(3, wire.WaitReason{Code: "cluster-unreachable", Message: "timed out"})
+			sh.do(t, lines[0])
+			require.Contains(t, sh.do(t, lines[1]), "keeps namespace api in acme/us")
+			require.Contains(t, sh.do(t, "audit list -o json"), "cloud.keep-namespace")
+		})
+	}
 }

@@ -14,10 +14,8 @@ import (
 // Apply sends the plan's changes to the server, and then starts p.Action, such as an update of the cloud. For an instantiated
 // cloud, a rejected change does not stop the other changes or the update, so that removed permissions are always revoked.
 func (p *Plan) Apply(ctx context.Context) error {
-	if p.state == wire.CloudStateTerminating {
-		if _, err := p.awaitTermination(ctx); err != nil {
-			return err
-		}
+	if err := p.finishTermination(ctx); err != nil {
+		return err
 	}
 	var failures []error
 	for _, change := range p.Changes {
@@ -98,6 +96,20 @@ func (p *Plan) create(ctx context.Context) error {
 	if err == nil || client.IsType(err, client.TypeExists) {
 		_, err = p.client.LogicalClouds(p.Project).Create(ctx, p.wanted.object())
 	}
+	return err
+}
+
+// finishTermination waits for a termination that an earlier command has started.
+func (p *Plan) finishTermination(ctx context.Context) error {
+	if p.savesNamespace {
+		_, err := p.client.ActWith(ctx, p.Project, p.Cloud, client.Terminate, client.ActOptions{KeepNamespace: true})
+		if err != nil {
+			return fmt.Errorf("cannot keep namespace %s, which the earlier termination may delete: %w", p.old.Spec.Namespace, err)
+		}
+	} else if p.state != wire.CloudStateTerminating {
+		return nil
+	}
+	_, err := p.awaitTermination(ctx)
 	return err
 }
 

@@ -47,6 +47,8 @@ type Plan struct {
 	state wire.CloudState
 	// keepNamespace is sent with the action, so that it holds even if the change of the cloud's own field is rejected.
 	keepNamespace bool
+	// savesNamespace is set if an unfinished termination must first be told to keep the namespace.
+	savesNamespace bool
 }
 
 // Options say what a plan may remove.
@@ -68,7 +70,7 @@ func (p *Plan) Name() string {
 // NewPlan compares a cloud's document with what Keysteward has stored, and returns the needed changes without applying them.
 func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*Plan, error) {
 	p := &Plan{Project: wanted.Metadata.Project, Cloud: wanted.Metadata.Name, Changes: []Change{}, client: c, old: &Cloud{}, wanted: wanted}
-	pending, err := p.read(ctx)
+	status, err := p.read(ctx)
 	if err == nil && (o.Prune || !IsLive(p.state)) {
 		// Check that all Kubernetes clusters in the document are registered. With a mistyped name, the intended cluster would
 		// count as removed, and the cloud's namespace there could be deleted.
@@ -80,6 +82,9 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 	p.wanted = wanted.withStoredKeep(p.old.Spec.LogicalCloudSpec)
 	keeps := o.KeepNamespace || keepsNamespace(p.wanted.Spec.LogicalCloudSpec)
 	p.keepNamespace = keeps && IsLive(p.state)
+	if keeps && !keepsNamespace(p.old.Spec.LogicalCloudSpec) {
+		p.keepInRemovals(status.Clusters)
+	}
 	// The server checks permissions against the cloud's users and clusters, so changes to users and clusters are sent before
 	// changes to permissions.
 	p.compareCloud()
@@ -89,7 +94,7 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 	compare(p, "permission", c.Permissions(p.Project, p.Cloud), was.Permissions, is.Permissions)
 	compare(p, "quota", c.Quotas(p.Project, p.Cloud), was.Quotas, is.Quotas)
 	compare(p, "key-values", c.KeyValues(p.Project, p.Cloud), was.KeyValues, is.KeyValues)
-	p.addPending(pending)
+	p.addPending(status.PendingChanges)
 	switch {
 	case !IsLive(p.state):
 		p.Action = client.Instantiate
@@ -104,26 +109,26 @@ func IsLive(state wire.CloudState) bool {
 	return state == wire.CloudStateInstantiating || state == wire.CloudStateInstantiated || state == wire.CloudStateInstantiateFailed
 }
 
-func (p *Plan) read(ctx context.Context) (pending []wire.CloudChange, err error) {
+func (p *Plan) read(ctx context.Context) (status wire.LogicalCloudStatus, err error) {
 	cloud, err := p.client.LogicalClouds(p.Project).Get(ctx, p.Cloud)
 	if client.IsType(err, client.TypeNotFound) {
-		return nil, nil
+		return status, nil
 	}
 	if err == nil {
 		p.old, err = Export(ctx, p.client, p.Project, cloud)
 	}
 	if err != nil {
-		return nil, err
+		return status, err
 	}
-	status, err := p.client.CloudStatus(ctx, p.Project, p.Cloud)
+	status, err = p.client.CloudStatus(ctx, p.Project, p.Cloud)
 	p.state = status.State
 	was := cloud.Spec
 	is := p.wanted.Spec
 	if IsLive(p.state) && was.Namespace != is.Namespace {
-		return nil, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: create another cloud, or %s",
+		return status, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: create another cloud, or %s",
 			was.Namespace, is.Namespace, refusaltext.TerminateFirst)
 	}
-	return status.PendingChanges, err
+	return status, err
 }
 
 func (p *Plan) checkRegistered(ctx context.Context) error {
@@ -137,6 +142,20 @@ func (p *Plan) checkRegistered(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// keepInRemovals adds a change for each cluster that the cloud is already leaving, because an earlier command may have started
+// that removal without keeping the namespace.
+func (p *Plan) keepInRemovals(clusters []wire.CloudClusterStatus) {
+	for _, c := range clusters {
+		if c.Step != wire.CloudStepRemove {
+			continue
+		}
+		effect := fmt.Sprintf("keeps namespace %s in %s/%s, unless its deletion has begun",
+			p.old.Spec.Namespace, c.ClusterProvider, c.Cluster)
+		p.Changes = append(p.Changes, Change{Operation: Modify, Kind: "removal from cluster", Name: c.Reference, Details: []string{effect}})
+		p.savesNamespace = !IsLive(p.state)
+	}
 }
 
 // addPending adds edits to the plan that do not come from the document: other commands have stored them in Keysteward, but
