@@ -71,6 +71,19 @@ func TestApplyRemovesDespiteARejection(t *testing.T) {
 	}
 }
 
+func TestApplyRemovesTheLastUserDespiteARejection(t *testing.T) {
+	t.Parallel()
+	for _, changes := range [][]string{
+		{"expiration: 30d", "identities: {alice: 'no address'}"},
+		{"[alice]", "[bob]", "pods: 20", "pods: 8GB"},
+	} {
+		_, sh := described(t)
+		sh.do(t, applyWith(t))
+		require.Regexp(t, "removals were applied.*placeholder keysteward-nobody", sh.fails(t, applyWith(t, changes...)))
+		require.NotRegexp(t, "alice|bob", sh.do(t, "clouds get lab api -o yaml"))
+	}
+}
+
 func TestApplyDeletesNamespacesOnlyWithPrune(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)

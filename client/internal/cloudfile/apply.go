@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 )
+
+// placeholderUser stands in if a rejected file leaves no user, because a cloud needs one. It has no identity and no access token,
+// so nobody gains access through it. Unlike a suspended identity, it is valid without OIDC, behind rsync and on older servers.
+const placeholderUser = "keysteward-nobody"
+
+const removalsApplied = "removals were applied; a rejected entry keeps its former content"
 
 // Apply sends the plan's changes to the server, and then starts p.Action, such as an update of the cloud. For an instantiated
 // cloud, a rejected change does not stop the other changes or the update, so that removed permissions are always revoked.
@@ -31,21 +36,35 @@ func (p *Plan) Apply(ctx context.Context) error {
 			return errors.Join(failures...)
 		}
 	}
+	outcome := removalsApplied
 	if len(failures) > 0 && len(Differences(p.old.object(), p.wanted.object())) > 0 {
-		// A change was rejected, so roll the cloud's settings back, but keep the removals of users, groups and ClusterRoles.
-		// A partial update could grant too much. For example, if the file adds a user and narrows a permission, and the
-		// narrowing is rejected, the new user would get the old, wider permission.
-		_, err := p.client.LogicalClouds(p.Project).Put(ctx, onlyRemovals(p.old.object(), p.wanted.Spec.LogicalCloudSpec))
+		var err error
+		outcome, err = p.rollBack(ctx)
 		failures = append(failures, err)
 	}
 	if p.Action != "" {
 		_, err := p.client.ActWith(ctx, p.Project, p.Cloud, p.Action, client.ActOptions{KeepNamespace: p.keepNamespace})
 		if err == nil && len(failures) > 0 {
-			err = errors.New("removals were applied; a rejected entry keeps its former content")
+			err = errors.New(outcome)
 		}
 		failures = append(failures, err)
 	}
 	return errors.Join(failures...)
+}
+
+// rollBack restores the cloud's settings after a rejected change, but keeps the removals of users, groups and ClusterRoles.
+// A partial update could grant too much. For example, if the file adds a user and narrows a permission, and the narrowing is
+// rejected, the new user would get the old, wider permission. outcome says who has access after the update.
+func (p *Plan) rollBack(ctx context.Context) (outcome string, err error) {
+	cloud := onlyRemovals(p.old.object(), p.wanted.Spec.LogicalCloudSpec)
+	_, err = p.client.LogicalClouds(p.Project).Put(ctx, cloud)
+	switch {
+	case err != nil:
+		return "users, groups and ClusterRoles may have access that the file does not give them: correct the file and apply it again", err
+	case cloud.Spec.User.UserName == placeholderUser:
+		return removalsApplied + "; the only user is the placeholder " + placeholderUser + " until you apply a corrected file", nil
+	}
+	return removalsApplied, nil
 }
 
 // onlyRemovals returns a copy of cloud that keeps only those users, groups and ClusterRoles that are also in wanted.
@@ -56,16 +75,11 @@ func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.Lo
 	changed := func(user string) bool { return old.Identities[user] != wanted.Identities[user] }
 	users := slices.DeleteFunc(common(Users(old), Users(wanted)), changed)
 	if len(users) == 0 {
-		// A cloud needs at least one user.
-		users = Users(wanted)[:1]
+		users = []string{placeholderUser}
 	}
 	SetUsers(s, users)
 	if keepsNamespace(wanted) {
 		s.KeepNamespace = wanted.KeepNamespace
-	}
-	if len(old.Identities)+len(wanted.Identities) > 0 {
-		s.Identities = map[string]wire.CloudIdentity{}
-		maps.Copy(s.Identities, wanted.Identities)
 	}
 	s.Groups = common(old.Groups, wanted.Groups)
 	s.ClusterRoles = nil
