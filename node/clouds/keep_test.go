@@ -9,6 +9,7 @@ import (
 	core "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -94,4 +95,21 @@ func testKeptAndShared(t *testing.T, s *scene) {
 		s.awaitTerminated(cloud)
 	}
 	s.requireKept()
+}
+
+func testTooLateToKeep(t *testing.T, s *scene) {
+	t.Helper()
+	d, _ := s.lead()
+	s.cloud("c", []int{0})
+	s.instantiate("c")
+	s.awaitUp("c")
+	setFinalizers := func(list string) {
+		patch := []byte(`{"metadata":{"finalizers":` + list + `}}`)
+		must(s.admin(0).CoreV1().Namespaces().Patch(t.Context(), s.namespace("c"), types.MergePatchType, patch, metav1.PatchOptions{}))(t)
+	}
+	setFinalizers(`["example.org/wait"]`)
+	s.terminate("c")
+	s.awaitCode("c", 0, CodeNamespaceTerminating)
+	require.Equal(t, NamespaceFate{Deleted: true, Reason: alreadyDeleting}, d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), true))
+	setFinalizers("null")
 }

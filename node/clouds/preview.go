@@ -13,11 +13,17 @@ import (
 
 var volumeClaims = core.SchemeGroupVersion.WithResource("persistentvolumeclaims")
 
+// These are the reasons for a fate that no termination can change.
+const (
+	alreadyDeleting = "Kubernetes is already deleting it, so it cannot be kept"
+	doesNotExist    = "it does not exist"
+)
+
 // NamespaceFate says what the termination of a cloud would do to its namespace in one Kubernetes cluster.
 type NamespaceFate struct {
 	// Deleted is also set if the cluster cannot be read, and a deletion cannot be ruled out.
 	Deleted bool
-	// Reason says why the namespace stays, or what could not be read.
+	// Reason says why the namespace stays or cannot be kept, or what could not be read.
 	Reason string
 	// VolumeClaims names the PersistentVolumeClaims that are deleted with the namespace.
 	VolumeClaims []string
@@ -25,14 +31,18 @@ type NamespaceFate struct {
 
 // NamespaceFate previews a termination for one main row of a cloud. keep is set if the termination asks to keep the namespace.
 func (c *Controller) NamespaceFate(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool) NamespaceFate {
+	keep = keep || cloudOf(view, row).GetKeepNamespace()
 	switch {
-	case keep || cloudOf(view, row).GetKeepNamespace():
+	case keep && !row.GetRemoving():
 		return NamespaceFate{Reason: keptOnRequest}
 	case rsyncOf(view, clusterOf(row)) != nil:
 		return NamespaceFate{Reason: keptThroughRsync}
 	}
 	fate, err := c.readFate(ctx, row)
-	if err != nil {
+	switch {
+	case keep && fate.Reason != alreadyDeleting && fate.Reason != doesNotExist:
+		return NamespaceFate{Reason: keptOnRequest + ", which holds unless the unfinished removal has begun to delete it"}
+	case err != nil:
 		return NamespaceFate{Deleted: true, Reason: "only if Keysteward created it, which cannot be read now: " + explain(err).detail}
 	}
 	return fate
@@ -49,10 +59,13 @@ func (c *Controller) readFate(ctx context.Context, row *fsmpb.Certificate) (Name
 	}
 	n, err := conn.core.Namespaces().Get(ctx, cloudOf(view, row).GetNamespace(), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return NamespaceFate{Reason: "it does not exist"}, nil
+		return NamespaceFate{Reason: doesNotExist}, nil
 	}
 	if err != nil {
 		return NamespaceFate{}, err
+	}
+	if n.DeletionTimestamp != nil {
+		return NamespaceFate{Deleted: true, Reason: alreadyDeleting}, nil
 	}
 	_, usedBy := w.namespaceUse(view, n.Name, cloudName{row.GetProject(), row.GetCloud()})
 	kept, err := w.reasonToKeep(ctx, conn, view, n, usedBy)
