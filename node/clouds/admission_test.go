@@ -77,7 +77,9 @@ func testPolicyOnNamespaces(t *testing.T, s *scene) {
 	s.change(withContact)
 	require.NotContains(t, s.relabel(map[string]string{"owner": "b", "new": "y"}), "old")
 	require.NotContains(t, s.relabel(map[string]string{"owner": "c"}), "new")
-	require.Equal(t, map[string]string{"contact": contact, annotationCreatedBy: s.id()}, s.requireNamespace().Annotations)
+	registration := provider + "/" + clusterName(0)
+	annotations := map[string]string{"contact": contact, annotationCreatedBy: s.id(), annotationRegistration: registration}
+	require.Equal(t, annotations, s.requireNamespace().Annotations)
 
 	patch := []byte(`{"metadata":{"annotations":{"contact":"nobody"}}}`)
 	must(s.admin(0).CoreV1().Namespaces().Patch(t.Context(), s.namespace("c"), types.MergePatchType, patch, metav1.PatchOptions{}))(t)

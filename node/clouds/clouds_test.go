@@ -49,7 +49,7 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtests ne
 			"policy on namespaces": testPolicyOnNamespaces, "policy comes later": testPolicyComesLater, "policy on bindings": testPolicyOnBindings,
 			"gateway": testGateway, "user endpoint": testUserEndpoint, "clouds moved": testCloudsMoved,
 			"namespace kept": testNamespaceKept, "kept without its cloud": testKeptWithoutItsCloud, "kept and shared": testKeptAndShared,
-			"too late to keep": testTooLateToKeep,
+			"too late to keep": testTooLateToKeep, "kept through another registration": testKeptThroughAnotherRegistration,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

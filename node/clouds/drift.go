@@ -267,10 +267,12 @@ func (s *driftCheck) releaseNamespaces(ctx context.Context, found *inventory) er
 	return mainError(errs)
 }
 
-// mayHaveBeenKept reports whether we created a namespace, and the state cannot tell whether anybody wanted it deleted.
+// mayHaveBeenKept reports whether we created a namespace, and the state cannot tell whether anybody wanted it deleted. A
+// registration knows that only about its own namespaces: another one may have been deleted, or moved to another cluster.
 func (s *driftCheck) mayHaveBeenKept(n *core.Namespace) bool {
 	view := s.worker.session.View()
 	cluster := view.KubernetesCluster(s.worker.key.provider, s.worker.key.name)
 	ours := n.Annotations[annotationCreatedBy] == view.Meta().GetClusterId()
-	return ours && (cluster == nil || view.MayHaveKept(cluster, generationOf(n)))
+	throughThis := n.Annotations[annotationRegistration] == s.worker.key.String()
+	return ours && (!throughThis || cluster == nil || view.MayHaveKept(cluster, generationOf(n)))
 }

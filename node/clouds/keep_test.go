@@ -113,3 +113,30 @@ func testTooLateToKeep(t *testing.T, s *scene) {
 	require.Equal(t, NamespaceFate{Deleted: true, Reason: alreadyDeleting}, d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), true))
 	setFinalizers("null")
 }
+
+// One Kubernetes cluster is registered twice. The registration that has kept a namespace is deleted before a leader reaches it.
+func testKeptThroughAnotherRegistration(t *testing.T, s *scene) {
+	t.Helper()
+	for _, creator := range []string{"c", "d"} {
+		s := newScene(t, s.kube[0], s.kube[0])
+		_, stop := s.lead()
+		s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) { c.KeepNamespace = true })
+		s.cloud("d", []int{1}, func(c *fsmpb.LogicalCloud) { c.Namespace = s.namespace("c") })
+		s.instantiate(creator)
+		s.awaitUp(creator)
+		if creator == "d" {
+			s.instantiate("c")
+			s.awaitUp("c")
+			s.terminate("d")
+			s.awaitTerminated("d")
+		}
+		stop()
+		s.terminate("c")
+		s.act("c", fsmpb.ActOnCloud_ACTION_STOP)
+		s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: s.get("c")}})
+		s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: s.View().KubernetesCluster(provider, clusterName(0))}})
+		d, _ := s.lead(frequentDriftChecks)
+		s.awaitDriftChecks(d, "d", 2)
+		require.Nil(t, s.requireNamespace().DeletionTimestamp, creator)
+	}
+}

@@ -25,6 +25,10 @@ import (
 // deleted. The annotation is never added to an existing namespace.
 const annotationCreatedBy = "keysteward.io/created-by"
 
+// annotationRegistration names the registration through which a namespace was created, as PROVIDER/CLUSTER. It is removed when
+// another registration of the same Kubernetes cluster uses the namespace. Only the drift check of the named one may delete it.
+const annotationRegistration = "keysteward.io/registration"
+
 // lockNamespace locks a namespace, so that only one goroutine of this worker at a time creates, labels or deletes it.
 func (w *worker) lockNamespace(name string) (unlock func()) {
 	w.mu.Lock()
@@ -92,7 +96,7 @@ func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsm
 	found, err := c.getUnshared(ctx, name, id)
 	switch {
 	case apierrors.IsNotFound(err):
-		return c.createNamespace(ctx, cloud, id, wanted)
+		return c.createNamespace(ctx, cloud, id, w.key, wanted)
 	case err != nil:
 		return nil, err
 	case found.DeletionTimestamp != nil:
@@ -102,22 +106,36 @@ func (w *worker) prepareNamespace(ctx context.Context, c *connection, cloud *fsm
 	if err == nil {
 		changed, err = c.changeNamespace(ctx, changed, id, wanted)
 	}
+	if err == nil {
+		changed, err = w.removeOtherRegistration(ctx, c, changed)
+	}
 	if err != nil && found.Labels[certificate.LabelClusterID] == id {
 		return found, err
 	}
 	return changed, err
 }
 
+// removeOtherRegistration removes annotationRegistration if it names another registration. The drift check of that one could
+// otherwise delete the namespace after this one was moved or deleted.
+func (w *worker) removeOtherRegistration(ctx context.Context, c *connection, n *core.Namespace) (*core.Namespace, error) {
+	if named := n.Annotations[annotationRegistration]; named == "" || named == w.key.String() {
+		return n, nil
+	}
+	removal := map[string]any{annotationRegistration: nil}
+	return c.patchNamespace(ctx, n, certificate.FieldManager, map[string]any{"annotations": removal})
+}
+
 // createNamespace creates a namespace with all its labels and annotations. It cannot use server-side apply, which would mark a
 // namespace as ours that another party has just created.
 func (c *connection) createNamespace(
-	ctx context.Context, cloud *fsmpb.LogicalCloud, id string, wanted namespaceMeta,
+	ctx context.Context, cloud *fsmpb.LogicalCloud, id string, through clusterKey, wanted namespaceMeta,
 ) (*core.Namespace, error) {
 	meta := metav1.ObjectMeta{Name: cloud.GetNamespace(), Labels: maps.Clone(wanted.labels), Annotations: maps.Clone(wanted.annotations)}
 	meta.Labels[certificate.LabelManagedBy] = certificate.ManagedBy
 	meta.Labels[certificate.LabelClusterID] = id
 	meta.Labels[certificate.LabelGeneration] = strconv.FormatUint(cloud.GetGeneration(), 10)
 	meta.Annotations[annotationCreatedBy] = id
+	meta.Annotations[annotationRegistration] = through.String()
 	options := metav1.CreateOptions{FieldManager: certificate.FieldManager}
 	created, err := c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: meta}, options)
 	if err != nil {

@@ -24,7 +24,7 @@ var notOfClouds = map[string][]string{
 	labelFields: {
 		monitor.Label, core.LabelMetadataName, certificate.LabelClusterID, certificate.LabelManagedBy, certificate.LabelGeneration,
 	},
-	annotationFields: {annotationCreatedBy},
+	annotationFields: {annotationCreatedBy, annotationRegistration},
 }
 
 // fieldOwners says who has set a label or an annotation of a namespace.
