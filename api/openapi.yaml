@@ -2115,7 +2115,8 @@ paths:
         The leader connects, checks its permissions, and logs in with a certificate of ten
         minutes for a user without permissions. If that fails, it logs in with a
         service-account token, and clouds use tokens there from their next `instantiate` or
-        `update`. If both fail, the problem is `login-refused`. Takes up to 20 seconds. Not
+        `update`. If both fail, the problem is `login-refused`. It is `login-failed` if the
+        users' address neither accepts nor refuses a login. Takes up to 20 seconds. Not
         for limited callers. Roles: admin, operator.
       responses:
         "200":
@@ -5600,7 +5601,8 @@ components:
             `csr-gone`, `certificate-refused`, `clock`, `namespace-terminating`,
             `namespace-missing`, `apply-failed`, `stuck`, `kubeconfig-invalid`, `denied`,
             `failed`, `expired`, `other-cluster`, `label-taken`, `internal`,
-            `certificate-rejected`, `rsync-unavailable`, `monitor-silent`, `login-refused`.
+            `certificate-rejected`, `rsync-unavailable`, `monitor-silent`, `login-refused`,
+            `login-failed`.
         message: {type: string, description: Description of the reason.}
         since: {type: string, format: date-time}
     CertificateStatus:

@@ -94,6 +94,13 @@ func (c *census) checkKubernetesClusters(view *fsm.View) {
 		switch {
 		case clouds.RefusesUsers(k):
 			c.found = append(c.found, refusesUsersItem(k))
+		case h.GetCode() == clouds.CodeLoginFailed && c.lasted(h.GetSinceWallMs(), cloudGrace):
+			c.found = append(c.found, item{
+				kind: attention.KubernetesCluster, object: name, title: "Test logins to " + name + " fail",
+				since:  httpserver.Time(h.GetSinceWallMs()),
+				text:   withReason("Its kubeconfigs may not work", h.GetDetail()),
+				action: "Repair the address in users' kubeconfigs.", command: "keysteward clouds clusters check " + shell(provider, cluster),
+			})
 		case h.GetCode() != "" && c.lasted(h.GetSinceWallMs(), cloudGrace):
 			c.found = append(c.found, item{
 				kind: attention.KubernetesCluster, object: name, title: "Kubernetes cluster " + name + " is not usable",

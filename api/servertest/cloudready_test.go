@@ -22,7 +22,7 @@ func TestKubeconfigDependsOnTheStateOfItsCluster(t *testing.T) {
 	h := liveCloud(t)
 	for code, want := range map[string]struct{ status, warnings int }{
 		"": {200, 0}, "cluster-unauthorized": {200, 0}, "cluster-unreachable": {200, 1}, "cluster-authority": {200, 1},
-		"other-cluster": {409, 0}, "login-refused": {409, 0},
+		"other-cluster": {409, 0}, "login-refused": {409, 0}, "login-failed": {200, 1},
 	} {
 		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{
 			Provider: "cp", Cluster: "one", Health: &fsmpb.ClusterHealth{Code: code},

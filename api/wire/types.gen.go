@@ -4377,7 +4377,8 @@ type WaitReason struct {
 	// `csr-gone`, `certificate-refused`, `clock`, `namespace-terminating`,
 	// `namespace-missing`, `apply-failed`, `stuck`, `kubeconfig-invalid`, `denied`,
 	// `failed`, `expired`, `other-cluster`, `label-taken`, `internal`,
-	// `certificate-rejected`, `rsync-unavailable`, `monitor-silent`, `login-refused`.
+	// `certificate-rejected`, `rsync-unavailable`, `monitor-silent`, `login-refused`,
+	// `login-failed`.
 	Code string `json:"code"`
 
 	// Message Description of the reason.

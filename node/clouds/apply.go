@@ -35,6 +35,7 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 	err = t.applyAll(applying, c, list, cloud)
 	if err == nil && len(withTokens) > 0 && !c.hasAccepted(tokenIssuer) {
 		err = c.tryToken(applying)
+		t.worker.recordLoginFailure(ctx, c)
 	}
 	tracing.End(span, err, "not applied")
 	if err != nil {

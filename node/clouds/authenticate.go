@@ -1,10 +1,13 @@
 package clouds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -45,8 +48,10 @@ type loginResults struct {
 	accepted sync.Map
 	// seesCertificates is set once the registered address has accepted a user's certificate.
 	seesCertificates atomic.Bool
-	// endpointProblem says why a login could not be tried at the users' endpoint.
+	// endpointProblem says why the users' endpoint could not be reached.
 	endpointProblem atomic.Pointer[string]
+	// failure is nil before the first login. Then it has CodeLoginFailed or no code, depending on the last login.
+	failure atomic.Pointer[reason]
 }
 
 func (c *connection) hasAccepted(issuer string) bool {
@@ -54,9 +59,26 @@ func (c *connection) hasAccepted(issuer string) bool {
 	return accepted
 }
 
+// loginFailure returns a reason with CodeLoginFailed if the last login was neither accepted nor refused at the users' address.
+func (c *connection) loginFailure() reason {
+	if why := c.logins.failure.Load(); why != nil {
+		return *why
+	}
+	return reason{}
+}
+
 // authenticate logs in as a user would, and remembers the result. The error wraps errNotAuthenticated if the credential is useless.
+// Without an error the credential may be stored, but the cluster is ready only if there is no [connection.loginFailure] either.
 func (c *connection) authenticate(ctx context.Context, l credential) error {
-	err := c.authenticateAsUsersDo(ctx, l)
+	failure, err := c.authenticateAsUsersDo(ctx, l)
+	if ctx.Err() != nil {
+		return fmt.Errorf("test login: %w", ctx.Err())
+	}
+	if !isVerdict(err) {
+		failure = cmp.Or(failure, loginFailedAt(c.cluster.Server, err))
+		err = &reasonError{failure, err}
+	}
+	c.logins.failure.Store(&failure)
 	if err != nil {
 		c.logins.accepted.Delete(l.issuer())
 		return err
@@ -65,25 +87,64 @@ func (c *connection) authenticate(ctx context.Context, l credential) error {
 	return nil
 }
 
-// authenticateAsUsersDo tries the address in users' kubeconfigs. If the leader cannot reach that, it tries the registered one.
-// A refusal there counts only if other certificates are accepted, because the address may be a gateway that users do not pass.
-func (c *connection) authenticateAsUsersDo(ctx context.Context, l credential) error {
+// authenticateAsUsersDo tries the address in users' kubeconfigs. Without a verdict from there, the registered address judges the
+// credential, so that certificates are still renewed if the name leads the leader to another server than users. That never makes
+// up for a bad answer, which is returned as endpointFailure.
+//
+// A refusal at the registered address counts only if other certificates are accepted, because it may be a gateway that users do
+// not pass.
+func (c *connection) authenticateAsUsersDo(ctx context.Context, l credential) (endpointFailure reason, err error) {
 	if c.userEndpoint == "" {
-		return c.authenticateAt(ctx, c.cluster.Server, requestTimeout, l)
+		return reason{}, c.authenticateAt(ctx, c.cluster.Server, requestTimeout, l)
 	}
-	err := c.authenticateAt(ctx, c.userEndpoint, endpointTimeout, l)
-	if err == nil || errors.Is(err, errNotAuthenticated) {
-		return err
+	err = c.authenticateAt(ctx, c.userEndpoint, endpointTimeout, l)
+	switch {
+	case isVerdict(err):
+		return reason{}, err
+	case hasNoRoute(c.userEndpoint, err):
+		c.logins.endpointProblem.Store(new(explain(err).detail))
+	default:
+		endpointFailure = loginFailedAt(c.userEndpoint, err)
 	}
-	c.logins.endpointProblem.Store(new(explain(err).detail))
 	err = c.authenticateAt(ctx, c.cluster.Server, requestTimeout, l)
 	if err == nil && l.token == "" {
 		c.logins.seesCertificates.Store(true)
 	}
 	if errors.Is(err, errNotAuthenticated) && !c.logins.seesCertificates.Load() {
-		return nil
+		return endpointFailure, nil
 	}
-	return err
+	return endpointFailure, err
+}
+
+// isVerdict reports whether a login was accepted or refused.
+func isVerdict(err error) bool { return err == nil || errors.Is(err, errNotAuthenticated) }
+
+// hasNoRoute reports whether an address could not be reached at all. A failed request for another URL follows a redirect, which
+// is an answer.
+func hasNoRoute(address string, err error) bool {
+	var request *url.Error
+	if !errors.As(err, &request) || !strings.HasPrefix(request.URL, address) {
+		return false
+	}
+	var network *net.OpError
+	dialFailed := errors.As(err, &network) && network.Op == "dial"
+	return dialFailed || request.Timeout()
+}
+
+// loginFailedAt explains an error of a login that is no verdict.
+func loginFailedAt(address string, err error) reason {
+	var status apierrors.APIStatus
+	var request *url.Error
+	cause := "the answer is not from a Kubernetes API server"
+	switch {
+	case errors.As(err, &status):
+		cause = fmt.Sprintf("the answer has status %d", status.Status().Code)
+	case errors.As(err, &request):
+		cause = explain(err).detail
+	}
+	return reason{CodeLoginFailed, shorten(fmt.Sprintf("the leader's test login at %s failed (%.300s): try a user's kubeconfig; "+
+		"if it fails too, repair that server, or change the address with keysteward clouds clusters update; "+
+		"if it works, make this address lead to the same server for the leader as for users", address, cause))}
 }
 
 // authenticateAt returns an error unless the server at an address recognizes the credential's user.

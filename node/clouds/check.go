@@ -80,8 +80,8 @@ func (w directRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) 
 	}
 	w.reconnectIfUnreachable()
 	err = w.checkUsable(ctx, c, r, w.registered().GetUserCredential())
-	if why := explain(err); why.code == CodeLoginRefused {
-		w.recordHealth(ctx, r.Version, why)
+	if why := explain(err); why.code == CodeLoginRefused || why.code == CodeLoginFailed {
+		w.recordCheck(ctx, c, r.Version, why)
 	}
 	if err != nil || len(r.Problems) > 0 {
 		return err
@@ -90,8 +90,21 @@ func (w directRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) 
 		return err
 	}
 	err = w.checkLogins(ctx, c)
-	w.recordHealth(ctx, r.Version, reason{})
+	failure := c.loginFailure()
+	w.recordCheck(ctx, c, r.Version, failure)
+	if failure.code != "" {
+		return &reasonError{reason: failure}
+	}
 	return err
+}
+
+// recordCheck records the health that the logins of a check have shown. The worker's own connection gets their result too,
+// because its older one would otherwise be recorded again.
+func (w directRoute) recordCheck(ctx context.Context, checked *connection, version string, why reason) {
+	if c, _ := w.connection(); c != nil {
+		c.logins.failure.Store(checked.logins.failure.Load())
+	}
+	w.recordHealth(ctx, version, why)
 }
 
 // checkUsable tests our permissions and the logins of users, and records nothing. before is what users have got in this cluster.

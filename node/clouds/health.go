@@ -45,12 +45,12 @@ func (w directRoute) reportHealth(ctx context.Context) {
 		switch {
 		case c == nil || why.code != "":
 			tested = nil
-		case c != tested || time.Since(testedAt) > loginsEvery:
+		case c != tested || time.Since(testedAt) > loginsEvery || w.loginFailure(c).code != "":
 			tested = c
 			testedAt = time.Now()
 			why = w.testUsers(ctx, c)
 		default:
-			why = w.loginRefusal()
+			why = cmp.Or(w.loginRefusal(), w.loginFailure(c))
 		}
 		// The result says nothing about a kubeconfig that was registered meanwhile.
 		current := bytes.Equal(sealed, w.registered().GetSealed())
@@ -62,26 +62,48 @@ func (w directRoute) reportHealth(ctx context.Context) {
 	}
 }
 
-// testUsers returns why no user's kubeconfig works in a cluster that answers. It also replaces the certificates that are rejected.
+// testUsers returns why users' kubeconfigs do not work, or may not work, in a cluster that answers. It also replaces the
+// certificates that are rejected.
 func (w *worker) testUsers(ctx context.Context, c *connection) reason {
 	// A cluster that is rebuilt with the same address and CA does not break the connection.
 	if why := explain(w.identify(ctx, c)); why.code == CodeOtherCluster {
 		w.reconnect()
 		return why
 	}
-	if err := w.checkLogins(ctx, c); err != nil && ctx.Err() == nil {
+	if err := w.checkLogins(ctx, c); err != nil && ctx.Err() == nil && explain(err).code != CodeLoginFailed {
 		w.log.Warn("cannot test certificates", "error", err)
 	}
 	usesTokens := w.registered().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
 	if !usesTokens && w.loginRefusal().code == "" {
-		return reason{}
+		return w.loginFailure(c)
 	}
 	why := explain(c.tryToken(ctx))
-	if why.code == "" || why.code == CodeLoginRefused {
+	switch why.code {
+	case "":
+		return w.loginFailure(c)
+	case CodeLoginRefused:
 		return why
+	case CodeLoginFailed: // The cluster's health reports it.
+	default:
+		w.log.Warn("cannot test tokens", "code", why.code, "reason", why.detail)
 	}
-	w.log.Warn("cannot test tokens", "code", why.code, "reason", why.detail)
-	return w.loginRefusal()
+	return cmp.Or(w.loginRefusal(), w.loginFailure(c))
+}
+
+// loginFailure returns a reason with CodeLoginFailed if the last login has failed. Until there was a login on this connection,
+// the recorded health says so.
+func (w *worker) loginFailure(c *connection) reason {
+	if h := w.registered().GetHealth(); c.logins.failure.Load() == nil && h.GetCode() == CodeLoginFailed {
+		return reason{h.GetCode(), h.GetDetail()}
+	}
+	return c.loginFailure()
+}
+
+// recordLoginFailure records a failed login at once. A task calls it before it reports a result that could make a cloud ready.
+func (w *worker) recordLoginFailure(ctx context.Context, c *connection) {
+	if why := c.loginFailure(); why.code != "" {
+		w.recordHealth(ctx, "", why)
+	}
 }
 
 // loginRefusal returns the recorded health if that is CodeLoginRefused. Only a login ends this state, and a probe does not.

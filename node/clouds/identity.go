@@ -73,7 +73,11 @@ func (w *worker) moveClouds(ctx context.Context, c *connection, r *Report, mover
 	r.Moved, _ = result.(fsm.MovedClouds)
 	w.log.Info("logical clouds moved", "clouds", len(r.Moved), "uid", found.UID)
 	w.reconnectIfUnreachable()
-	w.recordHealth(ctx, r.Version, reason{})
+	failure := c.loginFailure()
+	if failure.code != "" {
+		r.Notes = append(r.Notes, failure.detail)
+	}
+	w.recordHealth(ctx, r.Version, failure)
 	return nil
 }
 

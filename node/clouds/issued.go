@@ -24,6 +24,7 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 	})
 	if r.c != nil && r.needsLogin(err, leaf) {
 		err = r.worker.logIn(ctx, r.c, r.cloud, leaf.PEM)
+		r.worker.recordLoginFailure(ctx, r.c)
 	}
 	switch {
 	case errors.Is(err, certificate.ErrExpired), errors.Is(err, certificate.ErrNotYetValid):

@@ -3,6 +3,8 @@
 package clouds
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -93,8 +95,15 @@ func testUserEndpoint(t *testing.T, s *scene) {
 	require.Len(t, r.Problems, 1)
 	require.Equal(t, CodeLoginRefused, r.Problems[0].Code)
 
-	// The leader cannot connect to a server with another CA.
+	// This server has another CA.
 	r = check(gateway, s.kube[1].Admin.Host)
+	require.Len(t, r.Problems, 1)
+	require.Equal(t, CodeLoginFailed, r.Problems[0].Code)
+	require.Contains(t, r.Problems[0].Detail, s.kube[1].Admin.Host)
+
+	closed := httptest.NewTLSServer(nil)
+	closed.Close()
+	r = check(gateway, closed.URL)
 	require.Empty(t, r.Problems)
 	require.Contains(t, strings.Join(r.Notes, " "), "no login was tested")
 
@@ -104,6 +113,47 @@ func testUserEndpoint(t *testing.T, s *scene) {
 	s.cloud("c", []int{0})
 	s.instantiate("c")
 	s.awaitUp("c")
+	require.True(t, s.isReady())
+}
+
+// The endpoint may lead users to the right server, so they still get certificates.
+func testEndpointWithAnotherCA(t *testing.T, s *scene) {
+	t.Helper()
+	direct := must(os.ReadFile(s.kube[0].AdminKubeconfig))(t)
+	s.registerText(clusterName(0), direct, true, func(k *fsmpb.KubernetesCluster) { k.UserEndpoint = s.kube[1].Admin.Host })
+	s.lead()
+	s.awaitHealth("")
+	s.cloud("c", []int{0})
+	s.instantiate("c")
+	s.await("c", fsmpb.CloudState_CLOUD_STATE_INSTANTIATED)
+	require.False(t, s.isReady())
+	require.NotEmpty(t, s.row("c", 0).GetPem())
+	s.awaitHealth(CodeLoginFailed)
+}
+
+func testLoginWithoutVerdict(t *testing.T, s *scene) {
+	t.Helper()
+	d, _ := s.lead(withPatientCheck)
+	s.cloud("c", []int{0})
+	s.instantiate("c")
+	s.awaitUp("c")
+	for status, cause := range map[int]string{
+		http.StatusBadRequest: "status 400", http.StatusBadGateway: "status 502", http.StatusOK: "not from a Kubernetes API server",
+	} {
+		_, gateway := s.kube[0].GatewayWith(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			_, _ = w.Write([]byte("<html>Sign in</html>"))
+		})
+		s.registerText(clusterName(0), gateway, true)
+		s.awaitHealth(CodeLoginFailed)
+		r := d.Check(t.Context(), provider, clusterName(0))
+		require.Len(t, r.Problems, 1)
+		require.Contains(t, r.Problems[0].Detail, cause)
+		require.False(t, s.isReady())
+		require.NotEmpty(t, s.row("c", 0).GetPem())
+	}
+	s.register(clusterName(0), s.kube[0].AdminKubeconfig, true)
+	s.awaitHealth("")
 	require.True(t, s.isReady())
 }
 

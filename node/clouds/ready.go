@@ -42,7 +42,7 @@ func HasObjects(main *fsmpb.Certificate) bool {
 // AdmitsUsers reports whether users can log in to a cluster. Some problems of a cluster affect only Keysteward's own access.
 func AdmitsUsers(k *fsmpb.KubernetesCluster) bool {
 	code := k.GetHealth().GetCode()
-	return code != CodeUnreachable && code != CodeAuthority && !RefusesUsers(k) && !IsUntried(k)
+	return code != CodeUnreachable && code != CodeAuthority && code != CodeLoginFailed && !RefusesUsers(k) && !IsUntried(k)
 }
 
 // RefusesUsers reports whether a cluster has answered, and the kubeconfigs of users are known to be useless there.

@@ -68,6 +68,8 @@ const (
 	CodeMonitorSilent = "monitor-silent"
 	// CodeLoginRefused means that the address in users' kubeconfigs does not accept their credentials.
 	CodeLoginRefused = "login-refused"
+	// CodeLoginFailed means that a test login at the address in users' kubeconfigs was neither accepted nor refused.
+	CodeLoginFailed = "login-failed"
 )
 
 // maxDetail is the maximum length of a reason's detail text in the replicated state, in bytes.

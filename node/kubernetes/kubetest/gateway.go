@@ -19,21 +19,30 @@ import (
 // client certificates. It passes requests with its own token on as an administrator's. Others get 401, unless passesTokens returns true.
 func (c *Cluster) Gateway(t testing.TB, passesTokens func() bool) (address string, kubeconfig []byte) {
 	t.Helper()
+	unchanged := proxyTo(t, rest.AnonymousClientConfig(c.Admin))
+	return c.GatewayWith(t, func(w http.ResponseWriter, r *http.Request) {
+		if passesTokens() {
+			unchanged.ServeHTTP(w, r)
+			return
+		}
+		w.WriteHeader(http.StatusUnauthorized)
+	})
+}
+
+// GatewayWith is like [Cluster.Gateway], but others answers the requests that lack the gateway's own token.
+func (c *Cluster) GatewayWith(t testing.TB, others http.HandlerFunc) (address string, kubeconfig []byte) {
+	t.Helper()
 	const own = "of-the-gateway"
 	asAdmin := proxyTo(t, c.Admin)
-	unchanged := proxyTo(t, rest.AnonymousClientConfig(c.Admin))
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Otherwise a quick answer closes the request's body while the proxy still reads it, and the proxy cuts the answer off.
 		_ = http.NewResponseController(w).EnableFullDuplex()
-		switch {
-		case r.Header.Get("Authorization") == "Bearer "+own:
-			r.Header.Del("Authorization")
-			asAdmin.ServeHTTP(w, r)
-		case passesTokens():
-			unchanged.ServeHTTP(w, r)
-		default:
-			w.WriteHeader(http.StatusUnauthorized)
+		if r.Header.Get("Authorization") != "Bearer "+own {
+			others(w, r)
+			return
 		}
+		r.Header.Del("Authorization")
+		asAdmin.ServeHTTP(w, r)
 	}))
 	pair, err := tls.LoadX509KeyPair(c.pki.file("server.crt"), c.pki.file("server.key"))
 	require.NoError(t, err)
