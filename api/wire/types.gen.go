@@ -3804,7 +3804,8 @@ type RestoreMissing struct {
 // RestoreWord defines model for RestoreWord.
 type RestoreWord struct {
 	// HoldDeposits Pay nothing new until `POST /v1/deposits/resume`. Needs feature level 8. A restore with
-	// `holdReasons` holds payments in any case.
+	// `holdReasons` holds payments in any case. If the restore is already confirmed and payments are
+	// not held, the answer is 409 `wrong-state`.
 	HoldDeposits bool `json:"holdDeposits,omitempty,omitzero"`
 
 	// NoDeposits Confirms that there were never deposits for keys of this seed, so none are
