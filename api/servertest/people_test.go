@@ -134,7 +134,7 @@ func TestPersonWhoIsRemovedDuringHerRequestIsRefused(t *testing.T) {
 	alice := h.browserOf(person("alice", "user"))
 	h.node.onBarrier = func(context.Context) error {
 		h.node.onBarrier = nil
-		require.Equal(t, http.StatusOK, h.changeCloud(`"users":["bob"]`))
+		require.Equal(t, http.StatusOK, h.changeCloud(`"users":["bob"]`)) //nolint:contextcheck // another caller's request
 		return nil
 	}
 	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?exec=true", alice).Code)
