@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -158,11 +159,15 @@ func (d *runbookTest) verifyAuditFiles(t *testing.T, flags ...string) (out strin
 func (d *runbookTest) confirmRestore(t *testing.T) {
 	t.Helper()
 	var out string
-	require.Eventually(t, func() bool {
-		var err error
-		out, err = d.book.run(t, d.launcher, backupAndRestore, "keysteward restore status")
-		return err == nil && strings.Contains(out, "ready to confirm: ")
-	}, 4*patience, pollTime, "%s", latest(&out))
+	// The search for deposits derives thousands of keys, so its duration depends on the processor. It must only keep advancing.
+	for !strings.Contains(out, "ready to confirm: ") {
+		before := out
+		require.Eventually(t, func() bool {
+			var err error
+			out, err = d.book.run(t, d.launcher, backupAndRestore, "keysteward restore status")
+			return err == nil && out != before
+		}, 2*patience, time.Second, "%s", latest(&out))
+	}
 	out = d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward tokens list")
 	id := ""
 	for line := range strings.Lines(out) {
