@@ -123,12 +123,12 @@ func (s *testCluster) nodeID(i int) string {
 	return strings.TrimSpace(string(b))
 }
 
-// status is the HTTP status of a path of a node; 0 if it does not answer.
-func (s *testCluster) status(i int, path string) int { return s.get(i, path, "") }
+// status is the HTTP status of a path of a node; 0 if it does not answer within a second.
+func (s *testCluster) status(i int, path string) int { return s.get(i, path, "", time.Second) }
 
-// get is status with an access token.
-func (s *testCluster) get(i int, path, token string) int {
-	ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
+// get is status with an access token and a timeout.
+func (s *testCluster) get(i int, path, token string, timeout time.Duration) int {
+	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Nodes.APIs()[i]+path, nil)
 	require.NoError(s.t, err)

@@ -88,7 +88,11 @@ func TestFaultsOfNodes(t *testing.T) { //nolint:tparallel // one cluster, one af
 		const year = 365 * 24 * time.Hour
 		answers := func(i, status int) {
 			t.Helper()
-			require.Eventually(t, func() bool { return s.get(i, "/v1/keys?consistency=stale", string(token)) == status }, patience, tick)
+			// Such a clock rejects the members' certificates. So a follower that needs a new connection to ask the leader about
+			// an expired token tries for two seconds, and only then refuses the token itself.
+			require.EventuallyWithT(t, func(c *assert.CollectT) {
+				assert.Equal(c, status, s.get(i, "/v1/keys?consistency=stale", string(token), patience))
+			}, patience, tick)
 		}
 		for i, by := range []time.Duration{-year, year, 2 * year} {
 			answers(i, http.StatusOK)
