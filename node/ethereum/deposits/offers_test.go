@@ -3,12 +3,15 @@ package deposits
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"math"
 	"math/big"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/ethereum/go-ethereum/common"
+	"github.com/ethereum/go-ethereum/core/types"
 	"github.com/ethereum/go-ethereum/params"
 	"github.com/stretchr/testify/require"
 
@@ -133,6 +136,38 @@ func TestPoolsArePaidByTheirTermsAndTheFlags(t *testing.T) {
 	}
 	require.Equal(t, string(waiting.OwnerNotAllowed), s.Status(), s.Detail())
 	require.NoError(t, s.View().Check())
+}
+
+// interruptedWallet calls a function before each signature.
+type interruptedWallet struct {
+	wallet
+
+	before func()
+}
+
+func (w interruptedWallet) SignTx(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
+	w.before()
+	return w.wallet.SignTx(ctx, tx, chainID)
+}
+
+func TestPoolIsCorrectedWhileItsDepositsAreSigned(t *testing.T) {
+	t.Parallel()
+	former := common.Address{6}
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.AllowedOwners = []common.Address{former, poolOwner} })
+	s.raiseLevel()
+	s.putPool("team", &fsmpb.PoolSettings{WithdrawalAddress: former[:], Copies: 1, SharedKeys: 2})
+	correct := func() { s.putPool("team", &fsmpb.PoolSettings{Copies: 1, SharedKeys: 2}) }
+	s.cfg.Funding = interruptedWallet{wallet{chaintest.AccountKey(1)}, sync.OnceFunc(correct)}
+	d := s.controller()
+	leader := s.Begin()
+	s.mine()
+	require.ErrorContains(t, d.pass(t.Context(), leader), "deposit-terms-differ")
+	require.Empty(t, s.Status(), "one refused pass is no alarm: %s", s.Detail())
+	s.runUntilStable(d, leader)
+	s.requirePaid(2)
+	for _, e := range s.Events() {
+		require.Equal(t, validator.AddressCredentials(poolOwner), e.Credentials)
+	}
 }
 
 func TestOnlyAffordableKeysAreSigned(t *testing.T) {
