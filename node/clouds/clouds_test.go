@@ -47,7 +47,7 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtests ne
 			"traced": testTraced, "result is logged": testResultIsLogged, "leader dies": testLeaderDies, "response lost": testAnswerLost,
 			"leader paused": testLeaderPaused, "kubeconfig": testKubeconfigWorks, "judge": testJudge,
 			"policy on namespaces": testPolicyOnNamespaces, "policy comes later": testPolicyComesLater, "policy on bindings": testPolicyOnBindings,
-			"gateway": testGateway, "user endpoint": testUserEndpoint, "clouds moved": testCloudsMoved,
+			"gateway": testGateway, "user endpoint": testUserEndpoint, "clouds moved": testCloudsMoved, "only people": testOnlyPeopleLogIn,
 			"endpoint with another CA": testEndpointWithAnotherCA, "login without verdict": testLoginWithoutVerdict,
 			"namespace kept": testNamespaceKept, "kept without its cloud": testKeptWithoutItsCloud, "kept and shared": testKeptAndShared,
 			"too late to keep": testTooLateToKeep, "kept through another registration": testKeptThroughAnotherRegistration,

@@ -73,8 +73,7 @@ func (w *worker) testUsers(ctx context.Context, c *connection) reason {
 	if err := w.checkLogins(ctx, c); err != nil && ctx.Err() == nil && explain(err).code != CodeLoginFailed {
 		w.log.Warn("cannot test certificates", "error", err)
 	}
-	usesTokens := w.registered().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN
-	if !usesTokens && w.loginRefusal().code == "" {
+	if !w.reliesOnTokens() && w.loginRefusal().code == "" {
 		return w.loginFailure(c)
 	}
 	why := explain(c.tryToken(ctx))
@@ -88,6 +87,22 @@ func (w *worker) testUsers(ctx context.Context, c *connection) reason {
 		w.log.Warn("cannot test tokens", "code", why.code, "reason", why.detail)
 	}
 	return cmp.Or(w.loginRefusal(), w.loginFailure(c))
+}
+
+// reliesOnTokens reports whether a token must show that users can log in. That is also so in a cluster that signs certificates,
+// if its users have only service accounts.
+func (w *worker) reliesOnTokens() bool {
+	if w.registered().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN {
+		return true
+	}
+	hasAccounts := false
+	for row := range w.session.View().CertificatesOn(w.key.provider, w.key.name) {
+		if row.GetNotAfterWallMs() > w.cfg.Now().UnixMilli() {
+			return false
+		}
+		hasAccounts = hasAccounts || row.GetAccountRevision() != 0
+	}
+	return hasAccounts
 }
 
 // loginFailure returns a reason with CodeLoginFailed if the last login has failed. Until there was a login on this connection,

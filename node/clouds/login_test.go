@@ -157,6 +157,30 @@ func testLoginWithoutVerdict(t *testing.T, s *scene) {
 	require.True(t, s.isReady())
 }
 
+// In a cluster that signs certificates, the only user has an identity. So no certificate can show whether logins work.
+func testOnlyPeopleLogIn(t *testing.T, s *scene) {
+	t.Helper()
+	_, stop := s.lead()
+	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) {
+		c.Identities = &fsmpb.Identities{Users: map[string]*fsmpb.Identity{"user": {Email: "alice@example.org"}}}
+	})
+	s.instantiate("c")
+	s.awaitUp("c")
+	require.Empty(t, s.row("c", 0).GetPem())
+	for status, code := range map[int]string{http.StatusBadGateway: CodeLoginFailed, http.StatusUnauthorized: CodeLoginRefused} {
+		_, gateway := s.kube[0].GatewayWith(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+		s.registerText(clusterName(0), gateway, true)
+		s.awaitHealth(code)
+		require.False(t, s.isReady())
+
+		stop()
+		s.register(clusterName(0), s.kube[0].AdminKubeconfig, true)
+		_, stop = s.lead()
+		s.awaitHealth("")
+		require.True(t, s.isReady())
+	}
+}
+
 // The second cluster stands for the first one after it was rebuilt.
 func testCloudsMoved(t *testing.T, s *scene) {
 	t.Helper()
