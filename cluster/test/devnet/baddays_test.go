@@ -118,7 +118,7 @@ func (d *badDays) losePeers() {
 	object := "default/" + d.a.name
 	var overview wire.Overview
 	d.awaitTimed("block-lost "+object, 8, func() bool {
-		overview, _ = d.client.Overview(d.Context())
+		overview, _ = d.readOverview(d.Context(), d.T)
 		return hasItem(overview, "block-lost", object)
 	})
 	assert.False(d, hasItem(overview, "block-lost", "default/"+d.b.name), "only the pod without peers is named")
@@ -159,8 +159,7 @@ func (d *badDays) awaitTimed(what string, epochs uint64, done func() bool) {
 
 // hasItem reports whether an attention item has this code.
 func (d *badDays) hasItem(code string) bool {
-	overview, err := d.client.Overview(d.Context())
+	overview, err := d.readOverview(d.Context(), d.T)
 	require.NoError(d, err)
-	d.alarms.See(overview.Attention) // The caller may end the item before the judge looks again.
 	return slices.ContainsFunc(overview.Attention.Items, func(item wire.AttentionItem) bool { return item.Code == code })
 }

@@ -54,7 +54,7 @@ func TestConfirming(t *testing.T) {
 
 // refusedPods returns the pods that have asked for an attestation which was not confirmed.
 func (d *badDays) refusedPods() (pods []string) {
-	overview, err := d.client.Overview(d.Context())
+	overview, err := d.readOverview(d.Context(), d.T)
 	require.NoError(d, err)
 	for _, r := range overview.SigningRefusals {
 		if r.Reason == "unconfirmed" {

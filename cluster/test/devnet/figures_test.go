@@ -44,7 +44,7 @@ type figures struct {
 // awaitEpoch returns the overview once it has this epoch or a later one.
 func (f *figures) awaitEpoch(epoch uint64) (o wire.Overview) {
 	f.await(f.T, "the figures of the epoch", 4, func() bool {
-		o, _ = f.client.Overview(f.Context())
+		o, _ = f.readOverview(f.Context(), f.T)
 		return uint64(o.ChainDuties.Epoch) >= epoch
 	})
 	return o

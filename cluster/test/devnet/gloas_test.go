@@ -86,7 +86,7 @@ func (g *crossing) setFilesRecipient(t *testing.T, address string) {
 
 func (g *crossing) overview(t *testing.T) wire.Overview {
 	t.Helper()
-	o, err := g.client.Overview(t.Context())
+	o, err := g.readOverview(t.Context(), t)
 	require.NoError(t, err)
 	return o
 }

@@ -152,7 +152,7 @@ func assertNoRefusal(t *testing.T, w *world, pods ...*pod) {
 		lines := slices.DeleteFunc(refusal.FindAllString(string(log), -1), withdrawn.MatchString)
 		assert.Empty(t, lines[:min(len(lines), 5)], "%d refusals in %s", len(lines), p.path("log"))
 	}
-	overview, err := w.client.Overview(t.Context())
+	overview, err := w.readOverview(t.Context(), t)
 	require.NoError(t, err)
 	assert.Positive(t, overview.Duties.Signed)
 	assert.Zero(t, overview.Duties.Missed, "requests without a signature")

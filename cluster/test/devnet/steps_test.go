@@ -63,26 +63,30 @@ func newWorld(t *testing.T, changes ...func(*Options)) *world {
 	return w
 }
 
+// readOverview also shows the items to the judge of alarms, because the caller may end one before the judge looks again.
+func (w *world) readOverview(ctx context.Context, t *testing.T) (wire.Overview, error) {
+	t.Helper()
+	overview, err := w.client.Overview(ctx)
+	for _, item := range w.alarms.See(overview.Attention) {
+		w.logf(t, "ALARM %s (%s): %s: %s", item.Code, item.Severity, item.Title, item.Text)
+	}
+	return overview, err
+}
+
 // judgeAlarms reads the attention list twice per slot. The test fails for any item that it has not announced by then.
 func (w *world) judgeAlarms(t *testing.T) {
 	t.Helper()
-	look := func(ctx context.Context) {
-		overview, _ := w.client.Overview(ctx) // It fails while nodes are killed.
-		for _, item := range w.alarms.See(overview.Attention) {
-			w.logf(t, "ALARM %s (%s): %s: %s", item.Code, item.Severity, item.Title, item.Text)
-		}
-	}
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for sleep.For(t.Context(), w.Slot/2) == nil {
-			look(t.Context())
+			_, _ = w.readOverview(t.Context(), t) // It fails while nodes are killed.
 		}
 	})
 	t.Cleanup(func() {
 		watching.Wait()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), w.Slot)
 		defer cancel()
-		look(ctx) // A test can end as soon as it has seen its last item.
+		_, _ = w.readOverview(ctx, t) // A test can end as soon as it has seen its last item.
 		assert.NoError(t, w.alarms.Verdict())
 	})
 }

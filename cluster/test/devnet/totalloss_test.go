@@ -64,7 +64,7 @@ func TestTotalLoss(t *testing.T) {
 	require.Greater(t, counts.Attested, counts.MissedAttestations)
 	status, _ := s.Nodes.Keysteward(t.Context(), "status")
 	s.logf(t, "%s", status)
-	overview, err := s.client.Overview(t.Context())
+	overview, err := s.readOverview(t.Context(), t)
 	require.NoError(t, err)
 	require.False(t, slices.ContainsFunc(overview.Attention.Items, func(i wire.AttentionItem) bool {
 		return i.Code == "signing-failed" || i.Code == "signature-refused"

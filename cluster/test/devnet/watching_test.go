@@ -47,7 +47,7 @@ func TestWatching(t *testing.T) {
 
 	seen := map[int64]wire.ChainDuties{}
 	w.await(t, "the stopped client in the status", 3, func() bool {
-		overview, _ := w.client.Overview(t.Context())
+		overview, _ := w.readOverview(t.Context(), t)
 		seen[overview.ChainDuties.Epoch] = overview.ChainDuties
 		return hasItem(overview, "duties-missed", "default/remote")
 	})
@@ -100,7 +100,7 @@ func hasItem(o wire.Overview, code, object string) bool {
 func (w *world) awaitItem(t *testing.T, code, object string, epochs uint64) {
 	t.Helper()
 	w.await(t, code+" "+object, epochs, func() bool {
-		overview, _ := w.client.Overview(t.Context())
+		overview, _ := w.readOverview(t.Context(), t)
 		return hasItem(overview, code, object)
 	})
 	w.logf(t, "attention: %s %.14s", code, object)
