@@ -62,7 +62,7 @@ func restartWithKeystores(t *testing.T, p *pod) {
 	for _, restarts := range []int{2, 1} {
 		p.awaitSlot(t, p.FirstSlot(p.EpochOf(from)+2)-p.FirstSlot(1)/2)
 		p.expect(t, name, from, p.Now())
-		p.alarms.May("block-missed") // Each restart blocks the rest of its epoch.
+		p.alarms.May("block-missed", "duties-missed") // Each restart blocks the rest of its epoch.
 		for range restarts {
 			p.stop(t)
 			from = p.startKeystores(t)
