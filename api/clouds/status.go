@@ -125,17 +125,23 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUserStatus {
 	k := v.CloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
 	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())
+	health := healthReason(cluster)
 	if row.GetAccountRevision() != 0 {
 		main := v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference())
-		health := healthReason(cluster)
 		return wire.CloudUserStatus{
 			UserName: k.GetUser(), Credential: "token", Ready: hasAccount(v, row) && health.Code == "",
 			Step: nextStep(k, main), Reason: cmp.Or(reasonOf(main, now), health),
 		}
 	}
+	ready := isValid(row, now) && !controller.RefusesUsers(cluster)
+	reason := reasonOf(row, now)
+	if !ready {
+		// The leader can record a cluster's fault some seconds before it has noted that fault for each user.
+		reason = cmp.Or(reason, health)
+	}
 	return wire.CloudUserStatus{
-		UserName: k.GetUser(), Credential: "certificate", Ready: isValid(row, now) && !controller.RefusesUsers(cluster),
-		Step: nextStep(k, row), Reason: reasonOf(row, now),
+		UserName: k.GetUser(), Credential: "certificate", Ready: ready,
+		Step: nextStep(k, row), Reason: reason,
 		Certificate: wire.CertificateStatus{
 			State: certificateState(row.GetState()), RequestName: row.GetRequestName(), Serial: row.GetSerial(),
 			NotBefore: httpserver.Time(row.GetNotBeforeWallMs()), NotAfter: httpserver.Time(row.GetNotAfterWallMs()),

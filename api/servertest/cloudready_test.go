@@ -37,6 +37,34 @@ func TestKubeconfigDependsOnTheStateOfItsCluster(t *testing.T) {
 	}
 }
 
+func TestPendingKubeconfigGivesTheSameReasonAsTheStatus(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.node.RaiseFeatureLevel()
+	h.withCloud()
+	h.act("instantiate")
+	h.install()
+	requireReason := func(want string) {
+		t.Helper()
+		cluster := h.status().Clusters[0]
+		require.Equal(t, want, cluster.Reason.Code)
+		for _, path := range []string{"/kubeconfig", "/cluster-references/r1/kubeconfig"} {
+			w := h.kubeconfigAt(path)
+			require.Equal(t, http.StatusAccepted, w.Code)
+			require.Contains(t, w.Body.String(), `"reason":"`+want+`"`)
+		}
+		require.Equal(t, cluster.Reason, (*cluster.Users)[0].Reason)
+	}
+
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveCluster{ObserveCluster: &fsmpb.ObserveCluster{
+		Provider: "cp", Cluster: "one", Health: &fsmpb.ClusterHealth{Code: "cluster-unreachable"},
+	}}})
+	requireReason("cluster-unreachable")
+
+	h.observeCertificate("r1", sawNothing, because("cluster-unauthorized", "the token has expired"))
+	requireReason("cluster-unauthorized")
+}
+
 func TestKubeconfigWaitsUntilANewAddressWasTried(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
