@@ -3,6 +3,8 @@ package clouds
 import (
 	"regexp"
 	"slices"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/jsonbody"
@@ -14,7 +16,7 @@ import (
 
 var (
 	// emailAddress excludes what comes along when an address is copied: a name, "mailto:", a second address, or an invisible character.
-	emailAddress = regexp.MustCompile(`^[^@<>,;:*\pZ\pC]{1,64}@[\pL\pN._-]{1,190}$`)
+	emailAddress = regexp.MustCompile(`^[^@<>,;:*\pZ\pC]+@[\pL\pN._-]+$`)
 	// subjectText follows OpenID Connect Core, section 2: at most 255 characters of ASCII.
 	subjectText = regexp.MustCompile(`^[!-~]([ -~]{0,253}[!-~])?$`)
 )
@@ -52,12 +54,19 @@ func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
 	switch {
 	case (email == "") == (subject == ""):
 		o.Fail("email", "give either email or subject")
-	case email != "" && !emailAddress.MatchString(email):
+	case email != "" && !isEmailAddress(email):
 		o.Fail("email", "%s: expected one address alone, such as alice@example.org", problem.Quote(email))
 	case subject != "" && !subjectText.MatchString(subject):
 		o.Fail("subject", "%s: expected at most 255 ASCII characters, without spaces around them", problem.Quote(subject))
 	}
 	return &fsmpb.Identity{Email: email, Subject: subject, Suspended: suspended}
+}
+
+// isEmailAddress checks the lengths itself. In the pattern, each permitted character would take a copy of the Unicode tables.
+func isEmailAddress(text string) bool {
+	const maxName, maxDomain = 64, 190
+	name, domain, _ := strings.Cut(text, "@")
+	return utf8.RuneCountInString(name) <= maxName && utf8.RuneCountInString(domain) <= maxDomain && emailAddress.MatchString(text)
 }
 
 func identitiesOf(k *fsmpb.LogicalCloud) map[string]wire.CloudIdentity {
