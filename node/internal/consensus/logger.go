@@ -27,6 +27,10 @@ var replicationFailures = []string{
 	"failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication to",
 }
 
+// needlessWarnings are always lowered to debug level. A temporary snapshot is the one that is being written, because a node
+// deletes leftovers when it starts.
+var needlessWarnings = []string{"failed to heartbeat to", "failed to contact", "found temporary snapshot"}
+
 type discard struct{}
 
 // Write implements io.Writer.
@@ -47,7 +51,7 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 		to = slog.LevelDebug - 4
 	}
 	expected := aboutConnections(args) && (s.leaving() || slices.Contains(replicationFailures, msg))
-	if expected || msg == "failed to heartbeat to" || msg == "failed to contact" {
+	if expected || slices.Contains(needlessWarnings, msg) {
 		to = min(to, slog.LevelDebug)
 	}
 	s.to.Log(context.Background(), to, msg, args...) //nolint:sloglint // messages of the library

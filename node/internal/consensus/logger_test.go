@@ -53,3 +53,17 @@ func TestRaftLoggerWhileLeaving(t *testing.T) {
 		})
 	}
 }
+
+func TestListingSnapshotsWhileOneIsWrittenLogsNoWarning(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	log := NewLogger(slog.New(slog.NewTextHandler(&out, nil)), func() bool { return false })
+	store, err := raft.NewFileSnapshotStoreWithLogger(t.TempDir(), 1, log)
+	require.NoError(t, err)
+	unfinished, err := store.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, nil)
+	require.NoError(t, err)
+	_, err = store.List()
+	require.NoError(t, err)
+	require.NoError(t, unfinished.Cancel())
+	require.Empty(t, out.String())
+}
