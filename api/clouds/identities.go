@@ -64,7 +64,10 @@ func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
 
 // isEmailAddress checks the lengths itself. In the pattern, each permitted character would take a copy of the Unicode tables.
 func isEmailAddress(text string) bool {
-	const maxName, maxDomain = 64, 190
+	const (
+		maxName   = 64
+		maxDomain = 190
+	)
 	name, domain, _ := strings.Cut(text, "@")
 	return utf8.RuneCountInString(name) <= maxName && utf8.RuneCountInString(domain) <= maxDomain && emailAddress.MatchString(text)
 }
