@@ -13,7 +13,6 @@ import (
 )
 
 const (
-	overloadTime = time.Minute
 	// overloadStep is the time between two groups of requests.
 	overloadStep = 100 * time.Millisecond
 	// overloadBacklog limits the unanswered requests to those of this time. A client that falls behind in reading its answers would
@@ -23,33 +22,38 @@ const (
 
 // measureOverload asks for more signatures than the cluster can make.
 func measureOverload(ctx context.Context, b *bench) error {
-	return withShortEpochs(ctx, b, "overload", func(s *shortEpochs) error {
-		if err := b.add(s.measureApart(ctx)); err != nil {
+	return withBuilds(ctx, b, "overload", func(all builds) error {
+		if err := b.add(measureApart(ctx, b, all)); err != nil {
 			return err
 		}
-		return b.add(s.measure(ctx, "overload, all share the cores: "))
+		return b.add(all.inTurns(func(s *shortEpochs) ([]figure, error) { return s.measure(ctx, "overload, all share the cores: ") }))
 	})
 }
 
 // measureApart gives the nodes half of the cores, and the pods the other half. On shared cores, the requests that the proxies
 // refuse take processor time from the nodes.
-func (s *shortEpochs) measureApart(ctx context.Context) (_ []figure, err error) {
+func measureApart(ctx context.Context, b *bench, all builds) (_ []figure, err error) {
 	cores, _ := usableCores(ctx)
 	if len(cores) < 2 {
-		s.leftOut = append(s.leftOut, "overload of nodes with cores of their own, which needs taskset and two cores")
+		b.leftOut = append(b.leftOut, "overload of nodes with cores of their own, which needs taskset and two cores")
 		return nil, nil
 	}
-	nodes, pods, err := s.processIDs()
-	if err != nil {
-		return nil, err
+	var nodes []int
+	pods := []int{os.Getpid()}
+	for _, s := range all {
+		itsNodes, itsPods, err := s.processIDs()
+		if err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, itsNodes...)
+		pods = append(pods, itsPods...)
 	}
-	pods = append(pods, os.Getpid())
 	defer func() { err = errors.Join(err, confine(ctx, nodes, cores), confine(ctx, pods, cores)) }()
 	half := len(cores) / 2
 	if err := errors.Join(confine(ctx, nodes, cores[:half]), confine(ctx, pods, cores[half:])); err != nil {
 		return nil, err
 	}
-	return s.measure(ctx, "overload, nodes apart from pods: ")
+	return all.inTurns(func(s *shortEpochs) ([]figure, error) { return s.measure(ctx, "overload, nodes apart from pods: ") })
 }
 
 // measure takes the highest rate before and after the overload, because the speed of a virtual machine drifts within a minute.
@@ -101,22 +105,27 @@ func (s *shortEpochs) measure(ctx context.Context, name string) ([]figure, error
 	}, nil
 }
 
-// highestRate lets all keys attest again and again for half of overloadTime, a slot's duties at a time. The waits for another
+// highestRate lets all keys attest again and again for half of a load's time, a slot's duties at a time. The waits for another
 // epoch do not count.
 func (s *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 	var signed int
 	var took time.Duration
-	for took < overloadTime/2 {
+	for took < s.loadTime/2 {
 		if err := sleep.For(ctx, shortEpoch); err != nil {
 			return 0, err
 		}
 		list := s.next(s.signingKeys)
 		begin := time.Now()
-		if _, err := s.conns.attestAll(ctx, list, slotDuties, time.Hour); err != nil {
+		pass, err := s.conns.attestAll(ctx, list, slotDuties, s.loadTime/2-took)
+		took += time.Since(begin)
+		signed += pass.Runs
+		// On a slow machine, this load is an overload already, so the proxies refuse a part of it.
+		if errors.Is(err, errSignature) && pass.Runs > 0 {
+			logProgress("  failed requests do not count: " + err.Error())
+			s.troubled = true
+		} else if err != nil {
 			return 0, err
 		}
-		took += time.Since(begin)
-		signed += len(list)
 	}
 	return float64(signed) / took.Seconds(), sleep.For(ctx, shortEpoch)
 }
@@ -130,7 +139,7 @@ func (s *shortEpochs) flood(ctx context.Context, perSecond float64) (asked, sign
 	defer requests.Wait()
 	open := make(chan struct{}, int(perSecond*overloadBacklog.Seconds()))
 	begin := time.Now()
-	for end := overloadStep; end <= overloadTime && ctx.Err() == nil; end += overloadStep {
+	for end := overloadStep; end <= s.loadTime && ctx.Err() == nil; end += overloadStep {
 		for _, d := range s.next(int(perSecond * overloadStep.Seconds())) {
 			asked++
 			open <- struct{}{}

@@ -27,9 +27,11 @@ type shortEpochs struct {
 	secrets []*validator.SecretKey
 	// used counts the attestations so far. The keys take turns.
 	used int
+	// loadTime is how long a load lasts.
+	loadTime time.Duration
 }
 
-func withShortEpochs(ctx context.Context, b *bench, name string, measure func(*shortEpochs) error) (err error) {
+func withShortEpochs(ctx context.Context, b *bench, name string, loadTime time.Duration, measure func(*shortEpochs) error) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	k, err := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(b.dir, name+"-kubernetes"))
@@ -56,7 +58,7 @@ func withShortEpochs(ctx context.Context, b *bench, name string, measure func(*s
 	if _, err := s.prepare(ctx, k, secrets); err != nil {
 		return err
 	}
-	o := &shortEpochs{signingBench: s, chain: s.votes.chain, secrets: secrets}
+	o := &shortEpochs{signingBench: s, chain: s.votes.chain, secrets: secrets, loadTime: loadTime}
 	o.chain.SecondsPerSlot = 1
 	o.chain.SlotsPerEpoch = shortEpochSlots
 	if err := o.createHistories(ctx); err != nil {
@@ -86,10 +88,10 @@ func (s *shortEpochs) next(count int) []duty {
 	return list
 }
 
-// blocks returns blocks for each slot of overloadTime. The pods take turns.
+// blocks returns blocks for each slot of a load. The pods take turns.
 func (s *shortEpochs) blocks(perSlot int) []duty {
 	first := s.chain.Slot(time.Now())
-	list := make([]duty, perSlot*int(overloadTime/time.Second))
+	list := make([]duty, perSlot*int(s.loadTime/time.Second))
 	for i := range list {
 		list[i] = duty{
 			validatorKey: s.votes.keys[i%len(s.votes.keys)], message: s.chain.Block(first+int64(i/perSlot), 0),

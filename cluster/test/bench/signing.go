@@ -50,7 +50,7 @@ func measureSigning(ctx context.Context, b *bench) error {
 			return err
 		}
 	}
-	return withShortEpochs(ctx, b, "rates", func(s *shortEpochs) error { return s.compareRates(ctx) })
+	return withShortEpochs(ctx, b, "rates", b.duration, func(s *shortEpochs) error { return s.compareRates(ctx) })
 }
 
 // measureDuties measures how long the duties of an epoch take, also when nodes are killed.

@@ -85,7 +85,7 @@ func (p *signerConns) attest(ctx context.Context, list []duty) (latencies []time
 	return latencies, missed, failure
 }
 
-// attestAll has every worker ask for one signature after the other, until the time or the list ends.
+// attestAll has every worker ask for one signature after the other, until the time or the list ends, or its request fails.
 func (p *signerConns) attestAll(ctx context.Context, list []duty, workers int, duration time.Duration) (figure, error) {
 	var next atomic.Int64
 	latencies := make([][]time.Duration, workers)
@@ -98,7 +98,9 @@ func (p *signerConns) attestAll(ctx context.Context, list []duty, workers int, d
 			for i := next.Add(1) - 1; err == nil && i < int64(len(list)) && time.Since(begin) < duration; i = next.Add(1) - 1 {
 				asked := time.Now()
 				err = p.sign(ctx, list[i])
-				latencies[worker] = append(latencies[worker], time.Since(asked))
+				if err == nil {
+					latencies[worker] = append(latencies[worker], time.Since(asked))
+				}
 			}
 			failures[worker] = err
 		})

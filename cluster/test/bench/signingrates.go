@@ -133,9 +133,9 @@ func (s *shortEpochs) rates(ctx context.Context, all []contender, atOnce int) ([
 func (s *shortEpochs) steadyRate(ctx context.Context, c contender, atOnce int) (figure, error) {
 	total := figure{Unit: "per second"}
 	var took time.Duration
-	for took < s.duration*99/100 {
+	for took < s.loadTime*99/100 {
 		nextEpoch := time.Now().Add(shortEpoch)
-		part, err := c.load(s.next(s.signingKeys), atOnce, s.duration-took)
+		part, err := c.load(s.next(s.signingKeys), atOnce, s.loadTime-took)
 		if err != nil {
 			return total, err
 		}
