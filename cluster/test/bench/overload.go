@@ -120,7 +120,7 @@ func (s *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 		took += time.Since(begin)
 		signed += pass.Runs
 		// On a slow machine, this load is an overload already, so the proxies refuse a part of it.
-		if errors.Is(err, errSignature) && pass.Runs > 0 {
+		if errors.Is(err, errUnavailable) && pass.Runs > 0 {
 			logProgress("  failed requests do not count: " + err.Error())
 			s.troubled = true
 		} else if err != nil {

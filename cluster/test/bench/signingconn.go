@@ -17,7 +17,11 @@ import (
 // maxIdle is how long an unused connection is kept, as in Go's HTTP client. A proxy closes it after three minutes.
 const maxIdle = 90 * time.Second
 
-var errSignature = errors.New("no signature")
+var (
+	errSignature = errors.New("no signature")
+	// errUnavailable is the answer of a signer that is overloaded or has no leader. It does not refuse the message itself.
+	errUnavailable = fmt.Errorf("%w for now", errSignature)
+)
 
 // signerConn asks for one signature after the other. It needs less processor time than an
 // http.Client, since clients run on the signer's cores here.
@@ -50,10 +54,13 @@ func (c *signerConn) sign(d duty) error {
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%w: %s: %s", errSignature, resp.Status, answer)
+	if err != nil || resp.StatusCode == http.StatusOK {
+		return err
 	}
-	return err
+	if resp.StatusCode >= http.StatusInternalServerError {
+		return fmt.Errorf("%w: %s: %s", errUnavailable, resp.Status, answer)
+	}
+	return fmt.Errorf("%w: %s: %s", errSignature, resp.Status, answer)
 }
 
 // signerConns keeps connections open between requests, as validator clients do.

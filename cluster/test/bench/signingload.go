@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -106,5 +107,15 @@ func (p *signerConns) attestAll(ctx context.Context, list []duty, workers int, d
 		})
 	}
 	all.Wait()
-	return rate("", "per second", slices.Concat(latencies...), time.Since(begin)), cmp.Or(failures...)
+	return rate("", "per second", slices.Concat(latencies...), time.Since(begin)), worstFailure(failures)
+}
+
+// worstFailure returns errUnavailable only if nothing else went wrong.
+func worstFailure(failures []error) error {
+	for _, err := range failures {
+		if err != nil && !errors.Is(err, errUnavailable) {
+			return err
+		}
+	}
+	return cmp.Or(failures...)
 }
