@@ -12,8 +12,8 @@ import (
 const (
 	// soloTime is how long a load lasts without a baseline.
 	soloTime = time.Minute
-	// turnTime is how long it lasts with one. The speed of a virtual machine can halve within a minute, so two builds meet the same
-	// machine only in short turns.
+	// turnTime is how long it lasts with one. The speed of a virtual machine can halve within a minute, so only short turns give
+	// both builds the same conditions.
 	turnTime = 10 * time.Second
 	// minRounds is the fewest rounds that have a standard error.
 	minRounds = 2

@@ -61,7 +61,7 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "folder with keysteward and keysteward-local")
-	flag.StringVar(&o.baseline, "baseline", "", "the same folder of another version, which takes turns with --bin in overload and snapshots")
+	flag.StringVar(&o.baseline, "baseline", "", "bin folder of another version, to compare with in the sections overload and snapshots")
 	flag.DurationVar(&o.duration, "duration", 5*time.Second, "duration of each load")
 	flag.IntVar(&o.failovers, "failovers", 20, "repetitions of each failure, such as a killed leader or a disk that hangs")
 	flag.IntVar(&o.poolKeys, "stock", 500, "deposited keys in the pool before measuring")
