@@ -37,7 +37,7 @@ type owners struct {
 
 	// Of the present history.
 	settings map[string]*fsmpb.PoolSettings
-	planned  map[string][]byte // public key → the credentials of its pool when its deposit was planned
+	planned  map[string][]byte // public key → the credentials for its planned deposit, which follow its pool until it is signed
 	owner    map[string]string // public key → pool
 	asked    map[string]string // UID → the pool that it last asked for
 	joined   map[string]string // UID → shared pool
@@ -166,7 +166,14 @@ func (o *owners) number(most uint32, label string) uint32 {
 }
 
 func (o *owners) put(name string, s *fsmpb.PoolSettings) {
-	o.try(&fsmpb.PutPool{Name: name, Settings: s}, func(any) { o.settings[name] = s })
+	o.try(&fsmpb.PutPool{Name: name, Settings: s}, func(any) {
+		o.settings[name] = s
+		for id := range o.planned {
+			if o.owner[id] == name {
+				o.planned[id] = CredentialsOf(s)
+			}
+		}
+	})
 }
 
 func (o *owners) change() {
