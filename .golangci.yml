@@ -83,6 +83,7 @@ linters:
             - github.com/keysteward/keysteward/node/reload
             - github.com/keysteward/keysteward/node/sleep
             - github.com/keysteward/keysteward/node/textfile
+            - github.com/keysteward/keysteward/node/timetest
           deny: *ours
         # The two products know nothing of each other, and the core knows neither.
         without-clouds:
@@ -111,6 +112,7 @@ linters:
             - {pkg: github.com/keysteward/keysteward/node/porttest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/rafttest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/textfile/texttest, desc: "only tests may import it"}
+            - {pkg: github.com/keysteward/keysteward/node/timetest, desc: "only tests may import it"}
         # When keys may move, and what is signed, depend on the arguments alone.
         pure:
           list-mode: lax
@@ -181,6 +183,8 @@ linters:
           msg: the state machine knows no disk and no environment
         - pattern: ^time\.Sleep$
           msg: tests wait for a condition, not for time
+        - pattern: ^(synctest\.Test|rapid\.SyncTest)$
+          msg: use timetest.Run, or timers can crash the race detector
         - pattern: ^fmt\.Print(|f|ln)$
           msg: log with slog, or print to a writer that was handed in
 
@@ -265,6 +269,10 @@ linters:
       - linters: [forbidigo]
         text: tests wait
         path-except: _test\.go$
+      # The state machine has no timers, and may not import node/timetest.
+      - linters: [forbidigo]
+        text: use timetest
+        path: ^(fsm|node/timetest)/
       # Tests are long tables and play with made-up secrets, temporary files and programs of their own.
       - linters: [forbidigo]
         text: log with slog
@@ -294,7 +302,7 @@ linters:
       # One request and its answer are one line of this script.
       - {linters: [lll], path: ^api/servertest/emco_test\.go$, source: '^\t\t\d{3} [A-Z]+ '}
       # These functions take the body of a test, like synctest.Test.
-      - {linters: [thelper], source: '(rafttest\.Run|InVirtualTime|OnEachFork)\(t, func'}
+      - {linters: [thelper], source: '(\bRun|InVirtualTime|OnEachFork)\(t, func'}
       # A terminal that went away is of no concern.
       - linters: [errcheck]
         source: fmt\.Fprint(|f|ln)\(

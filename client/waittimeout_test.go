@@ -8,13 +8,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // slowServer takes a second for each byte of an answer, or refuses connections.
@@ -43,7 +43,7 @@ func (s *slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestWaitTimeoutLimitsWaitingOnly(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		const limit = 30 * time.Second
 		c, err := New(Config{Servers: []string{"https://a.invalid"}, RetryFor: -1, WaitTimeout: limit})
 		require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestClusterTimeGrows(t *testing.T) {
@@ -42,7 +43,7 @@ func answer(t *testing.T, s *Session, err error) time.Duration {
 
 func TestTicksNeverCountTwice(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		s, end := unprocessedSession(t)
 		defer end()
 		go s.tick(t.Context())
@@ -69,7 +70,7 @@ func TestLeaderThatCannotCommitIsRestarted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				s, end := unprocessedSession(t)
 				defer end()
 				go s.tick(t.Context())
@@ -88,7 +89,7 @@ func TestLeaderThatCannotCommitIsRestarted(t *testing.T) {
 
 func TestTickThatIsNeverAnswered(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		s, end := unprocessedSession(t)
 		defer end()
 		go func() {

@@ -14,11 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestEveryWordEndsTheSession(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		var said []string
 		n := 0
 		start := func(context.Context) func() {
@@ -58,7 +59,7 @@ func TestCommit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				s, end := unprocessedSession(t)
 				defer end()
 				s.node.cfg.LeaseTimeout = 40 * time.Millisecond
@@ -213,7 +214,7 @@ func TestAllSealed(t *testing.T) {
 // If all nodes are sealed, they must not cause endless elections.
 func TestSealedNodesDoNotCauseEndlessElections(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		n := &Node{cfg: Config{HeartbeatTimeout: 100 * time.Millisecond}}
 		attempts := 0
 		for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(10 * time.Millisecond) { //nolint:forbidigo // fake time

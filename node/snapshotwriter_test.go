@@ -3,20 +3,20 @@ package node
 import (
 	"bytes"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // TestPacedWriter: with writes of any size, all data is written, every part is synced, and pauses are
 // not longer than the writes.
 func TestPacedWriter(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		var out bytes.Buffer
 		syncs := 0
 		p := newPacedWriter(&out, func() {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestSlowControllerEndsOnlyNodeWithProcessorTime(t *testing.T) {
@@ -42,7 +42,7 @@ func TestSlowLeaderSurvivesFailedTicks(t *testing.T) {
 		"lacks processor time":  {starved: true},
 		"commits other entries": {otherEntries: 1},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		timetest.Run(t, func(t *testing.T) {
 			s, end := unprocessedSession(t)
 			defer end()
 			s.node.cfg.starved = func() bool { return leader.starved }

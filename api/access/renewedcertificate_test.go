@@ -5,7 +5,6 @@ import (
 	"encoding/pem"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,11 +12,12 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestRenewedCertificateIsAnnouncedOnlyIfItsRenewalFails(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "tls.crt")
 		file, err := OpenRenewedCertificate(path, nil)
 		require.NoError(t, err)

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/reload"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func FuzzTokenFile(f *testing.F) {
@@ -101,7 +101,7 @@ func TestTokenFileWritableByOthersIsRejected(t *testing.T) {
 
 func TestTokenFileIsReloaded(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "tokens.json")
 		first := writeTokens(t, path, RoleAdmin)
 		log := &bytes.Buffer{}

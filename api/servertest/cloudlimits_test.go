@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // Callers without projects have no access to /v2. Others have access to their projects, and to the
@@ -118,7 +119,7 @@ func TestPermissionsOfLimitedCallers(t *testing.T) {
 // Changes of limited callers are serialized, so that no decision uses old state.
 func TestChangesOfLimitedCallersAreSerialized(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.withCloud()
 		as := h.limited(access.RoleOperator, nil, []string{"p"})

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -24,6 +23,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // dial opens a connection that the test closes.
@@ -222,7 +222,7 @@ func TestSlowSendersAreDisconnected(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				h := seeded(t)
 				ln := newPipes()
 				ctx, cancel := context.WithCancel(t.Context())

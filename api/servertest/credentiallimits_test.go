@@ -13,11 +13,12 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestChangesForOnePodAreLimitedWhateverItsUIDs(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t, withLeases)
 		token := bearing(h.state("shared", access.RoleOperator, time.Time{}, "default"))
 		renew := func(pod string, uid int) *responseRecorder {
@@ -37,7 +38,7 @@ func TestChangesForOnePodAreLimitedWhateverItsUIDs(t *testing.T) {
 
 func TestHeldRequestsOfOneCredentialAreLimited(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		token := bearing(h.state("flood", access.RoleOperator, time.Time{}, "default"))
 		body := `{"namespace":"default","pod":"p","podUid":"1","keys":1}` + strings.Repeat(" ", 1000<<10)
@@ -53,7 +54,7 @@ func TestHeldRequestsOfOneCredentialAreLimited(t *testing.T) {
 
 func TestAnswerOfAReadIsChargedToItsCredential(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		token := bearing(h.state("flood", access.RoleOperator, time.Time{}, "default"))
 		// These held requests leave exactly the memory for one request without its answer.

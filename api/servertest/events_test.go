@@ -25,12 +25,13 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // withFakeTime runs a test in which pass takes no real time.
 func withFakeTime(t *testing.T, test func(*harness), change ...func(*api.Config)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t, change...)
 		h.node.RaiseFeatureLevel()
 		h.pass(0)

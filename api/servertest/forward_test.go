@@ -21,6 +21,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // forwarder is a follower with --forward-to-leader. Tests replace port, which stands for the leader's Raft port.
@@ -109,7 +110,7 @@ func TestOnlyTheDelegationCountsOnTheLeader(t *testing.T) {
 
 func TestFollowerGivesUpOnlyOnReplacedLeader(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		f := newForwarder(t)
 		f.port = inProcess(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }).RoundTrip
 		began := time.Now()
@@ -122,7 +123,7 @@ func TestFollowerGivesUpOnlyOnReplacedLeader(t *testing.T) {
 
 func TestWaitingPodsLeaveRoomToForward(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		f := newForwarder(t)
 		f.change(func(c *api.Config) { c.HTTP.MaxConnections = 32 }) // 8 slots
 		ctx, cancel := context.WithCancel(t.Context())

@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 type responseRecorder = httptest.ResponseRecorder
@@ -50,7 +51,7 @@ func holding(t *testing.T, h *harness, do func(), options ...requestOption) (*re
 
 func TestHeldRequestWakesOnGrant(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		w, took := holding(t, h, h.node.finish)
 		require.Equal(t, http.StatusOK, w.Code)
@@ -62,7 +63,7 @@ func TestHeldRequestWakesOnGrant(t *testing.T) {
 
 func TestHeldRequestEndsAfterItsWait(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		w, took := holding(t, h, func() { h.node.generate() }) // a change, but no grant
 		require.Equal(t, http.StatusAccepted, w.Code)
@@ -76,7 +77,7 @@ func TestHeldRequestEndsAfterItsWait(t *testing.T) {
 // A request is answered when the reason changes, not when its text does.
 func TestHeldRequestEndsWhenReasonChanges(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		w, took := holding(t, h, func() {
 			h.node.generate()
@@ -105,7 +106,7 @@ func TestHeldRequestEndsWhenReasonChanges(t *testing.T) {
 
 func TestHeldRequestEndsWhenSeedIsSet(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		w, took := holding(t, h, func() { require.NoError(t, h.node.installSeed("f")) })
 		require.Equal(t, "generating", read[wire.PendingAllocation](t, w).Reason.Code)
@@ -115,7 +116,7 @@ func TestHeldRequestEndsWhenSeedIsSet(t *testing.T) {
 
 func TestHeldRequestEndsOnShutdown(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		w, took := holding(t, h, h.server.Stop)
 		require.Equal(t, http.StatusAccepted, w.Code)
@@ -137,7 +138,7 @@ func TestHeldRequestEndsWithLeadership(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				h := seeded(t)
 				w, took := holding(t, h, func() { h.node.follow(c.leader, c.api) })
 				require.Equal(t, c.status, w.Code)
@@ -149,7 +150,7 @@ func TestHeldRequestEndsWithLeadership(t *testing.T) {
 
 func TestHeldRequestEndsOnDisconnect(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		w, took := holding(t, h, cancel, within(ctx))
@@ -160,7 +161,7 @@ func TestHeldRequestEndsOnDisconnect(t *testing.T) {
 
 func TestHeldRequestContinuesAfterWithdrawal(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		w, took := holding(t, h, func() {
 			require.Equal(t, http.StatusNoContent, h.release("default", "web-0", 0, "").Code)
@@ -174,7 +175,7 @@ func TestHeldRequestContinuesAfterWithdrawal(t *testing.T) {
 
 func TestTooManyHeldRequests(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t, func(c *api.Config) { c.HTTP.MaxHeld = 1 })
 		holding(t, h, func() {
 			requireProblem(t, h.allocate("web-1", "u", 1, "?wait=5s"), 503, problem.Overloaded, "")
@@ -187,7 +188,7 @@ func TestTooManyHeldRequests(t *testing.T) {
 // All held requests share one watch of the leadership, which ends with the last.
 func TestManyHeldRequests(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		codes := make(chan int, 50)
 		for i := range 50 {

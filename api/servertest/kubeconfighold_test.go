@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // waitFor requests the kubeconfig of r1 with ?wait, and calls do while the request is held.
@@ -59,7 +60,7 @@ func TestHeldKubeconfig(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				h := newHarness(t)
 				h.withCloud()
 				h.act("instantiate")
@@ -83,7 +84,7 @@ func TestHeldKubeconfig(t *testing.T) {
 // A held request whose caller lost its permission gets no kubeconfig.
 func TestHeldKubeconfigOfRevokedToken(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.withCloud()
 		h.act("instantiate")
@@ -104,7 +105,7 @@ func TestHeldKubeconfigOfRevokedToken(t *testing.T) {
 
 func TestHeldKubeconfigEndsOnDisconnect(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.withCloud()
 		h.act("instantiate")
@@ -133,7 +134,7 @@ func TestFormerLeaderGivesNoKubeconfig(t *testing.T) {
 // Disclosures of the same kubeconfig are limited, because each is an audit record.
 func TestDisclosuresOfSameKubeconfigAreLimited(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.withCloud()
 		h.ready()

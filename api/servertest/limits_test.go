@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -15,11 +14,12 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestRateLimitOfCallers(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t, func(c *api.Config) { c.Access.RateLimit = 10 }, withPods(map[string]podtoken.Pod{
 			"a": {Namespace: "default", Name: "a", UID: "u1"}, "b": {Namespace: "default", Name: "b", UID: "u1"},
 		}))
@@ -53,7 +53,7 @@ func TestRateLimitOfCallers(t *testing.T) {
 
 func TestPublicAssignmentsAreLimitedByAddress(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t, func(c *api.Config) {
 			c.Access.RateLimit = 1
 			c.Validators.AssignmentsPublic = true
@@ -75,7 +75,7 @@ func TestPublicAssignmentsAreLimitedByAddress(t *testing.T) {
 // affect callers with valid tokens, even from the same address.
 func TestManyWrongTokens(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		pods := fakePods{"good": {Namespace: "default", Name: "web", UID: "u1"}}
 		h := newHarness(t, func(c *api.Config) {
 			c.Access.PodTokens = pods
@@ -112,7 +112,7 @@ func TestManyWrongTokens(t *testing.T) {
 // authenticated before is not affected.
 func TestManyForgedPodTokens(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t, withPods(map[string]podtoken.Pod{
 			"known": {Namespace: "default", Name: "a", UID: "u1"}, "new": {Namespace: "default", Name: "b", UID: "u2"},
 		}))
@@ -142,7 +142,7 @@ func TestManyForgedPodTokens(t *testing.T) {
 
 func TestWrongTokensFromManyAddresses(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		codes := map[int]int{}
 		for i := range 3000 {

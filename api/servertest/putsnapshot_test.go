@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -27,6 +26,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup/restore"
 	"github.com/keysteward/keysteward/node/backup/schedule"
 	"github.com/keysteward/keysteward/node/seal"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // restorable is a sealing harness that restores backups.
@@ -207,7 +207,7 @@ func TestRestoreOfUnknownOutcome(t *testing.T) {
 // older member rejects a restore.
 func TestRestoreNeedsFeatureLevel(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h, v := sealing(t)
 		h.change(func(c *api.Config) { c.Operation.Restorer = restore.New(t.TempDir(), nil) })
 		_, file := h.snapshot(v, "/v1/snapshot")

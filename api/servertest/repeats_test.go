@@ -3,20 +3,20 @@ package servertest
 import (
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // Disclosures of the same keys are limited, because each is an audit record. Others are not
 // affected.
 func TestDisclosuresOfSameKeysAreLimited(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := seeded(t)
 		h.held("web", "u", 2) // the first disclosure
 		h.held("db", "u", 1)

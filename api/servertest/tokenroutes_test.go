@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -20,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func newToken(t *testing.T, change func(*wire.NewToken)) (token, body string) {
@@ -98,7 +98,7 @@ func TestInvalidTokensAreRejected(t *testing.T) {
 
 func TestTokensExpireByTheClock(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		file := filepath.Join(t.TempDir(), "tokens.json")
 		inFile, hash := access.NewToken()

@@ -22,6 +22,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 const sharePath = "/keysteward/v1/share"
@@ -91,7 +92,7 @@ func TestWaitingRequestsOfOneCredentialAreLimitedWhateverItsUIDs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				h := newHarness(t)
 				s := h.slow()
 				token := h.podToken()
@@ -128,7 +129,7 @@ func requestAs(t *testing.T, token string) *http.Request {
 
 func TestReportsAreLimitedForEachPodName(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		s := h.slow()
 		report := func(user string) int {
@@ -179,7 +180,7 @@ func TestOnlyAJoinWaitsForKubernetes(t *testing.T) {
 
 func TestNodeWithWrongClockDoesNotCallATokenExpired(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		token := h.token(&fsmpb.Token{Role: "operator", ExpiresWallMs: time.Now().Add(time.Hour).UnixMilli()})
 		<-time.After(time.Hour)
@@ -200,7 +201,7 @@ func (slowLeader) Share(context.Context, *shares.Report) (shares.Share, error) {
 
 func TestLongReportsPassOneAtATimeAndDelayNoShortOne(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.server.cfg.Signer = slowLeader{h.slow()}
 		other := as("ns/p/1", h.podToken())

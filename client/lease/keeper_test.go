@@ -7,10 +7,11 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // pod has a validator that restarts a second after it was killed.
@@ -154,7 +155,7 @@ func away() (time.Duration, error) { return 0, errAway }
 
 func TestRenewedLeaseStaysValid(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
 		k, stop := p.keep()
 		pass(time.Hour)
@@ -169,7 +170,7 @@ func TestRenewedLeaseStaysValid(t *testing.T) {
 // Nothing runs after half of the lease, counted from before the last successful renewal.
 func TestProcessesAreKilledAfterHalfOfLease(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
 		p.takes = 3 * time.Second
 		k, stop := p.keep()
@@ -204,7 +205,7 @@ func TestProcessesAreKilledAfterHalfOfLease(t *testing.T) {
 
 func TestProcessesAreKilledWhenKeysAreLost(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
 		k, stop := p.keep()
 		defer stop()
@@ -240,7 +241,7 @@ func TestRestartedKeeperUsesStoredDeadline(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				p := newPod(t)
 				_, stop := p.keep()
 				pass(time.Minute)
@@ -266,7 +267,7 @@ func TestRestartedKeeperUsesStoredDeadline(t *testing.T) {
 
 func TestWithoutLeasesNothingIsKilled(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
 		p.runs = false
 		p.answers(func() (time.Duration, error) { return 0, ErrOff })
@@ -298,7 +299,7 @@ func TestWithoutLeasesNothingIsKilled(t *testing.T) {
 // While leases are switched on node by node, a leader with leases can be followed by one without.
 func TestLeaseOutlastsABriefLeaderWithoutLeases(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
 		short := func() (time.Duration, error) { return time.Minute, nil }
 		p.runs = false
@@ -323,7 +324,7 @@ func TestFailingMemoryPreventsSigning(t *testing.T) {
 	for name, off := range map[string]bool{"from the start": false, "leases are switched on later": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				p := newPod(t)
 				k, err := New(Config{
 					Renew: p.renew, Clock: p.clock, Wall: time.Now, Others: p.others, Memory: fullDisk{}, Logger: slog.New(slog.DiscardHandler),
@@ -357,7 +358,7 @@ func (fullDisk) Store(Deadline) error          { return errors.New("no space lef
 // so are all later ones.
 func TestLostAnswerToLeaseStart(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
 		p.answers(func() (time.Duration, error) { return 0, ErrOff })
 		k, stop := p.keep()
@@ -388,7 +389,7 @@ func TestLostAnswerToLeaseStart(t *testing.T) {
 // Only the sidecar restarts, after the keys were lost.
 func TestLostKeysStayLostAfterRestart(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
 		_, stop := p.keep()
 		pass(time.Minute)
@@ -407,7 +408,7 @@ func TestLostKeysStayLostAfterRestart(t *testing.T) {
 // A suspended virtual machine does not know for how long.
 func TestDeadlineIncludesSuspension(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
 		require.NoError(t, p.Store(Deadline{time.Hour + 150*time.Second, time.Now().Add(150 * time.Second)}))
 		p.frozen = time.Hour + time.Second
@@ -426,7 +427,7 @@ func TestDeadlineIncludesSuspension(t *testing.T) {
 // This is reported at the start, and not only when the lease ends.
 func TestProcessesThatCannotBeStopped(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newPod(t)
 		p.powers = errors.New("process 7 (validator) cannot be stopped")
 		k, stop := p.keep()

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // lockAsNimbus locks a key's file. The lock belongs to the open file, because a process does not see its own ordinary locks.
@@ -26,7 +26,7 @@ func lockAsNimbus(t *testing.T, dir string, key validator.PublicKey) {
 
 func TestOnlyARunningNimbusGetsTimeToImport(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		dir := t.TempDir()
 		keys := []validator.PublicKey{key(1), key(2), key(3)}
 		await := func(wantLacking int, wantWait time.Duration, why string) {

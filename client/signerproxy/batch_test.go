@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // batchingNodes answer with the key and the body of a request, once they are let go. Key 2 is refused.
@@ -97,7 +98,7 @@ func TestWaitingRequestsGoTogether(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				p := newProxy(t, "", "token", "https://first", "https://second")
 				nodes := &batchingNodes{letGo: make(chan struct{}), first: c.first}
 				p.transport = nodes
@@ -128,7 +129,7 @@ func TestWaitingRequestsGoTogether(t *testing.T) {
 // A proposer waits for the selection proofs of the present slot, so they must not wait for those of a later one.
 func TestRequestsDoNotWaitForAnotherSlotOrType(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		p := newProxy(t, "", "token", "https://first")
 		nodes := &batchingNodes{letGo: make(chan struct{})}
 		p.transport = nodes
@@ -151,7 +152,7 @@ func TestRequestsDoNotWaitForAnotherSlotOrType(t *testing.T) {
 
 func TestSimultaneousRequestsGetTheirOwnAnswers(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		const count = 1000
 		p := newProxy(t, "", "token", "https://first")
 		nodes := &batchingNodes{letGo: make(chan struct{})}

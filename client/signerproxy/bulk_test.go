@@ -6,11 +6,13 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestBulkRequestsWaitOnlyForTheirOwnKind(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		limits := newBulkLimits()
 		passed := make(chan string, 100)
 		var leaves []func()

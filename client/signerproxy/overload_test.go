@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -18,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // busyNodes share one processor, which the requests in progress get in turns. Work for a canceled request is lost.
@@ -92,7 +92,7 @@ func TestOverloadWastesLittleOfTheNodesWork(t *testing.T) {
 	for _, c := range []struct{ capacity, asked int }{{100, 200}, {50, 200}, {30, 200}} {
 		t.Run(fmt.Sprint(c.asked, " for ", c.capacity), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				signed := newBusyNodes(c.capacity).attest(t, 2, c.asked, seconds)
 				t.Logf("%d %% of the capacity", 100*signed/(c.capacity*seconds))
 				require.GreaterOrEqual(t, signed, c.capacity*seconds*80/100)
@@ -103,7 +103,7 @@ func TestOverloadWastesLittleOfTheNodesWork(t *testing.T) {
 
 func TestBusyProxyLeavesNodeThatHangs(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		nodes := newBusyNodes(2000)
 		time.AfterFunc(time.Second, func() { nodes.firstHangs.Store(true) })
 		require.Equal(t, 4*600, nodes.attest(t, 1, 600, 4))

@@ -6,10 +6,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // attestingLoader runs a loader in virtual time, with epochs of eight slots.
@@ -53,7 +54,7 @@ func (l *attestingLoader) runTo(end int64) (changes []string) {
 
 func TestTekuGetsOneSecondImport(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		l := newAttestingLoader(t)
 		l.runTo(20)
 		l.share.Keys = []string{"0xa", "0xb", "0xc", "0xd"}
@@ -108,7 +109,7 @@ func TestSecondImport(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				l := newAttestingLoader(t)
 				// The import was in slot 2.
 				l.next = 2
@@ -121,7 +122,7 @@ func TestSecondImport(t *testing.T) {
 
 func TestKeyIsAddedAfterAFailedSecondImport(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		l := newAttestingLoader(t)
 		l.client.failCalls(errClientRefuses, "add")
 		l.runTo(4)

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -16,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 var (
@@ -78,7 +78,7 @@ func TestSimulatedFork(t *testing.T) {
 	for seed := range *histories / 2 {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				h := &history{simulation: newSimulation(t, uint64(seed)), seen: new(sightings)}
 				defer h.end()
 				h.playFork(simClients[seed%len(simClients)])

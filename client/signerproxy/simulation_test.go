@@ -14,6 +14,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 const defaultHistories = 100
@@ -39,7 +40,7 @@ func simulate(t *testing.T, firstSeed, endSeed int) {
 	for seed := firstSeed; seed < endSeed; seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				h := &history{simulation: newSimulation(t, uint64(seed)), seen: &seen, repairs: map[uint64][]func(){}}
 				defer h.end()
 				h.play(seed)
@@ -56,7 +57,7 @@ func TestSimulatedScaling(t *testing.T) {
 		for slot := range uint64(simSlots) {
 			t.Run(fmt.Sprint(client, "-", slot), func(t *testing.T) {
 				t.Parallel()
-				synctest.Test(t, func(t *testing.T) {
+				timetest.Run(t, func(t *testing.T) {
 					h := &history{simulation: newSimulation(t, slot), seen: new(sightings)}
 					defer h.end()
 					h.playScaling(client, slot)

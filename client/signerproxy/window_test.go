@@ -4,10 +4,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // offer sends requests through the window at a steady rate, and returns how many were answered within totalTime.
@@ -38,7 +39,7 @@ func offer(t *testing.T, w *window, count int, within time.Duration, answer func
 
 func TestOverloadedNodeKeepsItsRateAndBurstsPassAfterwards(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		const perSecond = 200
 		processor := make(chan struct{}, 1)
 		w := &window{}
@@ -58,7 +59,7 @@ func TestOverloadedNodeKeepsItsRateAndBurstsPassAfterwards(t *testing.T) {
 
 func TestWindowOpensAgainAfterAnElection(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		elected := time.Now().Add(1300 * time.Millisecond)
 		answer := func() { <-time.After(max(time.Until(elected), 100*time.Millisecond)) }
 		require.Equal(t, 3000, offer(t, &window{}, 3000, 5*time.Second, answer))

@@ -3,15 +3,16 @@ package server
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestShutdownAbandonsWhatHangs(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		own := errors.New("its own error")
 		release := make(chan struct{})
 		require.ErrorIs(t, within(time.Minute, func() error { <-time.After(time.Second); return own }), own)

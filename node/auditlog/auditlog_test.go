@@ -21,6 +21,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestEveryRecordOnceInOrder(t *testing.T) {
@@ -200,7 +201,7 @@ func TestWriteThatHangsIsReportedAndCaughtUp(t *testing.T) {
 // TestRecoveryAfterAMissingFolder removes the file's folder and creates it again.
 func TestRecoveryAfterAMissingFolder(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		s := newStage(t)
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup

@@ -7,10 +7,11 @@ import (
 	"os"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // collector fails at one of its writes.
@@ -53,7 +54,7 @@ func TestStreamGetsEachRecordOnceDespiteFailureAndRestart(t *testing.T) {
 
 func TestUnreadStreamIsReportedAndDoesNotPreventStop(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		s := newStage(t)
 		unread, out := io.Pipe()
 		defer unread.Close()

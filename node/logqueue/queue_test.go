@@ -10,10 +10,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestUnreadPipeDropsLinesAndReportsThem(t *testing.T) {
@@ -49,7 +50,7 @@ func TestUnreadPipeDropsLinesAndReportsThem(t *testing.T) {
 
 func TestWaitsForBlockedOutputAreBounded(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		defer r.Close()
 		q := New(w, Text(slog.LevelInfo))
@@ -82,7 +83,7 @@ func (d *disk) Write(line []byte) (int, error) {
 
 func TestErrorIsWrittenBeforeTheCallReturns(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		out := new(disk)
 		log := New(out, Text(slog.LevelInfo)).Logger()
 		log.Info("first")
@@ -93,7 +94,7 @@ func TestErrorIsWrittenBeforeTheCallReturns(t *testing.T) {
 
 func TestFailedWritesAreReported(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		out := &disk{full: true}
 		q := New(out, Text(slog.LevelInfo))
 		q.Logger().Info("lost")

@@ -6,12 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func fileWith(t *testing.T, text string) string {
@@ -25,7 +25,7 @@ var threeHosts = []string{"https://a", "https://b:1/path", "https://b:2"}
 
 func TestEachHostGetsItsCurrentHeaders(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		path := fileWith(t, "\ufeff# keys\r\n[A]\r\n x-key : one:1 \r\n\r\n[https://b:1/]\r\nX-Key:two")
 		headers, err := OpenHeaders("--headers", path, threeHosts, nil)
 		require.NoError(t, err)

@@ -11,12 +11,12 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // direct is a transport that calls a handler without a network. If it is nil, it fails as a proxy does that refuses a tunnel.
@@ -119,7 +119,7 @@ func TestRateLimitHoldsBackAllCallers(t *testing.T) {
 		{429, "soon", []int{0, 1, 3, 7, 15, 31, 63, 123}},
 		{503, "", []int{0, 1, 2, 3}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		timetest.Run(t, func(t *testing.T) {
 			var services Services
 			var seconds []int
 			start := time.Now()
@@ -141,7 +141,7 @@ func TestRateLimitHoldsBackAllCallers(t *testing.T) {
 
 func TestTransportRespectsRetryAfter(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		client := http.Client{Transport: Transport(direct(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Retry-After", "60")
 			http.Error(w, "SlowDown", http.StatusServiceUnavailable)

@@ -8,18 +8,19 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
-// InVirtualTime is [synctest.Test] for a test with HTTP servers. Virtual time stands still while a goroutine waits for a
+// InVirtualTime is [timetest.Run] for a test with HTTP servers. Virtual time stands still while a goroutine waits for a
 // socket. So the servers that this package creates for the inner t listen in memory, and clients connect with [Dialer].
 func InVirtualTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	present := time.Now().Truncate(time.Second)
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		time.Sleep(time.Until(present)) // virtual time begins in 2000, before the genesis of any chain
 		networks.Store(t, new(network))
 		t.Cleanup(func() { networks.Delete(t) })

@@ -3,8 +3,9 @@ package rafttest
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // These timeouts are for all nodes in tests. In real time, shorter ones would let a busy machine cause elections.
@@ -22,7 +23,7 @@ const Patience = time.Minute
 // time. So does one that waits for a mutex, or that never waits.
 func Run(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		// Some goroutines of Raft wait for a timer before they notice a shutdown. One that is left after this fails the test.
 		t.Cleanup(func() { <-time.After(Patience) })
 		test(t)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 //nolint:paralleltest // All concerns the whole process
@@ -36,7 +38,7 @@ func TestValueStaysUsableWhileItsFileBlocks(t *testing.T) {
 
 //nolint:paralleltest // Hanging concerns the whole process
 func TestHangingCheckIsAwaitedOnceAndReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		log := new(strings.Builder)
 		answer := make(chan struct{})
 		checks := 0

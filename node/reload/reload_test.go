@@ -9,15 +9,16 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 //nolint:paralleltest // All concerns the whole process
 func TestValueFollowsItsFile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		dir := t.TempDir()
 		log := new(bytes.Buffer)
 		path := filepath.Join(dir, "number")

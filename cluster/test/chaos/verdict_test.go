@@ -7,12 +7,12 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client/verify"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // stalledReferee returns a referee whose machine has stalled for this long, until now.
@@ -40,7 +40,7 @@ func TestOnlyADelayOnABusyMachineIsNoViolation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				r := stalledReferee(c.stalled)
 				violations := r.blame(c.err)
 				var out strings.Builder
@@ -85,7 +85,7 @@ func TestOverlappingStallsCountOnce(t *testing.T) {
 
 func TestSignerIsBlamedOnlyForSignaturesThatWereRequested(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		v := &validators{}
 		require.ErrorIs(t, v.awaitSigning(t.Context()), errNoKeys)
 

@@ -3,7 +3,6 @@ package restore
 import (
 	"bytes"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/backup"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // stateFile returns a genuine backup of a state at feature level 1.
@@ -123,7 +123,7 @@ func TestAwaitLevel(t *testing.T) {
 			t.Parallel()
 			before := at(0)
 			raised := at(1)
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				began := time.Now()
 				f := &File{Manifest: backup.Manifest{FeatureLevel: tc.backup}}
 				f.AwaitLevel(t.Context(), func() *fsm.View {

@@ -3,7 +3,6 @@ package restore
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // deposedLeader is a leader that loses leadership at the end of a restore, so that the outcome of the last
@@ -65,7 +65,7 @@ func TestOutcomeIsKnownWithTheNextSession(t *testing.T) {
 	for name, last := range map[string]bool{"it happened": true, "it never will": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				f := receive(t, newRestorer(t), file)
 				o := &deposedLeader{t: t, state: fsm.New(), last: last}
 				o.begin()

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/iotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -19,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/backup"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // fakeKeySource returns the right key, or an error.
@@ -281,7 +281,7 @@ func TestRestoreAfterErrors(t *testing.T) {
 func TestEndOfUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	file := fileOf(t, 10)
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		f := receive(t, newRestorer(t), file)
 		m := &machine{state: fsm.New()}
 		m.outcome = func(cmd *fsmpb.Command, apply func()) (any, error) {

@@ -2,17 +2,17 @@ package schedule
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/backup"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestBackupAheadOfTheStateIsReportedAndKept(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		store := func(history string, age time.Duration) string {
 			name := (&backup.Manifest{ClusterID: "c1", History: history, MadeAt: time.Now().Add(-age), Index: 1000}).Name()

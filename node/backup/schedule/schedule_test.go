@@ -19,6 +19,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/backup"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // wait advances the fake time, and waits until all goroutines are idle.
@@ -30,7 +31,7 @@ func wait(d time.Duration) {
 
 func TestBackupsAreMadeAndKept(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		registry := prometheus.NewRegistry()
 		s, stop := run(t, Config{Store: m, Every: time.Hour, Keep: 3, Metrics: registry}, "c1")
@@ -55,7 +56,7 @@ func TestBackupsAreMadeAndKept(t *testing.T) {
 // A new leader continues the schedule of the previous one.
 func TestNewLeaderContinuesTheSchedule(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		_, stop := run(t, Config{Store: m, Every: time.Hour}, "c1")
 		wait(time.Second)
@@ -76,7 +77,7 @@ func TestNewLeaderContinuesTheSchedule(t *testing.T) {
 // Only backups of this cluster are counted and removed.
 func TestOtherFilesAreKept(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		other := made(t, "c2", time.Now()).Manifest.Name()
 		m.files[other] = []byte{1}
@@ -96,7 +97,7 @@ func TestOtherFilesAreKept(t *testing.T) {
 // other's backups.
 func TestRestoredClusterInTheSameStore(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		genuine := made(t, "c1", time.Now()).Manifest
 		rehearsal := genuine
@@ -119,7 +120,7 @@ func TestRestoredClusterInTheSameStore(t *testing.T) {
 func TestRestoredClusterRemovesOnlyItsOwn(t *testing.T) {
 	t.Parallel()
 	rehearsed := restoredFrom(t, stateOf(t, "c1"), "some restore")
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		genuine := made(t, "c1", time.Now()).Manifest
 		m.files[genuine.Name()] = []byte{1}
@@ -136,7 +137,7 @@ func TestRestoredClusterRemovesOnlyItsOwn(t *testing.T) {
 // removal.
 func TestBackupWithAFutureTime(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		future := made(t, "c1", time.Now().Add(1000*time.Hour)).Manifest.Name()
 		m.files[future] = []byte{1}
@@ -173,7 +174,7 @@ func TestFailures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				m := newMemory()
 				v := &testSealer{}
 				old := made(t, "c1", time.Now().Add(-3*time.Hour))
@@ -211,7 +212,7 @@ func TestFailures(t *testing.T) {
 // as the newest backup.
 func TestUnverifiedBackupIsRemoved(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		s, err := New(Config{Store: m, Every: time.Hour, Create: maker(&testSealer{}).Prepare})
 		require.NoError(t, err)
@@ -255,7 +256,7 @@ func TestEmptyClusterMakesNoBackup(t *testing.T) {
 
 func TestClusterWithoutKeyring(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		s, err := New(Config{Store: m, Every: time.Hour, Create: maker(&testSealer{}).Prepare})
 		require.NoError(t, err)
@@ -269,7 +270,7 @@ func TestClusterWithoutKeyring(t *testing.T) {
 // Pauses between retries grow up to half an hour.
 func TestRetries(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		var tries atomic.Int64
 		m.onPut = func() error { tries.Add(1); return ErrAway }
@@ -286,7 +287,7 @@ func TestRetries(t *testing.T) {
 // A failed removal of old backups is logged, but the new backup succeeds.
 func TestFailedRemovalOfOldBackups(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		m.onRemove = func() error { return ErrDenied }
 		s, stop := run(t, Config{Store: m, Every: time.Hour, Keep: 1}, "c1")
@@ -301,7 +302,7 @@ func TestFailedRemovalOfOldBackups(t *testing.T) {
 // A store that hangs and ignores its context does not prevent the end of a session.
 func TestHangingStore(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		m.hang = make(chan struct{})
 		s, err := New(Config{Store: m, Every: time.Hour, Create: maker(&testSealer{}).Prepare})

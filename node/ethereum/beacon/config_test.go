@@ -20,6 +20,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestConfig(t *testing.T) {
@@ -68,7 +69,7 @@ func (d direct) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestRunSweepsOncePerEpochAndLogsErrorsOnce(t *testing.T) {
 	t.Parallel()
 	published() // reads a file, which synctest does not support
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		c, keys := newCluster(t, 1)
 		s := &server{
 			t: t, validators: map[validator.PublicKey]*staked{}, asked: map[string]int{}, switches: switches{network: testNetwork, isSyncing: true},

@@ -7,7 +7,6 @@ import (
 	"math/big"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	goethereum "github.com/ethereum/go-ethereum"
 	"github.com/ethereum/go-ethereum/common"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // SimulatedChainID is the chain ID of every Chain.
@@ -68,7 +68,7 @@ func InVirtualTime(t *testing.T, test func(t *testing.T, c *Chain)) {
 	t.Helper()
 	c := NewChain(t)
 	c.Front.URL = ServeInProcess(t, c.Front.server.Config.Handler)
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		c.t = t
 		test(t, c)
 	})

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // indexScene is the index of a fake chain.
@@ -89,7 +89,7 @@ func (s *indexScene) requireAll(x *Index) {
 // The number of blocks per request has a maximum, and adapts to the number of events.
 func TestIndexLimitsRequests(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		testRequestLimits(t, 400)
 	})
 }
@@ -226,7 +226,7 @@ func TestDrain(t *testing.T) {
 // A client that is behind does not remove checkpoints.
 func TestIndexWaitsForAClientThatIsBehind(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		s := newIndexScene(t, 5000, 1)
 		s.cfg.Confirmations = 4990
 		x := s.open()
@@ -292,7 +292,7 @@ func TestIndexOfAnotherChainIsReplaced(t *testing.T) {
 // Indexing continues when the disk has space again.
 func TestIndexOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		s := newIndexScene(t, 5000, 1)
 		x := s.open()
 		_, err := s.round(x)

@@ -4,12 +4,13 @@ package depositindex
 
 import (
 	"testing"
-	"testing/synctest"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestIndexLimitsRequestsOnALongerChain(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		testRequestLimits(t, 1200)
 	})
 }

@@ -3,18 +3,18 @@ package depositindex
 import (
 	"net/http/httptest"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestAcceptedRangeIsRemembered(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		s := newIndexScene(t, 5000, 0)
 		refusals := 0
 		s.refuse = func(span blockSpan) bool {
@@ -31,7 +31,7 @@ func TestAcceptedRangeIsRemembered(t *testing.T) {
 
 func TestFailingBlockDoesNotRestartIndexing(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		for name, fault := range map[string]func(*fakeChain){
 			"refused": func(f *fakeChain) { f.refuse = func(span blockSpan) bool { return span.to >= 2100 } },
 			"empty":   func(f *fakeChain) { f.missing = blockSpan{2100, 2100} },
@@ -63,7 +63,7 @@ func TestFailingBlockDoesNotRestartIndexing(t *testing.T) {
 // Some clients return no logs, and no error, for blocks whose receipts they have dropped.
 func TestOldBlocksAreReadFromTheClientThatHasThem(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		s := newIndexScene(t, 1200, 1)
 		pruned := httptest.NewServer(&fakeChain{head: 1200, perBlock: 1, missing: blockSpan{0, 1100}})
 		defer pruned.Close()

@@ -6,13 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 
 	"github.com/ethereum/go-ethereum/common"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // writeIndex creates a file with events and checkpoints.
@@ -157,7 +157,7 @@ func TestDamagedIndexIsRebuilt(t *testing.T) {
 
 func TestIndexDamagedWhileOpenIsRebuilt(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		s := newIndexScene(t, 1000, 3)
 		x := s.open()
 		s.finish(x)

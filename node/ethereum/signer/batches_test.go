@@ -13,6 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // Pods that differ in any part are judged one by one, even if two clusters use the same UID.
@@ -44,7 +45,7 @@ func keyNumber(i int) (pubkey validator.PublicKey) {
 // Each key gets its own answer, whatever it shares a command with, and commands stay small.
 func TestWaitingQuestionsShareCommands(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		var mu sync.Mutex
 		commands := 0
 		keys := 0

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // down is the offset of a voter that does not answer.
@@ -72,7 +74,7 @@ func TestSlotsFollowTheClocksOfTheMajority(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				walls := &wallClocks{offsets: c.start}
 				clock := newClock(walls.own, walls.others, slog.New(slog.DiscardHandler))
 				go clock.run(t.Context())
@@ -89,7 +91,7 @@ func TestSlotsFollowTheClocksOfTheMajority(t *testing.T) {
 
 func TestClockIsNotTrustedBeforeAMajorityIsRead(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		walls := &wallClocks{offsets: []time.Duration{time.Hour, down, down}}
 		clock := newClock(walls.own, walls.others, slog.New(slog.DiscardHandler))
 		go clock.run(t.Context())

@@ -12,12 +12,13 @@ import (
 
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // A pod with many waiting signatures does not delay the only one of another pod.
 func TestPodsTakeTurns(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
 		leave, err := turns.enter(t.Context(), "first", vote, 0)
@@ -53,7 +54,7 @@ func sign(t *testing.T, turns *turns, order chan<- string, uid string, u urgency
 
 func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
 		leave, err := turns.enter(t.Context(), "a", vote, 0)
@@ -79,7 +80,7 @@ func TestCanceledSignaturesLoseTheirTurn(t *testing.T) {
 
 func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
 		leave, err := turns.enter(t.Context(), "first", vote, 0)
@@ -110,7 +111,7 @@ func TestUrgentSignaturesGoFirstUnlessTheyFlood(t *testing.T) {
 
 func TestBulkWorkLeavesAProcessor(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 2
 		turns.bulk = 1
@@ -141,7 +142,7 @@ func waitFor(t *testing.T, turns *turns, u urgency, slot uint64) time.Duration {
 
 func TestDutiesHoldBackOnlyTheLowestUrgency(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		turns := newTurns()
 		turns.free = 1
 		for _, lasts := range []time.Duration{10 * time.Millisecond, 30 * time.Millisecond} {
@@ -157,7 +158,7 @@ func TestDutiesHoldBackOnlyTheLowestUrgency(t *testing.T) {
 
 func TestDutiesCannotStarveTheLowestUrgency(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		turns := newTurns()
 		for slot := range uint64(3) {
 			var held time.Duration

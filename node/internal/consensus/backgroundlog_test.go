@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/stablestore"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // heldLog holds the write of entries that contain "held" until release is called.
@@ -86,7 +87,7 @@ func TestFormerLeaderKeepsItsTermUntilItHasWritten(t *testing.T) {
 	dir := t.TempDir()
 	term := []byte(raftlog.KeyCurrentTerm)
 	require.NoError(t, stablestore.Create(dir, stablestore.Values{}))
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		store, err := stablestore.Open(dir, raft.NewInmemStore(), func(err error) { t.Error(err) })
 		require.NoError(t, err)
 		defer store.Close()
@@ -134,7 +135,7 @@ func TestCallsWaitForBackgroundWrite(t *testing.T) {
 		"delete":     func(b *backgroundLog) error { return b.DeleteRange(1, 2) },
 	} {
 		for _, fails := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				disk := newHeldLog(&failingLog{InmemStore: raft.NewInmemStore(), full: fails})
 				b := &backgroundLog{LogStore: disk, needsFollowers: func() bool { return true }, stepDown: func() {}}
 				require.NoError(t, b.StoreLog(&raft.Log{Index: 2, Data: []byte("held")}))

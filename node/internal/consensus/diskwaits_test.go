@@ -3,15 +3,16 @@ package consensus
 import (
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestDiskIsStalledByOneLongOperationOrTwoSlowOnesInARow(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		w := &diskWaits{heartbeatTimeout: 500 * ms, processor: &processorWaits{}}
 		// stalls runs an operation, and reports whether the disk counted as stalled just before its end.
 		stalls := func(takes time.Duration) (stalled bool) {

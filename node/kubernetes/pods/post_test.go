@@ -17,13 +17,15 @@ import (
 	"k8s.io/client-go/rest"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // TestEventsAreLimited posts too many Events: callers do not wait, few are sent per second, none
 // twice, and the rest is dropped.
 func TestEventsAreLimited(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		var sent int
 		w, err := New(Config{
 			Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, View: newState(t, 1).View,
@@ -63,7 +65,7 @@ func TestEventsAreLimited(t *testing.T) {
 // Events are still posted immediately.
 func TestRejectionsDelayNoOtherEvents(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		var sent []string
 		w, err := New(Config{
 			Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, View: newState(t, 1).View,
@@ -124,7 +126,7 @@ func TestWatchFilter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				from := &fakeWatch{make(chan watch.Event, len(c.events))}
 				for _, e := range c.events {
 					from.events <- e
@@ -147,7 +149,7 @@ func TestWatchFilter(t *testing.T) {
 	}
 	t.Run("without a reader", func(t *testing.T) {
 		t.Parallel()
-		synctest.Test(t, func(t *testing.T) {
+		timetest.Run(t, func(t *testing.T) {
 			from := &fakeWatch{make(chan watch.Event, 1)}
 			from.events <- deleted
 			watchFilter := newWatchFilter(from, func(watch.Event) {})

@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"golang.org/x/time/rate"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -41,7 +43,7 @@ func goodToken(n int, lasts time.Duration) string {
 
 func TestRecalledTokenIsReviewedInTheBackground(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		r := always(testPod, nil)
 		cache := NewCache(r, "keysteward")
 		token := goodToken(1, time.Hour)
@@ -100,7 +102,7 @@ func TestResultsAreCachedBriefly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				r := always(testPod, c.err)
 				cache := NewCache(r, "keysteward")
 				token := goodToken(1, c.lasts)
@@ -150,7 +152,7 @@ func TestReviewWithoutPodIsRejected(t *testing.T) {
 
 func TestOneReviewPerTokenAtATime(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		released := make(chan struct{})
 		r := &reviews{result: func(context.Context, string) (Pod, error) {
 			<-released
@@ -187,7 +189,7 @@ func TestOneReviewPerTokenAtATime(t *testing.T) {
 
 func TestWaitingCallerCanCancel(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		r := &reviews{result: func(ctx context.Context, _ string) (Pod, error) {
 			<-ctx.Done()
 			return Pod{}, errors.Join(ErrUnavailable, ctx.Err())
@@ -214,7 +216,7 @@ func TestWaitingCallerCanCancel(t *testing.T) {
 // Many plausible tokens cause a bounded number of reviews and use bounded memory.
 func TestReviewsAndMemoryAreLimited(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		r := always(Pod{}, fmt.Errorf("%w: forged", ErrRefused))
 		cache := NewCache(r, "keysteward")
 		turnedAway := 0
@@ -237,7 +239,7 @@ func TestReviewsAndMemoryAreLimited(t *testing.T) {
 
 func TestAcceptedResultsAreLimited(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		cache := NewCache(always(testPod, nil), "keysteward")
 		cache.limiter = rate.NewLimiter(rate.Inf, 0)
 		for i := range maxCached + 100 {

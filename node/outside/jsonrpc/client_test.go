@@ -9,13 +9,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/ethereum/go-ethereum/rpc"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/outside"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 // counter answers each call with the number of calls so far, which shows their order.
@@ -165,7 +165,7 @@ func TestSmallBatchShrinksOnlyIfAPauseDoesNotHelp(t *testing.T) {
 
 func TestBatchesGrowAgain(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		var b batchSize
 		b.keepSize(20, guessedLimitLife)
 		for _, want := range []int{20, 40, 80, maxBatch, maxBatch} {

@@ -3,17 +3,17 @@ package kit
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestRetryReportRepeatsNoReason(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		var lines []string
 		report := (&Connection{}).RetryReport(func(line string) { lines = append(lines, line) })
 		for range 12 { // seconds

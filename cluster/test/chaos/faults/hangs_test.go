@@ -4,15 +4,16 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func TestThrottleAlternatesUntilHealed(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		var stops, resumes atomic.Int32
 		f := throttle("slow", time.Second-runTime, func() error { stops.Add(1); return nil }, func() error { resumes.Add(1); return nil })
 		ctx, cancel := context.WithCancel(t.Context())

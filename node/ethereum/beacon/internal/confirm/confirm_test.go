@@ -17,6 +17,7 @@ import (
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 const confirmSlot = 12 * time.Second
@@ -51,7 +52,7 @@ type jury struct {
 // withJury runs a test that begins one second into the fifth slot of epoch 10.
 func withJury(t *testing.T, settings Confirmation, nodes []string, test func(*jury)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		t.Helper()
 		j := &jury{t: t, nodes: nodes, genesis: time.Now().Add(-(10*32+4)*confirmSlot - time.Second)}
 		cfg := beaconapi.Config{URL: "http://0", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: j}}

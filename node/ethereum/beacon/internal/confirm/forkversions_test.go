@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 var (
@@ -116,7 +117,7 @@ func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			timetest.Run(t, func(t *testing.T) {
 				f, nodes := followForks(t, tc.steps[0]...)
 				for _, step := range tc.steps {
 					nodes.set(step...)
@@ -135,7 +136,7 @@ func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 
 func TestNothingIsRefusedBeforeEveryBeaconNodeWasAsked(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		f, _ := followForks(t, afterFork, forkNode{hangs: true})
 		require.NoError(t, f.Check(t.Context(), fuluVersion, 10))
 	})
@@ -143,7 +144,7 @@ func TestNothingIsRefusedBeforeEveryBeaconNodeWasAsked(t *testing.T) {
 
 func TestFirstBlockOfAForkCountsAtOnce(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	timetest.Run(t, func(t *testing.T) {
 		f, nodes := followForks(t, beforeFork, beforeFork)
 		nodes.set(beforeFork, beforeFork)
 		require.NoError(t, f.Check(t.Context(), gloasVersion, 10))
