@@ -49,7 +49,7 @@ type Backend struct {
 
 func newBackend(t testing.TB, genesis *core.Genesis) *Backend {
 	t.Helper()
-	stack, err := node.New(&node.Config{P2P: p2p.Config{NoDiscovery: true, NoDial: true}})
+	stack, err := node.New(&node.Config{KeyStoreDir: t.TempDir(), P2P: p2p.Config{NoDiscovery: true, NoDial: true}})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, stack.Close()) })
 	geth, err := eth.New(stack, gethConfig(genesis))
