@@ -302,7 +302,8 @@ linters:
       # One request and its answer are one line of this script.
       - {linters: [lll], path: ^api/servertest/emco_test\.go$, source: '^\t\t\d{3} [A-Z]+ '}
       # These functions take the body of a test, like synctest.Test.
-      - {linters: [thelper], source: '(\bRun|InVirtualTime|OnEachFork)\(t, func'}
+      - {linters: [thelper], source: '(rafttest\.Run|timetest\.Run|InVirtualTime|OnEachFork)\(t, func'}
+      - {linters: [thelper], path: ^node/timetest/, source: 'Run\(t, func'}
       # A terminal that went away is of no concern.
       - linters: [errcheck]
         source: fmt\.Fprint(|f|ln)\(
