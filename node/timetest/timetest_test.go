@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// On several processors, this test crashes the race detector.
+// Without the limit to one processor, this test crashes the race detector.
 func TestTimersThatAreDueTogether(t *testing.T) {
 	t.Parallel()
 	Run(t, func(t *testing.T) {
