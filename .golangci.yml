@@ -78,12 +78,12 @@ linters:
             - github.com/keysteward/keysteward/node/kubernetes/kubeconfig
             - github.com/keysteward/keysteward/node/logqueue
             - github.com/keysteward/keysteward/node/outside
-            - github.com/keysteward/keysteward/node/porttest
             - github.com/keysteward/keysteward/node/redial
             - github.com/keysteward/keysteward/node/reload
             - github.com/keysteward/keysteward/node/sleep
+            - github.com/keysteward/keysteward/node/test/porttest
+            - github.com/keysteward/keysteward/node/test/timetest
             - github.com/keysteward/keysteward/node/textfile
-            - github.com/keysteward/keysteward/node/timetest
           deny: *ours
         # The two products know nothing of each other, and the core knows neither.
         without-clouds:
@@ -107,12 +107,8 @@ linters:
             - {pkg: github.com/keysteward/keysteward/cluster/test, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/fsm/fsmtest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/clouds/emcotest, desc: "only tests may import it"}
-            - {pkg: github.com/keysteward/keysteward/node/logtest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/test, desc: "only tests may import it"}
-            - {pkg: github.com/keysteward/keysteward/node/porttest, desc: "only tests may import it"}
-            - {pkg: github.com/keysteward/keysteward/node/rafttest, desc: "only tests may import it"}
             - {pkg: github.com/keysteward/keysteward/node/textfile/texttest, desc: "only tests may import it"}
-            - {pkg: github.com/keysteward/keysteward/node/timetest, desc: "only tests may import it"}
         # When keys may move, and what is signed, depend on the arguments alone.
         pure:
           list-mode: lax
@@ -269,10 +265,10 @@ linters:
       - linters: [forbidigo]
         text: tests wait
         path-except: _test\.go$
-      # The state machine has no timers, and may not import node/timetest.
+      # The state machine has no timers, and may not import node/test/timetest.
       - linters: [forbidigo]
         text: use timetest
-        path: ^(fsm|node/timetest)/
+        path: ^(fsm|node/test/timetest)/
       # Tests are long tables and play with made-up secrets, temporary files and programs of their own.
       - linters: [forbidigo]
         text: log with slog
@@ -303,7 +299,7 @@ linters:
       - {linters: [lll], path: ^api/servertest/emco_test\.go$, source: '^\t\t\d{3} [A-Z]+ '}
       # These functions take the body of a test, like synctest.Test.
       - {linters: [thelper], source: '(rafttest\.Run|timetest\.Run|InVirtualTime|OnEachFork)\(t, func'}
-      - {linters: [thelper], path: ^node/timetest/, source: 'Run\(t, func'}
+      - {linters: [thelper], path: ^node/test/timetest/, source: 'Run\(t, func'}
       # A terminal that went away is of no concern.
       - linters: [errcheck]
         source: fmt\.Fprint(|f|ln)\(

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/keysteward/keysteward/client/clienttest"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

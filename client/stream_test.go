@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/backup"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 // streams returns a client with a short request timeout.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/test/logtest"
 	"github.com/keysteward/keysteward/node/tracing"
 )
 

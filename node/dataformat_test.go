@@ -11,8 +11,8 @@ import (
 
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/raftlog"
-	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/stablestore"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 // promised returns the term and vote of a stopped node: from its store, and from the copy that earlier

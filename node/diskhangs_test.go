@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/internal/consensus"
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 // freezableLog is a log whose writes wait while it is frozen.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 // states returns the results of readiness checks by name.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/raftlog"
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 func (m *member) inspect() Inspection {

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/rafttest"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // TestPacedWriter: with writes of any size, all data is written, every part is synced, and pauses are

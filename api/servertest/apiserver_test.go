@@ -17,7 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
-	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
 // TestPodsOfKubernetes uses pod tokens of a real API server.

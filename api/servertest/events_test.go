@@ -24,8 +24,8 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/logtest"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/logtest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // withFakeTime runs a test in which pass takes no real time.

@@ -21,7 +21,7 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // forwarder is a follower with --forward-to-leader. Tests replace port, which stands for the leader's Raft port.

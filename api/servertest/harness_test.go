@@ -27,8 +27,8 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/validators"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/seal"
+	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

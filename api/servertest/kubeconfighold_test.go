@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // waitFor requests the kubeconfig of r1 with ?wait, and calls do while the request is held.

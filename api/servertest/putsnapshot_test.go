@@ -26,7 +26,7 @@ import (
 	"github.com/keysteward/keysteward/node/backup/restore"
 	"github.com/keysteward/keysteward/node/backup/schedule"
 	"github.com/keysteward/keysteward/node/seal"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // restorable is a sealing harness that restores backups.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // Disclosures of the same keys are limited, because each is an audit record. Others are not

@@ -13,7 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 // requestQueue answers the routes of stake changes, which need an execution client. Each request adds 100 gwei to its fee.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 // heard cancels a context when a text is written.

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/clienttest"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 func TestUnavailableBeaconNodeIsNamed(t *testing.T) {

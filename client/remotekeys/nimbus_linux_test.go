@@ -12,7 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/client/keystore"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // lockAsNimbus locks a key's file. The lock belongs to the open file, because a process does not see its own ordinary locks.

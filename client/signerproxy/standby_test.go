@@ -14,7 +14,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 // greetedNode speaks HTTP/2 with TLS, and reports the connections of greetings and of other requests.

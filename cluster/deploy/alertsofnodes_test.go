@@ -25,8 +25,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/cluster/duties"
 	"github.com/keysteward/keysteward/cluster/local"
-	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/test/logtest"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 

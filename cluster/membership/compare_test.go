@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 func TestMajorityMark(t *testing.T) {

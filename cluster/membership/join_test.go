@@ -9,8 +9,8 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/logtest"
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/logtest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 func TestNodeWithoutItsDiskJoinsAgain(t *testing.T) {

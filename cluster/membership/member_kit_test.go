@@ -19,8 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
-	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 // withOutsider returns three members of a cluster, followed by a node outside their series.

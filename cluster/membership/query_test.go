@@ -16,7 +16,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 func (p *testNode) recoverAlone() {

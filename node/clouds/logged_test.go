@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
 // A task logs its result, even if others see the state in which the task has nothing left to do

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
 const patience = 20 * time.Second // enough for a busy machine

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/logtest"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/logtest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 func listen(t *testing.T) *Link {

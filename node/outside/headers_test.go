@@ -11,7 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/node/reload"
 	"github.com/keysteward/keysteward/node/sleep"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 func fileWith(t *testing.T, text string) string {

@@ -21,7 +21,7 @@ import (
 
 	"github.com/keysteward/keysteward/node/pki"
 	"github.com/keysteward/keysteward/node/pki/pkitest"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

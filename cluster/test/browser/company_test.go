@@ -20,7 +20,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/signin"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 	"github.com/keysteward/keysteward/node/test/programs"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )

@@ -20,8 +20,8 @@ import (
 
 	"github.com/keysteward/keysteward/cluster/local"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
-	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
 // TestNoSecretIsFoundAnywhere creates every kind of secret in a cluster with TLS and debug logs,

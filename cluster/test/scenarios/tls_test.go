@@ -23,8 +23,8 @@ import (
 
 	"github.com/keysteward/keysteward/client/pki"
 	"github.com/keysteward/keysteward/cluster/local"
-	"github.com/keysteward/keysteward/node/logtest"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/logtest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 // TestClusterOverTLS runs a cluster with TLS on both ports, replaces its certificates while it

@@ -26,8 +26,8 @@ import (
 	"github.com/keysteward/keysteward/node/backup/create"
 	"github.com/keysteward/keysteward/node/backup/restore"
 	"github.com/keysteward/keysteward/node/link"
-	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/seal"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // deposedLeader is a leader that loses leadership at the end of a restore, so that the outcome of the last

@@ -16,7 +16,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/fsmtest"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
 var errOutcomeUnknown = errors.New("outcome unknown")

@@ -5,7 +5,7 @@ package depositindex
 import (
 	"testing"
 
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 func TestIndexLimitsRequestsOnALongerChain(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // writeIndex creates a file with events and checkpoints.

@@ -29,7 +29,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/funding"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
-	"github.com/keysteward/keysteward/node/logtest"
+	"github.com/keysteward/keysteward/node/test/logtest"
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // Pods that differ in any part are judged one by one, even if two clusters use the same UID.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 func TestUnconfirmedVoteNeverReachesTheLog(t *testing.T) {

@@ -23,8 +23,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/link"
-	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/ratelimit"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 // presentSlot stays the slot of a test, because a slot lasts an hour.

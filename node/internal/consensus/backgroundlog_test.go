@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/raftlog"
-	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/stablestore"
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // heldLog holds the write of entries that contain "held" until release is called.

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keysteward/keysteward/node/rafttest"
 	"github.com/keysteward/keysteward/node/sleep"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 // starve makes nodes believe that they lack processor time, until the returned function is called or the test ends.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 const (

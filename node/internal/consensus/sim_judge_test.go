@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 // The judge knows no faults. It knows which conditions are healthy, and sees who got decisions and who led.

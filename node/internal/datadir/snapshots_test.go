@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/keysteward/keysteward/node/logtest"
 	"github.com/keysteward/keysteward/node/raftlog"
+	"github.com/keysteward/keysteward/node/test/logtest"
 )
 
 // start opens a folder as a node does. The caller closes it.

@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 // StartEtcd starts a standalone etcd that stops when the test ends, and returns its host and port. scheme is "http" or

@@ -25,8 +25,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes"
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 	"github.com/keysteward/keysteward/node/link"
-	"github.com/keysteward/keysteward/node/logtest"
-	"github.com/keysteward/keysteward/node/rafttest"
+	"github.com/keysteward/keysteward/node/test/logtest"
+	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
 const (

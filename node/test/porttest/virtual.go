@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // InVirtualTime is [timetest.Run] for a test with HTTP servers. Virtual time stands still while a goroutine waits for a

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/keysteward/keysteward/node/timetest"
+	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
 // These timeouts are for all nodes in tests. In real time, shorter ones would let a busy machine cause elections.
