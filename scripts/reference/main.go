@@ -1,7 +1,8 @@
-// Command reference generates documentation from the keysteward command: the page of the server's flags,
-// the tables of attention items, man pages, and shell completions.
+// Command reference generates documentation from the keysteward command: the pages of the server's flags and of all
+// commands, the tables of attention items, man pages, and shell completions.
 //
 //	go run ./scripts/reference configuration FILE
+//	go run ./scripts/reference commands FILE
 //	go run ./scripts/reference attention PAGE FILE     a copy of PAGE with current tables
 //	go run ./scripts/reference share FOLDER SECONDS    man pages and completions, by the paths that Debian
 //	                                                   uses below /; date in seconds since 1970
@@ -32,6 +33,8 @@ func run(args []string) error {
 	switch {
 	case len(args) == 2 && args[0] == "configuration":
 		return write(args[1], configuration(server.FlagGroups()))
+	case len(args) == 2 && args[0] == "commands":
+		return write(args[1], commandPage(program()))
 	case len(args) == 3 && args[0] == "attention":
 		page, err := withAttentionTables(args[1])
 		if err != nil {
@@ -48,7 +51,7 @@ func run(args []string) error {
 			completions(program(), filepath.Join(args[1], "usr/share")),
 		)
 	}
-	return errors.New("usage: reference configuration FILE | attention PAGE FILE | share FOLDER SECONDS")
+	return errors.New("usage: reference configuration FILE | commands FILE | attention PAGE FILE | share FOLDER SECONDS")
 }
 
 // program returns the keysteward command like main.

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+const commandsIntroduction = `<!-- Written by make generate from the commands' help: change it there. -->
+# Commands
+
+Each command's ` + "`--help`" + ` has its details and flags. [Command line](command-line.md) has what all of them share.
+`
+
+// commandPage returns the page of all commands in GitHub Flavored Markdown, with a section for each subcommand of root.
+func commandPage(root *cobra.Command) string {
+	root.InitDefaultCompletionCmd()
+	var page strings.Builder
+	page.WriteString(commandsIntroduction)
+	for _, cmd := range offered(root) {
+		fmt.Fprintf(&page, "\n## %s\n", cmd.Name())
+		describe(&page, cmd)
+	}
+	return page.String()
+}
+
+// describe writes the usage, summary and examples of a command and of all commands below it.
+func describe(page *strings.Builder, cmd *cobra.Command) {
+	fmt.Fprintf(page, "\n`%s %s`: %s.\n", cmd.Parent().CommandPath(), cmd.Use, text(cmd.Short))
+	if cmd.Example != "" {
+		page.WriteString("\n")
+	}
+	// The help indents an example by two spaces, and a block in Markdown needs four.
+	for line := range strings.Lines(cmd.Example) {
+		fmt.Fprintln(page, strings.TrimRight("  "+line, " \n"))
+	}
+	for _, child := range offered(cmd) {
+		describe(page, child)
+	}
+}
+
+// offered returns the subcommands that the help lists.
+func offered(parent *cobra.Command) []*cobra.Command {
+	var commands []*cobra.Command
+	for _, cmd := range parent.Commands() {
+		if cmd.IsAvailableCommand() {
+			commands = append(commands, cmd)
+		}
+	}
+	return commands
+}
