@@ -18,16 +18,16 @@ var (
 	PoolStopped = declare(Kind{
 		code: "pool-stopped", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardPoolStopped", runbook: "duties-are-missed",
-		when: "[no key of a pool attested](../validators/duties.md#duties) in the last epoch read",
+		when: "no key of a pool attested in the last epoch read; in a pool of fewer than four keys, for four epochs",
 	})
 	BlockPaidElsewhere = declare(Kind{
 		code: "block-paid-elsewhere", severity: critical, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: "fees-go-to-another-address",
 		when: "a block of the last hour [paid another address](../validators/duties.md#who-was-paid) than its pool's fee recipient",
 	})
 	BlockLost = declare(Kind{
 		code: "block-lost", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: "blocks-are-lost",
 		when:  "the chain lacks a block of the last hour that was signed for a pod of a shared pool",
 		notes: []string{"The item ends when the pod is paused or leaves."},
 	})
@@ -35,7 +35,7 @@ var (
 	BlockMissed = declare(Kind{
 		code: "block-missed", severity: warning, area: wire.AreaKeys,
 		alert: noAlert, runbook: "blocks-are-lost",
-		when: "[proposals of the last hour](../validators/duties.md#lost-blocks) were missed; one item for each pool and reason",
+		when: "proposals of the last hour were missed; one item for each pool and reason",
 	})
 	PayloadLost = declare(Kind{
 		code: "payload-lost", severity: warning, area: wire.AreaKeys,
@@ -45,7 +45,7 @@ var (
 	ProposalsFailing = declare(Kind{
 		code: "proposals-failing", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
-		when: "a pool [loses its blocks or their payloads](../validators/duties.md#lost-blocks) repeatedly",
+		when: "a pool lost three blocks or payloads within an hour, or two in a row",
 	})
 	ForkUnknown = declare(Kind{
 		code: "fork-unknown", severity: critical, area: wire.AreaKeys,
@@ -72,7 +72,7 @@ var (
 		code: "key-runs-elsewhere", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardKeyRunsElsewhere", runbook: "a-key-runs-elsewhere",
 		when: "a key [signed outside the cluster](../validators/duties.md#keys-that-run-elsewhere), or a " +
-			"[restore](../runbook.md#confirm-a-restore) has paused it because it may do so",
+			"[restore](restores.md#decide-disputes) has paused it because it may do so",
 	})
 	DutiesMissed = declare(Kind{
 		code: "duties-missed", severity: warning, area: wire.AreaKeys,

@@ -26,18 +26,18 @@ var (
 	})
 	RestoreRedirects = declare(Kind{
 		code: "restore-redirects", severity: critical, area: wire.AreaCluster,
-		alert: generalAlert, runbook: "decide-disputes",
+		alert: generalAlert, runbook: "restore-a-backup",
 		when: "a pool's fee recipient or withdrawal address differs between a restored backup and the state that it replaced, " +
 			"and the pool was not applied since",
 	})
 	RemovedKEKRestored = declare(Kind{
 		code: "removed-kek-restored", severity: critical, area: wire.AreaCluster,
-		alert: generalAlert, runbook: "decide-disputes",
+		alert: generalAlert, runbook: "restore-a-backup",
 		when: "a restore has undone the removal of a key-encryption key, and the leader has not removed it again",
 	})
 	RestoreDisputes = declare(Kind{
 		code: "restore-disputes", severity: warning, area: wire.AreaCluster,
-		alert: generalAlert, runbook: "decide-disputes",
+		alert: generalAlert, runbook: "restore-a-backup",
 		when: "a restore withholds from pools or clouds what their backup grants, until they are applied again",
 	})
 	CertificateAuthority = declare(Kind{

@@ -6,8 +6,8 @@ import "github.com/keysteward/keysteward/api/wire"
 var (
 	KeyFrontRun = declare(Kind{
 		code: "key-front-run", severity: critical, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
-		when: "a deposit was [front-run](../validators/deposits.md#front-run-deposits) within 24 hours",
+		alert: generalAlert, runbook: "a-deposit-was-front-run",
+		when: "another party took the deposit of a new key within 24 hours",
 	})
 	RetiredKeyDeposited = declare(Kind{
 		code: "retired-key-deposited", severity: critical, area: wire.AreaKeys,
@@ -17,7 +17,7 @@ var (
 	KeysWithoutPool = declare(Kind{
 		code: "keys-without-pool", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: byAlert,
-		when: "adopted keys [wait for a pool](../validators/pools.md#restores-and-used-seeds)",
+		when: "adopted keys [wait for a pool](restores.md#offered-and-adopted-keys)",
 	})
 	ExitRefused = declare(Kind{
 		code: "exit-refused", severity: warning, area: wire.AreaKeys,
@@ -32,7 +32,7 @@ var (
 	})
 	ExitLimit = declare(Kind{
 		code: "exit-limit", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: "an-exit-was-refused",
 		when: "a pool has reached [`--max-exits-per-day`](../validators/validators.md#limit-exits)",
 	})
 	KeystoresAllowed = declare(Kind{

@@ -26,7 +26,7 @@ const (
 	// generalAlert fires for every code that the Helm chart does not name.
 	generalAlert = "KeystewardNeedsAttention"
 	noAlert      = ""
-	// byAlert is the runbook's table with a first step for each alert.
+	// byAlert is the runbook's table of short remedies. A kind that names it needs a row there.
 	byAlert = "by-alert"
 )
 

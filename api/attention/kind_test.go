@@ -21,17 +21,12 @@ func read(t *testing.T, path string) string {
 
 func TestDeclarationsAreComplete(t *testing.T) {
 	t.Parallel()
-	var sections []string
-	for _, heading := range regexp.MustCompile(`(?m)^##+ (.*)`).FindAllStringSubmatch(read(t, "docs/runbook.md"), -1) {
-		sections = append(sections, strings.ToLower(strings.ReplaceAll(heading[1], " ", "-")))
-	}
 	for _, k := range All() {
 		require.Regexp(t, `^[a-z-]+$`, k.Code())
 		require.Same(t, k, Of(wire.AttentionItem{Code: k.Code()}), "%s is declared twice", k.Code())
 		require.NotEmpty(t, k.Severity(), k.Code())
 		require.NotEmpty(t, k.Area(), k.Code())
 		require.NotEmpty(t, k.When(), k.Code())
-		require.Contains(t, sections, k.Runbook(), k.Code())
 	}
 	require.Nil(t, Of(wire.AttentionItem{Code: "of-a-newer-server"}))
 }

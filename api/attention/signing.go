@@ -6,7 +6,7 @@ import "github.com/keysteward/keysteward/api/wire"
 var (
 	ClientCertificate = declare(Kind{
 		code: "client-certificate", severity: warning, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: "a-certificate-has-expired",
 		when: "a validator has sent a client certificate in the last sixth of its life, within 10 minutes",
 	})
 	TokenExpired = declare(Kind{
@@ -34,7 +34,7 @@ var (
 	})
 	FeeRecipient = declare(Kind{
 		code: "fee-recipient", severity: critical, area: wire.AreaKeys,
-		alert: generalAlert, runbook: byAlert,
+		alert: generalAlert, runbook: "fees-go-to-another-address",
 		when: "a pod has asked for a signature with another [fee recipient](../validators/pools.md#fee-recipient) than its pool's " +
 			"within 15 minutes, and has not named the right one since",
 		notes: []string{

@@ -43,8 +43,8 @@ func attentionTable(subject string, area wire.Area) string {
 	var table, notes strings.Builder
 	fmt.Fprintf(&table, "\n### Items about %s\n\n| code | severity | listed when | alert |\n| --- | --- | --- | --- |\n", subject)
 	for _, k := range kinds {
-		fmt.Fprintf(&table, "| `%s` | %s | %s | [%s](../runbook.md#%s) |\n",
-			k.Code(), k.Severity(), k.When(), cmp.Or(k.Alert(), "none"), k.Runbook())
+		fmt.Fprintf(&table, "| [`%s`](../runbook.md#%s) | %s | %s | %s |\n",
+			k.Code(), k.Runbook(), k.Severity(), k.When(), cmp.Or(k.Alert(), "none"))
 		switch list := k.Notes(); {
 		case len(list) == 1:
 			fmt.Fprintf(&notes, "- `%s`: %s\n", k.Code(), list[0])

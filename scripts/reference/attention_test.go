@@ -18,7 +18,7 @@ func TestManualListsEveryAttentionItem(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, generated, string(committed), "run make generate")
 	for _, k := range attention.All() {
-		require.Contains(t, generated, "| `"+k.Code()+"` | "+string(k.Severity()))
+		require.Contains(t, generated, "| [`"+k.Code()+"`](../runbook.md#"+k.Runbook()+") | "+string(k.Severity()))
 	}
 }
 

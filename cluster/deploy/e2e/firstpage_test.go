@@ -26,7 +26,7 @@ const firstPageKeys = 16
 
 // TestFirstPage runs the commands of docs/start/run-validators.md as they are printed. Only the values are edited, as the page asks. The
 // execution client is real. There is no beacon node, and the validator client is simulated. The same installation then goes through the
-// recipes of docs/start/kubernetes.md.
+// recipes of docs/start/kubernetes.md and docs/operate/restores.md.
 //
 //nolint:paralleltest // there is one Kubernetes
 func TestFirstPage(t *testing.T) {

@@ -64,7 +64,7 @@ func (r *reader) loseEverything(t *testing.T, b *beacon) {
 	values := fmt.Sprintf("backups: {every: 1h, to: s3://backups/e2e, "+
 		"s3: {region: us-east-1, secret: s3, endpoint: %q, pathStyle: true, caKey: ca.crt}}", r.startBucket(t))
 	r.runs(t, "echo '"+values+"' >> cluster/deploy/start/keysteward.yaml")
-	require.NotContains(t, r.runs(t, r.recipe(t, "start/kubernetes.md", "Backups")...), "keysteward init")
+	require.NotContains(t, r.runs(t, r.recipe(t, "operate/restores.md", "Backups on Kubernetes")...), "keysteward init")
 	var backup string
 	await(t, time.Minute, "the bucket has a backup", func(c *assert.CollectT) {
 		list, _ := r.types(t, "keysteward backup list")
@@ -74,10 +74,10 @@ func (r *reader) loseEverything(t *testing.T, b *beacon) {
 
 	r.kubectl(t, "delete", "namespace", system)
 	lost := b.epoch()
-	require.NotContains(t, r.runs(t, r.recipe(t, "start/kubernetes.md", "Reinstall after a total loss")...), "keysteward init")
+	require.NotContains(t, r.runs(t, r.recipe(t, "operate/restores.md", "Reinstall after a total loss")...), "keysteward init")
 	r.refreshMounts(t, validators)
 	require.Zero(t, b.attested(lost+1), "nothing is signed before the restore")
-	for _, command := range r.recipe(t, "runbook.md", "Everything is lost") {
+	for _, command := range r.recipe(t, "operate/restores.md", "Everything is lost") {
 		// The reader has no terminal on which to confirm.
 		r.runs(t, strings.ReplaceAll(command, "NAME", backup+" --yes"))
 	}

@@ -120,14 +120,18 @@ func (d *runbookTest) importKey(t *testing.T) string {
 	return key.PublicKey().String()
 }
 
-const backupAndRestore = "Restore a backup"
+// Sections of the page on restores.
+const (
+	backups          = "Backups"
+	backupAndRestore = "Restore a backup"
+)
 
 func (d *runbookTest) backupAndRestore(t *testing.T) {
 	t.Helper()
 	out, err := d.keysteward(t, "tokens", "create", "bob", "--role", "viewer")
 	require.NoError(t, err, out)
-	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward backup --output")
-	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward backup verify"), "complete and undamaged")
+	d.book.mustRun(t, d.launcher, backups, "keysteward backup --out")
+	require.Contains(t, d.book.mustRun(t, d.launcher, backups, "keysteward backup verify"), "complete and undamaged")
 	d.allocate(t, "after", 1)
 	_, discarded, _ := strings.Cut(d.verifyAuditFiles(t), "head: ")
 
@@ -272,5 +276,5 @@ func (d *runbookTest) restoreIntoAnotherCluster(t *testing.T) {
 	d.confirmRestore(t)
 	d.allocate(t, "before", 2)
 	d.verifyAuditFiles(t)
-	d.book.requireAllRun(t, backupAndRestore)
+	d.book.requireAllRun(t, backups, backupAndRestore)
 }

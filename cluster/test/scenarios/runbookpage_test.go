@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// runbook has the commands in the indented blocks of docs/runbook.md and docs/operate/operations.md, by
+// runbook has the commands in the indented blocks of docs/runbook.md and of the pages on operations and restores, by
 // section. It records which ones ran, so that tests can require all of them.
 type runbook struct {
 	commands map[string][]string
@@ -28,6 +28,7 @@ func readRunbook(t *testing.T) *runbook {
 	b := &runbook{commands: map[string][]string{}, ran: map[string]bool{}}
 	b.read(t, "docs/runbook.md")
 	b.read(t, "docs/operate/operations.md")
+	b.read(t, "docs/operate/restores.md")
 	return b
 }
 
