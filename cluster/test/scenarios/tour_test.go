@@ -59,22 +59,19 @@ keysteward kubeconfig get shop blog --out .local/bob --force
 until kubectl --kubeconfig .local/bob auth can-i list pods; do sleep 0.1; done
 `
 
-// TestTour runs the commands of the README's first result, of the tour and of the page on the HTTP API, and compares their output with
-// the pages. Then it runs the tour again in the same folder, where the Kubernetes cluster is new, and the cloud of the API's page is
-// still live.
+// TestTour runs the numbered steps of docs/start/getting-started.md and the page on the HTTP API, and compares their output with the
+// pages. Then it runs the steps again in the same folder, where the Kubernetes cluster is new, and the cloud of the API's page is still
+// live.
 func TestTour(t *testing.T) {
 	t.Parallel()
 	takeSlot(t)
 	root, err := programs.Root()
 	require.NoError(t, err)
-	readme := readText(t, filepath.Join(root, "README.md"))
-	firstResult := printedCommands(t, regexp.MustCompile(`(?s)\n### A first result\n.*?\n## `).FindString(readme))
-	tour := printedCommands(t, readText(t, filepath.Join(root, "docs/start/tour.md")))
+	page := readText(t, filepath.Join(root, "docs/start/getting-started.md"))
+	tour := printedCommands(t, regexp.MustCompile(`(?s)\n## 1\. .*\n## More to try\n`).FindString(page))
 	httpAPI := printedCommands(t, readText(t, filepath.Join(root, "docs/reference/http-api.md")))
 	commands := slices.Concat(
 		[]printedCommand{{text: firstTerminal}},
-		firstResult,
-		[]printedCommand{{text: restartKilledNode}},
 		tour,
 		[]printedCommand{{text: reloadWebPage}, {text: restartKilledNode}},
 		httpAPI,
