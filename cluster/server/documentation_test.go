@@ -53,7 +53,9 @@ func TestDocumentationShowsCommandsThatExist(t *testing.T) {
 	for page, text := range documentation(t) {
 		for _, m := range shownCommand.FindAllStringSubmatch(strings.ReplaceAll(text, "\\\n", " "), -1) {
 			line, _, _ := strings.Cut(m[1]+m[2], "  #") // a comment, after at least two spaces
-			requireCommand(t, root, page, line)
+			for command := range strings.SplitSeq(line, "$(keysteward ") {
+				requireCommand(t, root, page, command)
+			}
 			count++
 		}
 	}
