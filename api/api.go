@@ -101,7 +101,9 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 		Overview: overview, Events: events, Validators: cfg.Validators, OIDC: cfg.OIDC, WithoutClouds: cfg.WithoutClouds,
 	})
 	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), signin.Routes(cfg.OIDC, gate.Cookies()))
-	cloudRoutes := clouds.New(cfg.Clouds, cfg.Clusters).Routes()
+	cloudService := clouds.New(cfg.Clouds, cfg.Clusters)
+	own = append(own, cloudService.SuspensionRoutes()...)
+	cloudRoutes := cloudService.Routes()
 	if cfg.WithoutClouds {
 		cloudRoutes = clouds.TurnedOff(cloudRoutes)
 	}

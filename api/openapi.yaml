@@ -1213,6 +1213,10 @@ paths:
           in: query
           description: Path to open afterwards, of up to 1,000 characters; anything else means `/`.
           schema: {type: string}
+        - name: cloud
+          in: query
+          description: "`PROJECT/NAME` of a logical cloud whose groups the session must hold, if not all of the person's groups fit."
+          schema: {type: string}
       responses:
         "303":
           description: To the provider, or to `/sign-in?error=oidc-unavailable`.
@@ -1234,6 +1238,71 @@ paths:
               schema: {type: string}
         "303":
           description: To `/sign-in` with `error=oidc-failed` or `error=oidc-no-role`. The node's log has the reason.
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/suspensions:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listSuspensions
+      tags: [cluster]
+      summary: List the suspended people
+      description: "At most 10,000. Roles: admin, operator, viewer, without limits."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The suspensions, first by address, then by subject.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Suspensions"}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: suspendPerson
+      tags: [cluster]
+      summary: Suspend a person everywhere
+      description: |
+        No session of hers is served any more, and her service accounts are deleted. The request
+        waits up to 10 seconds for the Kubernetes clusters. Repeating it checks them again.
+        A restore keeps the suspension. Needs feature level 9. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Person"}
+      responses:
+        "200":
+          description: The person is suspended.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SuspensionResult"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/suspensions/lift:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: resumePerson
+      tags: [cluster]
+      summary: Lift a person's suspension
+      description: |
+        Name her as the suspension does. Her sessions that have not ended work again. 404 if
+        there is no such suspension. Roles: admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Person"}
+      responses:
+        "200":
+          description: The suspension that was lifted.
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Suspension"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/audit:
     parameters:
@@ -6286,6 +6355,7 @@ components:
         email: {type: string, description: "The person's address; absent unless the provider has verified it."}
         subject: {type: string}
         contact: {type: string, description: Whom to ask for access.}
+        omittedGroups: {type: integer, description: "How many of the person's groups did not fit into her session, although clouds name them. See the parameter `cloud` of `/v1/session/oidc`."}
 
     OwnCloud:
       type: object
@@ -6297,13 +6367,65 @@ components:
         user: {type: string}
         namespace: {type: string}
         references: {type: array, items: {type: string}}
+        group: {type: string, description: "The group through which the person has the user, if that is a team."}
         inactive: {type: boolean, description: "The identity gets no kubeconfig, because it is suspended, or the cloud was not updated since it was set."}
 
     CloudIdentity:
       type: object
-      description: A person at the OIDC provider, named by either `email` or `subject`.
+      description: A person at the OIDC provider, named by `email` or `subject`, or a team, named by `group`.
       additionalProperties: false
       properties:
         email: {type: string, description: "It counts only if the provider has verified it. Letter case is ignored."}
         subject: {type: string, description: "The claim `sub`."}
+        group: {type: string, description: "A group of the provider, exactly as its claim has it. Each member gets the user's rights under her own name. Needs feature level 9."}
         suspended: {type: boolean, description: "The person gets nothing. A restore sets this, and it stays until the identity is sent without it."}
+
+    Person:
+      type: object
+      description: A person at the OIDC provider, named by either `email` or `subject`.
+      additionalProperties: false
+      properties:
+        email: {type: string, description: "Letter case is ignored. It also matches an address that the provider has not verified."}
+        subject: {type: string, description: "The claim `sub`."}
+        reason: {type: string, description: "Why the person is suspended; at most 200 bytes. Only admins, operators and viewers see it."}
+
+    Suspension:
+      type: object
+      additionalProperties: false
+      required: [by, since]
+      properties:
+        email: {type: string}
+        subject: {type: string}
+        reason: {type: string}
+        by: {type: string}
+        since: {type: string, format: date-time}
+
+    Suspensions:
+      type: object
+      additionalProperties: false
+      required: [suspensions]
+      properties:
+        suspensions:
+          type: array
+          items: {$ref: "#/components/schemas/Suspension"}
+
+    SuspensionResult:
+      type: object
+      additionalProperties: false
+      required: [suspension, deletedAccounts]
+      properties:
+        suspension: {$ref: "#/components/schemas/Suspension"}
+        deletedAccounts: {type: integer, description: How many service accounts this request has deleted.}
+        pending:
+          type: array
+          description: The Kubernetes clusters in which a token of a suspended person may still work. The leader keeps trying.
+          items: {$ref: "#/components/schemas/PendingCluster"}
+
+    PendingCluster:
+      type: object
+      additionalProperties: false
+      required: [provider, cluster, reason]
+      properties:
+        provider: {type: string}
+        cluster: {type: string}
+        reason: {type: string}

@@ -45,6 +45,7 @@ var onRecord = map[protoreflect.Name]string{
 	"create_token":     "",
 	"revoke_token":     "",
 	"extend_tokens":    "",
+	"set_suspension":   "",
 	"put_object":       "",
 	"delete_object":    "",
 	"act_on_cloud":     "",

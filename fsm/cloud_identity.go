@@ -13,15 +13,17 @@ import (
 
 // An identity ties a user of a logical cloud to a person who signs in. That person's access must end with her account, so the
 // user has nothing that lasts: no key, no certificate and no access token. It gets only short tokens of a service account.
+//
+// A user whose identity is a group is a team. Its members are not in the state: each gets her own service account when she asks.
 
 // IdentityText returns a text such as "email alice@example.org", or "" for nil.
 func IdentityText(id *fsmpb.Identity) string {
 	if id == nil {
 		return ""
 	}
-	text := "subject " + id.GetSubject()
-	if id.GetEmail() != "" {
-		text = "email " + id.GetEmail()
+	text := personText(id.GetEmail(), id.GetSubject())
+	if id.GetGroup() != "" {
+		text = "group " + id.GetGroup()
 	}
 	if id.GetSuspended() {
 		text += " (suspended)"
@@ -49,6 +51,19 @@ func People(c *fsmpb.LogicalCloud) iter.Seq2[string, *fsmpb.Identity] {
 // HasIdentity reports whether the user with this generation number has an identity in the cloud's plan.
 func HasIdentity(c *fsmpb.LogicalCloud, generation uint64) bool {
 	return plansUser(c, func(u *fsmpb.CloudUser) bool { return u.GetGeneration() == generation && u.GetIdentity() != nil })
+}
+
+// IsTeam reports whether the user with this generation number has a group as its identity in the cloud's plan.
+func IsTeam(c *fsmpb.LogicalCloud, generation uint64) bool {
+	return plansUser(c, func(u *fsmpb.CloudUser) bool {
+		return u.GetGeneration() == generation && u.GetIdentity().GetGroup() != ""
+	})
+}
+
+// AccountNamesUser reports whether the service account of a user with this generation number has the user in its name. Earlier
+// accounts keep their names, because their tokens must keep working.
+func (v *View) AccountNamesUser(generation uint64) bool {
+	return accountsNameTheirUsers.holdsIn(v.Meta()) && generation > v.Meta().GetLastUnnamedGeneration()
 }
 
 // IdentitiesSuspended reports whether a cloud has a suspended identity.
@@ -91,8 +106,8 @@ func keepIdentities(old, asked *fsmpb.LogicalCloud) {
 func checkIdentities(o *fsmpb.Object) *Refusal {
 	for _, user := range usersWithIdentity(o.GetCloud()) {
 		id := wantedIdentity(o.GetCloud(), user)
-		hasOneField := (id.GetEmail() == "") != (id.GetSubject() == "")
-		if !hasOneField || !namesUser(o.GetCloud(), user) {
+		fields := slices.DeleteFunc([]string{id.GetEmail(), id.GetSubject(), id.GetGroup()}, func(s string) bool { return s == "" })
+		if len(fields) != 1 || !namesUser(o.GetCloud(), user) {
 			return refuseIdentityInvalid(truncate(user), objectText(o))
 		}
 	}

@@ -117,3 +117,40 @@ func TestRestoreSuspendsIdentitiesUntilTheyAreStatedAgain(t *testing.T) {
 	require.False(t, IdentitiesSuspended(r.act(update, "p", "c")))
 	require.Equal(t, alice, r.people())
 }
+
+func namingTeam(id *fsmpb.Identity) *fsmpb.PutObject {
+	put := naming(nil)
+	put.GetObject().GetCloud().GetIdentities().GetUsers()["v"] = id
+	return put
+}
+
+func TestAnotherGroupIsAnotherTeam(t *testing.T) {
+	t.Parallel()
+	r := inTwoClusters(t)
+	r.refused(Invalid, namingTeam(&fsmpb.Identity{Group: "web", Email: "alice@x"}))
+	r.ok(namingTeam(&fsmpb.Identity{Group: "web"}))
+	before := PlannedSettings(r.act(update, "p", "c")).GetUsers()[1]
+	require.Contains(t, r.people(), "v")
+	r.refused(WrongState, tokenOfUser("p", "c", "v"))
+	backup := snapshot(t, r.View())
+
+	r.ok(namingTeam(&fsmpb.Identity{Group: "data"}))
+	require.Empty(t, r.people())
+	after := PlannedSettings(r.act(update, "p", "c")).GetUsers()[1]
+	require.Greater(t, after.GetGeneration(), before.GetGeneration())
+
+	r.restoreAndBegin("first", backup)
+	require.Equal(t, []string{"user v"}, r.View().Cloud("p", "c").GetDisputed().GetWithheld())
+}
+
+func TestAccountsKeepTheirNamesUntilTheNextGeneration(t *testing.T) {
+	t.Parallel()
+	r := newReplicaAt(t, HoldLevel)
+	r.describe("p", "c", "r")
+	old := r.act(instantiate, "p", "c").GetGeneration()
+	require.False(t, r.View().AccountNamesUser(old))
+	r.refused(FeatureRefused, namingTeam(&fsmpb.Identity{Group: "web"}))
+	r.ok(&fsmpb.RaiseFeatureLevel{Level: RevocationLevel})
+	require.False(t, r.View().AccountNamesUser(old))
+	require.True(t, r.View().AccountNamesUser(r.act(rotateKey, "p", "c").GetGeneration()))
+}

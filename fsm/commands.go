@@ -42,6 +42,7 @@ var commands = commandTable(
 	row((*entryTxn).extendTokens, SafeguardLevel, duringRestore, func(c *fsmpb.ExtendTokens) subject {
 		return subject{"token.extend", truncateList(c.GetIds())}
 	}),
+	row((*entryTxn).setSuspension, RevocationLevel, duringRestore, suspensionSubject),
 
 	// Restores
 	row((*entryTxn).stageRestore, RestoreLevel, duringRestore, nil),

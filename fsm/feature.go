@@ -37,7 +37,8 @@ const (
 	HoldLevel = 8
 	// RevocationLevel made restores keep what an operator had taken back, and retires the key of a canceled deposit whose terms
 	// have changed. It also added the builders of a pool, the stop of deposits at an unknown fork, the record of exits that are
-	// being submitted, the withdrawal credentials that the beacon chain shows, and the network to which the data belongs.
+	// being submitted, the withdrawal credentials that the beacon chain shows, and the network to which the data belongs. For
+	// logical clouds it added teams, the suspension of people, and service accounts that name their users.
 	RevocationLevel = 9
 
 	// FeatureLevel is the highest level that this program supports.
@@ -62,6 +63,9 @@ func (w *entryTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 		return Result{}
 	}
 	holdsBegin := !w.follows(restoresHoldPayments) && restoresHoldPayments.holdsAt(b.GetLevel())
+	if !w.follows(accountsNameTheirUsers) && accountsNameTheirUsers.holdsAt(b.GetLevel()) {
+		w.meta.LastUnnamedGeneration = w.meta.GetGeneration()
+	}
 	w.meta.FeatureLevel = b.GetLevel()
 	w.resetRunningHash()
 	w.supply.due = true

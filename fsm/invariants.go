@@ -28,6 +28,7 @@ func (v *View) Check() error {
 	c.checkCiphertexts()
 	c.checkAudit()
 	c.checkTokens()
+	c.checkSuspensions()
 	c.checkObjects()
 	c.checkRestore()
 	c.checkStaging()

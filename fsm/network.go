@@ -114,7 +114,7 @@ func SuitsAnyNetwork(c *fsmpb.Command) bool {
 
 		*fsmpb.Command_InstallKeyring, *fsmpb.Command_UpdateKeyring, *fsmpb.Command_Reseal,
 		*fsmpb.Command_CreateToken, *fsmpb.Command_RevokeToken, *fsmpb.Command_ExtendTokens, *fsmpb.Command_ConfirmToken,
-		*fsmpb.Command_StageRestore, *fsmpb.Command_AbandonRestore, *fsmpb.Command_FinishRestore,
+		*fsmpb.Command_SetSuspension, *fsmpb.Command_StageRestore, *fsmpb.Command_AbandonRestore, *fsmpb.Command_FinishRestore,
 
 		*fsmpb.Command_PauseSigning, *fsmpb.Command_Release, *fsmpb.Command_ObservePods, *fsmpb.Command_RenewLease,
 

@@ -135,6 +135,7 @@ func (s *sequence) step(c *fsmpb.Command) Result {
 	s.ledger.check(s.t, before, c, results[0], s.state)
 	requireOnRecord(s.t, before, c, results[0], s.state, s.single.View())
 	requireNetworkStays(s.t, before.meta.GetNetwork(), c, results[0], s.state.meta.GetNetwork())
+	requireSuspensionsStay(s.t, old, c, s.single.View())
 	s.last = results[0]
 	return results[0]
 }
@@ -174,7 +175,7 @@ func drawBody(t *rapid.T, w *stateCopy) proto.Message {
 		drawRetire, drawValidators,
 		drawImport, drawStopped, drawStopped, drawAdopt, drawSeeFinal,
 		drawKeyring, drawReseal,
-		drawToken,
+		drawToken, drawSuspension,
 		drawPods, drawPods, drawLease,
 		drawAllocateToSigner, drawDecide, drawDecide, drawHistory,
 		drawPause, drawActivity, drawNetwork,

@@ -24,6 +24,7 @@ func (w *entryTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *en
 	later := old.mayHaveSeen(backup)
 	w.narrowClouds(old, later)
 	w.markRevokedTokens(old, later)
+	w.keepSuspensions(old)
 	if !c.GetKeepRemovedKeks() {
 		removed := slices.Concat(c.GetRemovedKeks(), old.meta.GetRestore().GetRemovedKeks(), backup.RemovedKEKs())
 		w.changeRestore().RemovedKeks = slices.Compact(slices.Sorted(slices.Values(removed)))

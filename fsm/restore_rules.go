@@ -28,7 +28,7 @@ type restoreRule struct {
 var restoreRules = map[string]restoreRule{
 	tableMeta: {madeSafe, map[fate]string{
 		fromBackup: "cluster_id cluster_time_ms next_request next_deposit final_block network seal next_signing_refusal " +
-			"audit_kept audit_refusals audit_refusals_at_ms audit_left_out",
+			"audit_kept audit_refusals audit_refusals_at_ms audit_left_out last_unnamed_generation lifted_suspensions",
 		fromDiscarded: "feature_level mark",
 		merged:        "fence next_index next_key generation restore offers next_remote_pod running_hash applied_index applied_term",
 		madeSafe:      "key_counts deposit_counts next_audit first_audit audit_anchor",
@@ -39,6 +39,8 @@ var restoreRules = map[string]restoreRule{
 	tableStaging: {rows: dropped},
 	tableAudit:   {rows: madeSafe}, // recordRestore
 	tableTokens:  {rows: merged},   // Tokens are suspended; markRevokedTokens
+
+	tableSuspensions: {rows: merged}, // keepSuspensions
 
 	tableKeys: {madeSafe, map[fate]string{ // rewindKey, carryBlocks, keepOffered, keepMoves
 		fromBackup: "pubkey ordinal index imported sealed returned proven_second validator_status validator_index effective_balance_gwei",

@@ -74,7 +74,7 @@ var safeSides = map[protoreflect.Name]map[side]string{
 	},
 	"CloudUser":        {alike: "name identity", derived: "generation"},
 	"Identities":       {derived: "users"},
-	"Identity":         {alike: "email subject", stricter: "suspended"},
+	"Identity":         {alike: "email subject group", stricter: "suspended"},
 	"ClusterRoleGrant": {common: "users groups", derived: "name"},
 	"ClusterReference": {alike: "provider cluster", harmless: "load_balancer_ip", derived: "project cloud metadata"},
 	"UserPermission":   {common: "namespace api_groups resources verbs resource_names users groups", derived: "project cloud metadata"},

@@ -138,4 +138,6 @@ const (
 	restoresKeepRevocations rule = RevocationLevel
 	// A lost deposit is signed again only if its terms are still the present ones. Otherwise its key is retired.
 	newNoncesPayPresentTerms rule = RevocationLevel
+	// The service account of a new generation has its user in its name.
+	accountsNameTheirUsers rule = RevocationLevel
 )

@@ -77,6 +77,7 @@ func schema() *memdb.DBSchema {
 		tableObjects: objectTable(),
 
 		tableCertificates: certificateTable(),
+		tableSuspensions:  table(tableSuspensions, func(s *fsmpb.Suspension) []byte { return suspensionKey(s.GetEmail(), s.GetSubject()) }),
 
 		tableSigningHistory: table(tableSigningHistory, func(h *fsmpb.SigningHistory) []byte { return h.GetPubkey() }),
 		tableSigningRefusals: table(tableSigningRefusals, signingRefusalKey,

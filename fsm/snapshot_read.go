@@ -208,6 +208,8 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 		return tableSubmittedExits, r.SubmittedExit
 	case *fsmpb.Record_ObservedCredentials:
 		return tableCredentials, r.ObservedCredentials
+	case *fsmpb.Record_Suspension:
+		return tableSuspensions, r.Suspension
 	}
 	return "", nil
 }

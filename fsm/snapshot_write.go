@@ -125,6 +125,8 @@ func (v *View) eachLater(yield func(*fsmpb.Record) bool) bool {
 		return &fsmpb.Record{Record: &fsmpb.Record_SubmittedExit{SubmittedExit: e}}
 	}) && each(v, tableCredentials, yield, func(c *fsmpb.ObservedCredentials) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_ObservedCredentials{ObservedCredentials: c}}
+	}) && each(v, tableSuspensions, yield, func(s *fsmpb.Suspension) *fsmpb.Record {
+		return &fsmpb.Record{Record: &fsmpb.Record_Suspension{Suspension: s}}
 	})
 }
 

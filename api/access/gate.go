@@ -210,6 +210,11 @@ var ErrExpiredToken = errors.New("expired token")
 
 const suspendedToken = "suspended-token"
 
+const suspendedPerson = "suspended-person"
+
+// ErrSuspended matches the error for a person whom an admin has suspended.
+var ErrSuspended = errors.New("suspended person")
+
 // DependsOnState reports whether a newer state could lift a denial, because the token was just created, extended or confirmed.
 func DependsOnState(err error) bool {
 	denied, is := errors.AsType[*deniedRequest](err)
@@ -220,7 +225,8 @@ func DependsOnState(err error) bool {
 func (r *deniedRequest) Is(target error) bool {
 	unknown := target == ErrUnknownToken && r.reason == unknownToken
 	expired := target == ErrExpiredToken && r.reason == expiredToken
-	return unknown || expired
+	suspended := target == ErrSuspended && r.reason == suspendedPerson
+	return unknown || expired || suspended
 }
 
 // Deny counts a denied request and returns its error. [Gate.LogDenied] logs that error when the request is answered.

@@ -15,6 +15,13 @@ type User struct {
 	// Email is empty unless the provider has verified it.
 	Email  string   `json:"email,omitempty"`
 	Groups []string `json:"groups,omitempty"`
+	// UnverifiedEmail is the address that the provider has not verified. It grants nothing, but a suspension matches it.
+	UnverifiedEmail string `json:"unverified,omitempty"`
+	// Teams and OmittedGroups are set in a session; see teams.go.
+	Teams         []byte `json:"teams,omitempty"`
+	OmittedGroups int    `json:"omitted,omitempty"`
+	// WantedCloud is PROJECT/NAME of the logical cloud whose groups a new session must hold. It can be empty.
+	WantedCloud string `json:"-"`
 }
 
 var notInUserName = regexp.MustCompile(`[^A-Za-z0-9._:@/+|-]`)
@@ -34,10 +41,10 @@ func (u User) hasEmail(email string) bool {
 	return email != "" && len(email) == len(u.Email) && other == own
 }
 
-// Has reports whether an identity names the person.
+// Has reports whether an identity names the person, or one of her groups.
 func (u User) Has(id *fsmpb.Identity) bool {
 	sameSubject := id.GetSubject() != "" && id.GetSubject() == u.Subject
-	return sameSubject || u.hasEmail(id.GetEmail())
+	return sameSubject || u.hasEmail(id.GetEmail()) || u.isIn(id.GetGroup())
 }
 
 // UsersIn returns the users of a logical cloud whose kubeconfigs are the person's own.

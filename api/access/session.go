@@ -46,7 +46,7 @@ func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, erro
 
 // SignInUser starts a session for a user whom the OIDC provider has authenticated, and returns the session's cookie.
 func (g *Gate) SignInUser(r *http.Request, u User) (Caller, *http.Cookie, error) {
-	u.Groups = g.cfg.Users.knownGroups(u.Groups) // Hundreds of groups would not fit into a cookie.
+	u = u.forSession(g.cfg.Users, g.state())
 	return g.beginSession(r, session{User: &u})
 }
 
@@ -131,10 +131,8 @@ func (g *Gate) callerOfSession(ctx context.Context, s session, remote string, ru
 		caller, err = g.callerOfCertificate(s.Certificate.certificate(), remote, rule)
 		return caller, s.Certificate.NotAfter, err
 	case s.User != nil:
-		if caller, found := g.cfg.Users.lookup(*s.User); found {
-			return caller, time.Time{}, nil
-		}
-		return caller, expires, g.Deny(remote, "oidc", challenge("", "no entry of --oidc-roles matches the user "+s.User.name()))
+		caller, err = g.callerOfPerson(*s.User, remote)
+		return caller, time.Time{}, err
 	}
 	var hash tokenHash
 	copy(hash[:], s.TokenHash)
@@ -146,6 +144,17 @@ func (g *Gate) callerOfSession(ctx context.Context, s session, remote string, ru
 		return caller, expires, g.wrongToken(remote, "unknown-token", "unknown or revoked token")
 	}
 	return t.caller, t.expires, g.checkToken(t, remote, rule)
+}
+
+// callerOfPerson answers a suspended person with 403, because 401 would make her programs sign in again.
+func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
+	if g.state().IsSuspended(cmp.Or(u.Email, u.UnverifiedEmail), u.Subject) {
+		return Caller{}, g.Deny(remote, suspendedPerson, problem.New(problem.Forbidden, "%s is suspended: ask an admin", u.name()))
+	}
+	if caller, found := g.cfg.Users.lookup(u); found {
+		return caller, nil
+	}
+	return Caller{}, g.Deny(remote, "oidc", challenge("", "no entry of --oidc-roles matches the user "+u.name()))
 }
 
 // checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates automatically, even

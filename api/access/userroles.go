@@ -17,8 +17,9 @@ const byOIDC = "oidc"
 //	          {"group":"staking","role":"operator","namespaces":["staging"]}]}
 //
 // An entry sets at least one of subject, email and group. It matches a user who has every value that the entry sets. The
-// first matching entry applies. The file is reloaded in the same way as the file of [Tokens]. A nil UserRoles matches
-// nobody.
+// first matching entry applies. If it sets "combine", later matching entries add their names to its limit, provided that they
+// have the same role and the same single kind of limit. The file is reloaded in the same way as the file of [Tokens]. A nil
+// UserRoles matches nobody.
 type UserRoles struct {
 	file *watched[[]userEntry]
 }
@@ -31,6 +32,43 @@ type userEntry struct {
 	Namespaces []string `json:"namespaces"`
 	Projects   []string `json:"projects"`
 	Pools      []string `json:"pools"`
+	Combine    bool     `json:"combine"`
+}
+
+func (e userEntry) matches(u User) bool {
+	subjectFits := e.Subject == "" || e.Subject == u.Subject
+	emailFits := e.Email == "" || u.hasEmail(e.Email)
+	groupFits := e.Group == "" || slices.Contains(u.Groups, e.Group)
+	return subjectFits && emailFits && groupFits
+}
+
+// onlyLimit returns the name of the entry's limit, or "" unless it has exactly one. Entries with two kinds of limit cannot be
+// combined, because the union of each kind would allow pairs that neither entry does.
+func (e userEntry) onlyLimit() string {
+	switch all := len(e.Namespaces) + len(e.Projects) + len(e.Pools); all {
+	case 0:
+		return ""
+	case len(e.Namespaces):
+		return "namespaces"
+	case len(e.Projects):
+		return "projects"
+	case len(e.Pools):
+		return "pools"
+	}
+	return ""
+}
+
+// combinedWith returns the entry with the names that the person's later entries add.
+func (e userEntry) combinedWith(later []userEntry, u User) userEntry {
+	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+	for _, other := range later {
+		if other.Role == e.Role && other.onlyLimit() == e.onlyLimit() && other.matches(u) {
+			e.Namespaces = union(e.Namespaces, other.Namespaces)
+			e.Projects = union(e.Projects, other.Projects)
+			e.Pools = union(e.Pools, other.Pools)
+		}
+	}
+	return e
 }
 
 // OpenUserRoles reads the OIDC roles file at path, and reloads it when it changes.
@@ -62,6 +100,8 @@ func parseUserRoles(data []byte) (none parsed[[]userEntry], _ error) {
 		case e.Role == RoleUser && len(e.Namespaces)+len(e.Projects)+len(e.Pools) > 0:
 			return none, fmt.Errorf("%s: remove namespaces, projects and pools: only the identities of clouds decide what the role user gets",
 				entry())
+		case e.Combine && e.onlyLimit() == "":
+			return none, fmt.Errorf("%s: combine needs exactly one of namespaces, projects and pools", entry())
 		case limits != nil:
 			return none, fmt.Errorf("%s: %w", entry(), limits)
 		}
@@ -77,18 +117,19 @@ func (r *UserRoles) entries() []userEntry {
 }
 
 func (r *UserRoles) lookup(u User) (_ Caller, found bool) {
-	for _, e := range r.entries() {
-		subjectFits := e.Subject == "" || e.Subject == u.Subject
-		emailFits := e.Email == "" || u.hasEmail(e.Email)
-		groupFits := e.Group == "" || slices.Contains(u.Groups, e.Group)
-		if subjectFits && emailFits && groupFits {
-			return Caller{
-				Name: u.name(), Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects, Pools: e.Pools, Method: byOIDC, Credential: u.Subject,
-				Person: &u,
-			}, true
-		}
+	entries := r.entries()
+	first := slices.IndexFunc(entries, func(e userEntry) bool { return e.matches(u) })
+	if first < 0 {
+		return Caller{}, false
 	}
-	return Caller{}, false
+	e := entries[first]
+	if e.Combine {
+		e = e.combinedWith(entries[first+1:], u)
+	}
+	return Caller{
+		Name: u.name(), Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects, Pools: e.Pools, Method: byOIDC, Credential: u.Subject,
+		Person: &u,
+	}, true
 }
 
 // knownGroups filters the given groups, and keeps only the ones that the roles file mentions.

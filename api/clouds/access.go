@@ -79,7 +79,8 @@ func kubeconfigOfPerson(c *httpserver.Call) (access.Object, error) {
 		who += ", who has no verified email address,"
 	}
 	return access.Object{}, c.Deny("identity", problem.New(problem.Forbidden,
-		"%s is not %s of logical cloud %s/%s, or is suspended there: ask its operator", who, what, names[0], names[1]))
+		"%s is not %s of logical cloud %s/%s, or is suspended there: ask its operator; %s",
+		who, what, names[0], names[1], teamHint(c.Caller.Person, names[0], names[1])))
 }
 
 // kubeconfigOfToken restricts a caller with the role "user" to the cloud and the user that are stored in its access token. If

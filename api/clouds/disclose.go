@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -53,7 +54,7 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 	if err := s.limitDisclosures(c, want, got); err != nil {
 		return httpserver.Answer{}, err
 	}
-	now, err := recordKubeconfig(c, want, got)
+	now, err := s.recordOnce(c, want, got)
 	if isStale(err) {
 		_, got, err = findKubeconfig(c, want)
 		if err != nil {
@@ -62,16 +63,23 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 		if got.pending != nil {
 			return stillPending(got.pending), nil
 		}
-		now, err = recordKubeconfig(c, want, got)
+		now, err = s.recordOnce(c, want, got)
 	}
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	text, err := s.renderKubeconfig(c.Context(), now)
+	text, err := s.renderKubeconfig(c.Context(), now, want.owner)
 	if p := (*pendingTokenError)(nil); errors.As(err, &p) {
 		return stillPending(&p.PendingKubeconfig), nil
 	}
-	return now.withWarnings(yamlAnswer(text)), err
+	if err == nil && want.owner != nil {
+		err = confirmOwner(c, want)
+	}
+	if err != nil {
+		clear(text)
+		return httpserver.Answer{}, err
+	}
+	return now.withWarnings(yamlAnswer(text)), nil
 }
 
 // recordKubeconfig records the disclosure in the Raft log. It then looks the kubeconfig up again and returns the new result,
@@ -92,7 +100,7 @@ func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 }
 
 // renderKubeconfig builds the kubeconfig from the decrypted key or from new tokens. It zeroes the key afterwards.
-func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState) ([]byte, error) {
+func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState, owner *access.User) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
 	name := got.cloud.GetProject() + "/" + got.cloud.GetMetadata().GetName()
@@ -106,7 +114,7 @@ func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState) ([]
 		if row.GetAccountRevision() == 0 {
 			continue
 		}
-		entries[i].Token, err = s.clusters.Token(ctx, row)
+		entries[i].Token, err = s.token(ctx, got.cloud, row, owner)
 		if err != nil {
 			return nil, pendingToken(row.GetReference(), err)
 		}
@@ -195,13 +203,13 @@ func withoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState)
 }
 
 // version identifies the credential of a kubeconfig for one cluster: a certificate by its serial number, and the tokens of a user
-// with an identity by their service account.
+// with an identity by their service account. A suspension that was lifted may have replaced that account under the same name.
 func (got kubeconfigState) version(v *fsm.View) string {
 	switch {
 	case len(got.rows) != 1:
 		return ""
 	case fsm.HasIdentity(got.cloud, got.cloud.GetGeneration()):
-		return controller.AccountName(v, got.rows[0])
+		return fmt.Sprint(controller.AccountName(v, got.rows[0]), "-", v.Meta().GetLiftedSuspensions())
 	}
 	return got.rows[0].GetSerial()
 }

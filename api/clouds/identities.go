@@ -19,6 +19,8 @@ var (
 	emailAddress = regexp.MustCompile(`^[^@<>,;:*\pZ\pC]+@[\pL\pN._-]+$`)
 	// subjectText follows OpenID Connect Core, section 2: at most 255 characters of ASCII.
 	subjectText = regexp.MustCompile(`^[!-~]([ -~]{0,253}[!-~])?$`)
+	// groupText allows paths and distinguished names, but no invisible character and no space at either end.
+	groupText = regexp.MustCompile(`^[^\pZ\pC](( |[^\pZ\pC])*[^\pZ\pC])?$`)
 )
 
 // readIdentities returns nil if the field is absent or null, which makes the state machine keep the cloud's identities.
@@ -46,20 +48,36 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 	return &fsmpb.Identities{Users: users}
 }
 
+const maxGroupBytes = 255
+
 func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
-	email := o.Text("email")
-	subject := o.Text("subject")
-	suspended := o.Flag("suspended")
+	id := &fsmpb.Identity{Email: o.Text("email"), Subject: o.Text("subject"), Group: o.Text("group"), Suspended: o.Flag("suspended")}
 	_ = o.Finish(true)
+	group := id.GetGroup()
+	switch {
+	case (id.GetEmail()+id.GetSubject() == "") == (group == ""):
+		o.Fail("email", "give one of email, subject and group")
+	case group == "":
+		if field, fault := checkPerson(id.GetEmail(), id.GetSubject()); fault != "" {
+			o.Fail(field, "%s", fault)
+		}
+	case len(group) > maxGroupBytes || !groupText.MatchString(group):
+		o.Fail("group", "%s: expected at most %d bytes of visible characters, without spaces around them", problem.Quote(group), maxGroupBytes)
+	}
+	return id
+}
+
+// checkPerson returns the field that is wrong and why, or empty texts.
+func checkPerson(email, subject string) (field, fault string) {
 	switch {
 	case (email == "") == (subject == ""):
-		o.Fail("email", "give either email or subject")
+		return "email", "give either email or subject"
 	case email != "" && !isEmailAddress(email):
-		o.Fail("email", "%s: expected one address alone, such as alice@example.org", problem.Quote(email))
+		return "email", problem.Quote(email) + ": expected one address alone, such as alice@example.org"
 	case subject != "" && !subjectText.MatchString(subject):
-		o.Fail("subject", "%s: expected at most 255 ASCII characters, without spaces around them", problem.Quote(subject))
+		return "subject", problem.Quote(subject) + ": expected at most 255 ASCII characters, without spaces around them"
 	}
-	return &fsmpb.Identity{Email: email, Subject: subject, Suspended: suspended}
+	return "", ""
 }
 
 // isEmailAddress checks the lengths itself. In the pattern, each permitted character would take a copy of the Unicode tables.
@@ -78,7 +96,7 @@ func identitiesOf(k *fsmpb.LogicalCloud) map[string]wire.CloudIdentity {
 	}
 	all := make(map[string]wire.CloudIdentity)
 	for user, id := range k.GetIdentities().GetUsers() {
-		all[user] = wire.CloudIdentity{Email: id.GetEmail(), Subject: id.GetSubject(), Suspended: id.GetSuspended()}
+		all[user] = wire.CloudIdentity{Email: id.GetEmail(), Subject: id.GetSubject(), Group: id.GetGroup(), Suspended: id.GetSuspended()}
 	}
 	return all
 }

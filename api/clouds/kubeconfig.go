@@ -156,6 +156,10 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s has no user %s in its clusters: add the user, "+
 			"then update the cloud", want.project, want.cloud, problem.Quote(want.user))
 	}
+	if id := users[i].GetIdentity(); v.IsSuspended(id.GetEmail(), id.GetSubject()) {
+		return kubeconfigState{}, problem.New(problem.WrongState, "user %s of logical cloud %s/%s has no service account, "+
+			"because its person is suspended", problem.Quote(users[i].GetName()), want.project, want.cloud)
+	}
 	got := kubeconfigState{cloud: v.CloudFor(want.project, want.cloud, users[i].GetGeneration())}
 	for _, reference := range wanted {
 		if err := got.add(v, want, reference, now); err != nil {

@@ -39,11 +39,16 @@ type Service struct {
 	clusters Clusters
 	// disclosures limits how often a caller can get the same kubeconfig.
 	disclosures *ratelimit.Buckets
+	// recorded remembers whose tokens the audit log has.
+	recorded *ratelimit.Buckets
 }
 
 // New creates the [Service].
 func New(secrets Secrets, clusters Clusters) *Service {
-	return &Service{secrets: secrets, clusters: clusters, disclosures: ratelimit.New(disclosuresPerSecond, disclosuresBurst)}
+	return &Service{
+		secrets: secrets, clusters: clusters, disclosures: ratelimit.New(disclosuresPerSecond, disclosuresBurst),
+		recorded: ratelimit.New(1/longestSession.Seconds(), 1),
+	}
 }
 
 // Routes returns the operations under /v2. A browser session can download kubeconfigs, so it may not change what they give

@@ -70,6 +70,8 @@ var titles = map[string]string{ //nolint:gosec // no credentials
 	"deposits.mined":             "Deposits included",
 	"deposits.resume":            "Deposits resumed",
 	"deposits.sent":              "Deposits sent",
+	"person.suspend":             "Person suspended",
+	"person.resume":              "Suspension lifted",
 	"network.set":                "Network corrected",
 	"feature-level.raise":        "Feature level raised",
 	"key.active":                 "Key active after its confirmation",

@@ -129,6 +129,7 @@ func TestFailedOIDCSignInIsExplained(t *testing.T) {
 		`{"role":"admin"}`: "matches everybody", `{"group":"g","role":"pod"}`: "must be admin",
 		`{"group":"g","role":"admin","namespace":["a"]}`: "namespace",
 		`{"group":"g","role":"user","projects":["a"]}`:   "only the identities of clouds decide",
+		`{"group":"g","role":"admin","combine":true}`:    "combine needs exactly one",
 		`{"group":"g ","role":"admin"}`:                  "remove the spaces",
 	} {
 		require.NoError(t, os.WriteFile(o.roles, []byte(`{"users":[`+text+`]}`), 0o600))
@@ -174,10 +175,11 @@ func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
 		require.Equal(t, role, read[wire.Session](t, o.get("/v1/session", cookiesOf(o.visitAs(user, "/")))).Role, user)
 	}
 	for user, want := range map[splitUser]string{
-		{``, sub}:                   `the provider sent no claim "email"; the provider sent no claim "groups"`,
-		{overage, sub}:              "more than 200 groups",
-		{kim, sub + `,` + verified}: `"email_verified" is not true`,
-		{verified, sub + `,` + kim}: `"email_verified" is not true`,
+		{``, sub}:                                    `the provider sent no claim "email"; the provider sent no claim "groups"`,
+		{overage, sub}:                               "more than 200 groups",
+		{kim, sub + `,` + verified}:                  "--oidc-email-domains",
+		{verified, sub + `,` + kim}:                  "--oidc-email-domains",
+		{kim + `,"email_verified":false`, sub}:       `"email_verified" is not true`,
 		{`"groups":[]`, sub + `,"groups":"staking"`}: "has no role",
 		{``, `"sub":"s-1",` + kim + `,` + verified}:  "did not confirm your identity",
 	} {
@@ -185,6 +187,38 @@ func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
 	}
 	require.Contains(t, o.log.String(), "more than 200 groups")
 	require.Contains(t, o.log.String(), "another subject")
+}
+
+func TestWhichAddressesCount(t *testing.T) {
+	t.Parallel()
+	o := newOIDCTest(t)
+	const (
+		sub = `"sub":"s-9"`
+		kim = `"email":"kim@example.org"`
+	)
+	counts := func(user splitUser) bool {
+		return o.get("/v1/session", cookiesOf(o.visitAs(user, "/"))).Code == http.StatusOK
+	}
+	require.True(t, counts(splitUser{kim + `,"xms_edov":true`, sub + `,` + kim}))
+	require.False(t, counts(splitUser{`"xms_edov":true`, sub + `,` + kim}), "the claim is about another address")
+	o.change(func(c *api.Config) { c.OIDC.EmailDomains = []string{"org", "ample.org", "mail.example.org"} })
+	require.False(t, counts(splitUser{kim, sub}))
+
+	o.change(func(c *api.Config) { c.OIDC.EmailDomains = []string{"example.com", "Example.ORG"} })
+	for user, want := range map[splitUser]bool{
+		{kim, sub}:                                             true,
+		{``, sub + `,` + kim}:                                  true,
+		{kim + `,"email_verified":null`, sub}:                  true,
+		{kim + `,"email_verified":false`, sub}:                 false,
+		{kim + `,"email_verified":{}`, sub}:                    false,
+		{kim + `,"xms_edov":false`, sub}:                       false,
+		{kim + `,"xms_edov":true,"email_verified":false`, sub}: false,
+		{`"email_verified":false`, sub + `,` + kim}:            false,
+		{kim, sub + `,` + kim + `,"email_verified":false`}:     false,
+		{kim, `an answer that is wrong`}:                       false,
+	} {
+		require.Equal(t, want, counts(user), user)
+	}
 }
 
 func TestOIDCErrorDescriptionIsShownAsText(t *testing.T) {

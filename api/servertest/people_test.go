@@ -225,7 +225,7 @@ func TestIdentitiesOfACloud(t *testing.T) {
 	for _, wrong := range []string{
 		`[]`, `{"jane":"a@b"}`, `{"jane":null}`, `{"jane":{}}`, `{"Jane":{"email":"a@b"}}`, `{"jane":{"email":"a@b","subject":"s"}}`,
 		`{"jane":{"email":"Jane <a@b>"}}`, `{"jane":{"email":"a@b\u200b"}}`, `{"jane":{"email":"*@b"}}`, `{"jane":{"subject":"s "}}`,
-		`{"jane":{"email":"a@b","group":"g"}}`,
+		`{"jane":{"email":"a@b","group":"g"}}`, `{"jane":{"group":" g"}}`, `{"jane":{"group":"g\u200bh"}}`, `{"jane":{"group":["g"]}}`,
 	} {
 		require.Equal(t, http.StatusBadRequest, h.changeCloud(`"identities":`+wrong), wrong)
 	}

@@ -2,6 +2,7 @@ package signin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -12,11 +13,46 @@ type identity struct {
 	subject         string
 	claims          map[string]any
 	groupsClaim     string
+	emailDomains    []string
 	userInfoFailure string
 }
 
+// verificationClaims say whether the provider has verified the address. Entra ID has only the second: the owner of the address's
+// domain has been verified.
+var verificationClaims = []string{"email_verified", "xms_edov"}
+
+// maxEmail is the greatest length of an address (RFC 5321, section 4.5.3.1).
+const maxEmail = 254
+
+// verification reports whether the provider says anything about the address, and whether all that it says confirms it.
+func (id *identity) verification() (stated, verified bool) {
+	for _, name := range verificationClaims {
+		claim := id.claims[name]
+		if claim != nil && !isTrue(claim) {
+			return true, false
+		}
+		stated = stated || claim != nil
+	}
+	return stated, stated
+}
+
+func isTrue(claim any) bool { return claim == true || claim == "true" || claim == "1" }
+
 func (id *identity) hasEmail() bool {
-	return id.claims["email"] != nil && id.claims["email_verified"] != nil
+	stated, _ := id.verification()
+	return id.claims["email"] != nil && stated
+}
+
+// counts reports whether an address may name the person. Users can set an unverified address to anything. An operator's domains
+// only make up for a claim that is known to be absent, so they do not count if UserInfo could not be read.
+func (id *identity) counts(email string) bool {
+	if stated, verified := id.verification(); stated {
+		return verified
+	}
+	_, domain, _ := strings.Cut(email, "@")
+	// The lengths are compared because the Kelvin sign has the letter k as its lower case.
+	same := func(own string) bool { return len(own) == len(domain) && strings.EqualFold(own, domain) }
+	return id.userInfoFailure == "" && slices.ContainsFunc(id.emailDomains, same)
 }
 
 func (id *identity) hasUnverifiedEmail() bool {
@@ -25,12 +61,17 @@ func (id *identity) hasUnverifiedEmail() bool {
 
 func (id *identity) hasGroups() bool { return id.claims[id.groupsClaim] != nil }
 
-// complete adds the claims from UserInfo that the ID token lacks. The email address and email_verified are always taken from
-// the same source, so that a verified flag is never applied to a different address.
+// complete adds the claims from UserInfo that the ID token lacks. The email address and its verification are always taken
+// from the same source, so that a verified flag is never applied to a different address.
 func (id *identity) complete(userInfo map[string]any) {
 	if !id.hasEmail() && userInfo["email"] != nil {
 		id.claims["email"] = userInfo["email"]
-		id.claims["email_verified"] = userInfo["email_verified"]
+		for _, name := range verificationClaims {
+			// A denial stays unless UserInfo contradicts it.
+			if userInfo[name] != nil || isTrue(id.claims[name]) {
+				id.claims[name] = userInfo[name]
+			}
+		}
 	}
 	if !id.hasGroups() {
 		id.claims[id.groupsClaim] = userInfo[id.groupsClaim]
@@ -39,9 +80,11 @@ func (id *identity) complete(userInfo map[string]any) {
 
 func (id *identity) user() access.User {
 	u := access.User{Subject: id.subject}
-	// Use the email address only if the provider has verified it. Users can set an unverified address to anything.
-	if verified := id.claims["email_verified"]; verified == true || verified == "true" {
-		u.Email, _ = id.claims["email"].(string)
+	email, _ := id.claims["email"].(string)
+	if id.counts(email) {
+		u.Email = email
+	} else if len(email) <= maxEmail {
+		u.UnverifiedEmail = email
 	}
 	groups, isList := id.claims[id.groupsClaim].([]any)
 	if !isList {
@@ -58,11 +101,14 @@ func (id *identity) user() access.User {
 // missing explains which claims are missing or unusable, as a hint for why the user got no role.
 func (id *identity) missing() string {
 	var list []string
-	switch {
+	switch stated, _ := id.verification(); {
 	case id.claims["email"] == nil:
 		list = append(list, `the provider sent no claim "email"`)
+	case id.hasUnverifiedEmail() && !stated:
+		list = append(list, `the claim "email" does not count, because the provider sent neither "email_verified" nor "xms_edov": `+
+			"an operator can name its domain in --oidc-email-domains")
 	case id.hasUnverifiedEmail():
-		list = append(list, `the claim "email" does not count, because "email_verified" is not true`)
+		list = append(list, `the claim "email" does not count, because "email_verified" is not true, or "xms_edov" is false`)
 	}
 	// _claim_names lists claims that are stored elsewhere (OpenID Connect Core, section 5.6.2).
 	elsewhere, _ := id.claims["_claim_names"].(map[string]any)

@@ -37,11 +37,14 @@ type attempt struct {
 	Nonce    string    `json:"nonce"`
 	Verifier string    `json:"verifier"`
 	Next     string    `json:"next"`
+	Cloud    string    `json:"cloud,omitempty"`
 	Expires  time.Time `json:"expires"`
 }
 
 // ownPath matches paths that are safe to redirect to, because no browser interprets them as a URL on another site.
 var ownPath = regexp.MustCompile(`^/([\w?][\w/.~%?&=+:@,*-]{0,1000})?$`)
+
+var cloudPath = regexp.MustCompile(`^[\w.-]{1,128}/[\w.-]{1,128}$`)
 
 func (s *service) requireOIDC() error {
 	if s.provider.Issuer == "" {
@@ -57,6 +60,9 @@ func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	a := attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Next: "/", Expires: time.Now().Add(attemptLife)}
 	if next := c.Query.Get("next"); ownPath.MatchString(next) {
 		a.Next = next
+	}
+	if cloud := c.Query.Get("cloud"); cloudPath.MatchString(cloud) {
+		a.Cloud = cloud
 	}
 	_, client, err := s.provider.discover(c.Context())
 	if err != nil {
@@ -95,7 +101,9 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return s.failed(c, a, "oidc-failed", err), nil
 	}
-	if err := c.SignInUser(id.user()); err != nil {
+	user := id.user()
+	user.WantedCloud = a.Cloud
+	if err := c.SignInUser(user); err != nil {
 		if missing := id.missing(); missing != "" {
 			explain(c, missing)
 			err = fmt.Errorf("%w; %s", err, missing)

@@ -16,9 +16,10 @@ func (o OIDC) WhomToAsk() string {
 	return cmp.Or(o.Contact, "the operator of your Kubernetes clusters")
 }
 
-// OwnClouds lists the users of live logical clouds that name a person.
+// OwnClouds lists the users of live logical clouds that name a person, or one of her groups.
 func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 	own := wire.OwnClouds{Clouds: []wire.OwnCloud{}, Email: person.Email, Subject: person.Subject, Contact: o.WhomToAsk()}
+	own.OmittedGroups = person.OmittedGroups
 	for cloud := range v.AllClouds() {
 		identities := cloud.GetIdentities().GetUsers()
 		for _, user := range slices.Sorted(maps.Keys(identities)) {
@@ -28,6 +29,7 @@ func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 			own.Clouds = append(own.Clouds, wire.OwnCloud{
 				Project: cloud.GetProject(), Cloud: cloud.GetMetadata().GetName(), User: user, Namespace: cloud.GetNamespace(),
 				References: cloud.GetPlan().GetReferences(), Inactive: !slices.Contains(person.UsersIn(cloud), user),
+				Group: identities[user].GetGroup(),
 			})
 		}
 	}

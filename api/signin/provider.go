@@ -32,6 +32,8 @@ type OIDC struct {
 	// Scopes lists the scopes to request in addition to "openid".
 	Scopes      []string
 	GroupsClaim string
+	// EmailDomains lists the domains whose addresses count as verified if the provider does not say whether they are.
+	EmailDomains []string
 	// Transport sends the requests to the provider. If it is nil, the default transport is used.
 	Transport http.RoundTripper
 	// Contact says whom people ask for access, such as "platform@example.org". It can be empty.
@@ -97,7 +99,7 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	if err != nil {
 		return nil, fmt.Errorf("invalid ID token: %w", err)
 	}
-	id := &identity{subject: token.Subject, groupsClaim: p.GroupsClaim}
+	id := &identity{subject: token.Subject, groupsClaim: p.GroupsClaim, emailDomains: p.EmailDomains}
 	if token.Claims(&id.claims) != nil || token.Nonce != a.Nonce || token.Subject == "" {
 		return nil, errors.New("invalid ID token: wrong nonce or no subject")
 	}

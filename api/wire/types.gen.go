@@ -965,6 +965,24 @@ func (e GetStakeChangeParamsConsistency) Valid() bool {
 	}
 }
 
+// Defines values for ListSuspensionsParamsConsistency.
+const (
+	ListSuspensionsParamsConsistencyLinearizable ListSuspensionsParamsConsistency = "linearizable"
+	ListSuspensionsParamsConsistencyStale        ListSuspensionsParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListSuspensionsParamsConsistency enum.
+func (e ListSuspensionsParamsConsistency) Valid() bool {
+	switch e {
+	case ListSuspensionsParamsConsistencyLinearizable:
+		return true
+	case ListSuspensionsParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for ListTokensParamsConsistency.
 const (
 	ListTokensParamsConsistencyLinearizable ListTokensParamsConsistency = "linearizable"
@@ -1987,10 +2005,13 @@ type CloudFigures struct {
 	Ready int `json:"ready"`
 }
 
-// CloudIdentity A person at the OIDC provider, named by either `email` or `subject`.
+// CloudIdentity A person at the OIDC provider, named by `email` or `subject`, or a team, named by `group`.
 type CloudIdentity struct {
 	// Email It counts only if the provider has verified it. Letter case is ignored.
 	Email string `json:"email,omitempty,omitzero"`
+
+	// Group A group of the provider, exactly as its claim has it. Each member gets the user's rights under her own name. Needs feature level 9.
+	Group string `json:"group,omitempty,omitzero"`
 
 	// Subject The claim `sub`.
 	Subject string `json:"subject,omitempty,omitzero"`
@@ -3314,6 +3335,9 @@ type Overview struct {
 type OwnCloud struct {
 	Cloud string `json:"cloud"`
 
+	// Group The group through which the person has the user, if that is a team.
+	Group string `json:"group,omitempty,omitzero"`
+
 	// Inactive The identity gets no kubeconfig, because it is suspended, or the cloud was not updated since it was set.
 	Inactive   bool     `json:"inactive,omitempty,omitzero"`
 	Namespace  string   `json:"namespace"`
@@ -3330,8 +3354,11 @@ type OwnClouds struct {
 	Contact string `json:"contact"`
 
 	// Email The person's address; absent unless the provider has verified it.
-	Email   string `json:"email,omitempty,omitzero"`
-	Subject string `json:"subject"`
+	Email string `json:"email,omitempty,omitzero"`
+
+	// OmittedGroups How many of the person's groups did not fit into her session, although clouds name them. See the parameter `cloud` of `/v1/session/oidc`.
+	OmittedGroups int    `json:"omittedGroups,omitempty,omitzero"`
+	Subject       string `json:"subject"`
 }
 
 // Pace The leader's limits on new deposits.
@@ -3426,6 +3453,13 @@ type PendingAllocation struct {
 	Since  time.Time `json:"since"`
 }
 
+// PendingCluster defines model for PendingCluster.
+type PendingCluster struct {
+	Cluster  string `json:"cluster"`
+	Provider string `json:"provider"`
+	Reason   string `json:"reason"`
+}
+
 // PendingKubeconfig defines model for PendingKubeconfig.
 type PendingKubeconfig struct {
 	// Message Description of the reason.
@@ -3447,6 +3481,18 @@ type PendingKubeconfig struct {
 
 	// Waiting All pending cluster references.
 	Waiting []string `json:"waiting"`
+}
+
+// Person A person at the OIDC provider, named by either `email` or `subject`.
+type Person struct {
+	// Email Letter case is ignored. It also matches an address that the provider has not verified.
+	Email string `json:"email,omitempty,omitzero"`
+
+	// Reason Why the person is suspended; at most 200 bytes. Only admins, operators and viewers see it.
+	Reason string `json:"reason,omitempty,omitzero"`
+
+	// Subject The claim `sub`.
+	Subject string `json:"subject,omitempty,omitzero"`
 }
 
 // Pod defines model for Pod.
@@ -4396,6 +4442,30 @@ type StoppedKey struct {
 	WithoutDeposit bool `json:"withoutDeposit,omitempty,omitzero"`
 }
 
+// Suspension defines model for Suspension.
+type Suspension struct {
+	By      string    `json:"by"`
+	Email   string    `json:"email,omitempty,omitzero"`
+	Reason  string    `json:"reason,omitempty,omitzero"`
+	Since   time.Time `json:"since"`
+	Subject string    `json:"subject,omitempty,omitzero"`
+}
+
+// SuspensionResult defines model for SuspensionResult.
+type SuspensionResult struct {
+	// DeletedAccounts How many service accounts this request has deleted.
+	DeletedAccounts int `json:"deletedAccounts"`
+
+	// Pending The Kubernetes clusters in which a token of a suspended person may still work. The leader keeps trying.
+	Pending    []PendingCluster `json:"pending,omitempty,omitzero"`
+	Suspension Suspension       `json:"suspension"`
+}
+
+// Suspensions defines model for Suspensions.
+type Suspensions struct {
+	Suspensions []Suspension `json:"suspensions"`
+}
+
 // TerminationPreview defines model for TerminationPreview.
 type TerminationPreview struct {
 	Cloud string `json:"cloud"`
@@ -4929,6 +4999,9 @@ type ListOwnCloudsParamsConsistency string
 type StartOIDCParams struct {
 	// Next Path to open afterwards, of up to 1,000 characters; anything else means `/`.
 	Next string `form:"next,omitempty" json:"next,omitempty,omitzero"`
+
+	// Cloud `PROJECT/NAME` of a logical cloud whose groups the session must hold, if not all of the person's groups fit.
+	Cloud string `form:"cloud,omitempty" json:"cloud,omitempty,omitzero"`
 }
 
 // ListPausesParams defines parameters for ListPauses.
@@ -4981,6 +5054,14 @@ type GetStakeChangeParams struct {
 
 // GetStakeChangeParamsConsistency defines parameters for GetStakeChange.
 type GetStakeChangeParamsConsistency string
+
+// ListSuspensionsParams defines parameters for ListSuspensions.
+type ListSuspensionsParams struct {
+	Consistency ListSuspensionsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListSuspensionsParamsConsistency defines parameters for ListSuspensions.
+type ListSuspensionsParamsConsistency string
 
 // ListTokensParams defines parameters for ListTokens.
 type ListTokensParams struct {
@@ -5477,6 +5558,12 @@ type ChangeStakeJSONRequestBody = StakeOperation
 
 // PreviewStakeChangeJSONRequestBody defines body for PreviewStakeChange for application/json ContentType.
 type PreviewStakeChangeJSONRequestBody = StakeOperation
+
+// SuspendPersonJSONRequestBody defines body for SuspendPerson for application/json ContentType.
+type SuspendPersonJSONRequestBody = Person
+
+// ResumePersonJSONRequestBody defines body for ResumePerson for application/json ContentType.
+type ResumePersonJSONRequestBody = Person
 
 // CreateTokenJSONRequestBody defines body for CreateToken for application/json ContentType.
 type CreateTokenJSONRequestBody = NewToken

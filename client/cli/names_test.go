@@ -25,7 +25,7 @@ func withEveryKind(t *testing.T) shell {
 	sh.env["KUBECONFIG"] = filepath.Join(t.TempDir(), "config")
 	sh.do(t,
 		"allocate -n staking --pod a --pod-uid uid --keys 2 --remote-signer --layout teku --out "+t.TempDir(),
-		"tokens create team/ci --role viewer", applyPool(t),
+		"tokens create team/ci --role viewer", applyPool(t), "people suspend a@example.org", "people suspend --subject auth0|1",
 		"clouds quotas add shop web small --hard pods=2", "clouds kv add shop web settings --set a=b",
 		"clouds groups add shop web org/developers", "clouds roles add shop web view", "clouds instantiate shop web --wait",
 	)
@@ -47,6 +47,7 @@ var nameUses = map[string][]string{
 	"deposits list": {"get deposits NAME", "deposits show NAME"},
 	"pools list":    {"get pools NAME", "pools get NAME", "keys list --pool NAME", "pause --pool NAME --reason x", "resume --pool NAME"},
 	"tokens list":   {"get token NAME", "tokens extend NAME", "tokens confirm NAME", "tokens revoke NAME"},
+	"people list":   {"people suspend NAME", "people resume NAME"},
 	"context list":  {"get context NAME", "context use NAME", "whoami --context NAME", "logout NAME", "context delete NAME"},
 	"clouds list": {
 		"get cloud NAME", "clouds get NAME", "clouds status NAME", "clouds change NAME --description x", "clouds update NAME --wait",

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -37,6 +38,8 @@ func (o *signInOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.roles, "oidc-roles", "", "file that maps the provider's users and groups to roles")
 	f.StringSliceVar(&o.oidc.Scopes, "oidc-scopes", []string{"email"}, "scopes to request besides openid; some providers need groups")
 	f.StringVar(&o.oidc.GroupsClaim, "oidc-groups-claim", "groups", "claim of the ID token that lists the user's groups")
+	f.StringSliceVar(&o.oidc.EmailDomains, "oidc-email-domains", nil,
+		"domains whose addresses count as verified if the provider does not say so; users must be unable to choose such an address")
 	f.StringVar(&o.oidc.Contact, "oidc-contact", "", "whom people without access should ask, such as platform@example.org; anyone can read it")
 	f.StringVar(&o.caFile, "oidc-ca-file", "", "PEM file with the provider's CAs (default: those of the system)")
 }
@@ -46,7 +49,7 @@ func (o *signInOptions) check() error {
 	switch {
 	case o.duration < time.Minute || o.duration > 24*time.Hour:
 		return fmt.Errorf("--session-duration %v: expected 1m to 24h", o.duration)
-	case c.Issuer+c.ClientID+c.RedirectURL+o.roles+o.secretFile+o.caFile == "":
+	case c.Issuer+c.ClientID+c.RedirectURL+o.roles+o.secretFile+o.caFile == "" && len(c.EmailDomains) == 0:
 		return nil
 	}
 	for _, required := range [][2]string{
@@ -62,8 +65,15 @@ func (o *signInOptions) check() error {
 	if path, ok := securePath(c.RedirectURL); !ok || path != signin.CallbackPath {
 		return fmt.Errorf("--oidc-redirect-url: expected https://HOST%s; http is for loopback addresses only", signin.CallbackPath)
 	}
+	for _, domain := range c.EmailDomains {
+		if !emailDomain.MatchString(domain) {
+			return fmt.Errorf("--oidc-email-domains %.80q: expected whole domains such as example.org, without @, * or spaces", domain)
+		}
+	}
 	return nil
 }
+
+var emailDomain = regexp.MustCompile(`^[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*$`)
 
 // securePath returns the path of a URL, and whether requests to the URL are safe from eavesdropping. They are safe if the
 // URL uses https or a loopback host.

@@ -1252,7 +1252,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{162, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -1335,7 +1335,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{167, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169, 0}
 }
 
 // Batch is one Raft log entry. It has the commands that were waiting at the same time. Each command
@@ -1433,6 +1433,7 @@ type Command struct {
 	//	*Command_CreateToken
 	//	*Command_RevokeToken
 	//	*Command_ExtendTokens
+	//	*Command_SetSuspension
 	//	*Command_PutObject
 	//	*Command_DeleteObject
 	//	*Command_ActOnCloud
@@ -1818,6 +1819,15 @@ func (x *Command) GetExtendTokens() *ExtendTokens {
 	if x != nil {
 		if x, ok := x.Body.(*Command_ExtendTokens); ok {
 			return x.ExtendTokens
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetSuspension() *SetSuspension {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetSuspension); ok {
+			return x.SetSuspension
 		}
 	}
 	return nil
@@ -2348,6 +2358,10 @@ type Command_ExtendTokens struct {
 	ExtendTokens *ExtendTokens `protobuf:"bytes,82,opt,name=extend_tokens,json=extendTokens,proto3,oneof"`
 }
 
+type Command_SetSuspension struct {
+	SetSuspension *SetSuspension `protobuf:"bytes,83,opt,name=set_suspension,json=setSuspension,proto3,oneof"`
+}
+
 type Command_PutObject struct {
 	PutObject *PutObject `protobuf:"bytes,90,opt,name=put_object,json=putObject,proto3,oneof"`
 }
@@ -2585,6 +2599,8 @@ func (*Command_CreateToken) isCommand_Body() {}
 func (*Command_RevokeToken) isCommand_Body() {}
 
 func (*Command_ExtendTokens) isCommand_Body() {}
+
+func (*Command_SetSuspension) isCommand_Body() {}
 
 func (*Command_PutObject) isCommand_Body() {}
 
@@ -7478,6 +7494,7 @@ type Record struct {
 	//	*Record_Audit
 	//	*Record_Trailer
 	//	*Record_Token
+	//	*Record_Suspension
 	//	*Record_Object
 	//	*Record_Certificate
 	//	*Record_Staged
@@ -7648,6 +7665,15 @@ func (x *Record) GetToken() *Token {
 	if x != nil {
 		if x, ok := x.Record.(*Record_Token); ok {
 			return x.Token
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetSuspension() *Suspension {
+	if x != nil {
+		if x, ok := x.Record.(*Record_Suspension); ok {
+			return x.Suspension
 		}
 	}
 	return nil
@@ -7853,6 +7879,10 @@ type Record_Token struct {
 	Token *Token `protobuf:"bytes,20,opt,name=token,proto3,oneof"`
 }
 
+type Record_Suspension struct {
+	Suspension *Suspension `protobuf:"bytes,21,opt,name=suspension,proto3,oneof"`
+}
+
 type Record_Object struct {
 	Object *Object `protobuf:"bytes,30,opt,name=object,proto3,oneof"`
 }
@@ -7942,6 +7972,8 @@ func (*Record_Audit) isRecord_Record() {}
 func (*Record_Trailer) isRecord_Record() {}
 
 func (*Record_Token) isRecord_Record() {}
+
+func (*Record_Suspension) isRecord_Record() {}
 
 func (*Record_Object) isRecord_Record() {}
 
@@ -8119,6 +8151,11 @@ type Meta struct {
 	AuditLeftOut uint64 `protobuf:"varint,44,opt,name=audit_left_out,json=auditLeftOut,proto3" json:"audit_left_out,omitempty"`
 	// The last number used as a generation or revision of a logical cloud. No number is used twice.
 	Generation uint64 `protobuf:"varint,50,opt,name=generation,proto3" json:"generation,omitempty"`
+	// The value of generation when the cluster reached RevocationLevel. The service accounts of later
+	// generations have their user in their name.
+	LastUnnamedGeneration uint64 `protobuf:"varint,51,opt,name=last_unnamed_generation,json=lastUnnamedGeneration,proto3" json:"last_unnamed_generation,omitempty"`
+	// How many suspensions of people were lifted.
+	LiftedSuspensions uint64 `protobuf:"varint,52,opt,name=lifted_suspensions,json=liftedSuspensions,proto3" json:"lifted_suspensions,omitempty"`
 	// The hash of all log entries and their outcomes since the feature level was last raised. It is
 	// empty below RestoreLevel.
 	RunningHash []byte `protobuf:"bytes,60,opt,name=running_hash,json=runningHash,proto3" json:"running_hash,omitempty"`
@@ -8345,6 +8382,20 @@ func (x *Meta) GetAuditLeftOut() uint64 {
 func (x *Meta) GetGeneration() uint64 {
 	if x != nil {
 		return x.Generation
+	}
+	return 0
+}
+
+func (x *Meta) GetLastUnnamedGeneration() uint64 {
+	if x != nil {
+		return x.LastUnnamedGeneration
+	}
+	return 0
+}
+
+func (x *Meta) GetLiftedSuspensions() uint64 {
+	if x != nil {
+		return x.LiftedSuspensions
 	}
 	return 0
 }
@@ -14709,13 +14760,14 @@ func (x *Identities) GetUsers() map[string]*Identity {
 	return nil
 }
 
-// Identity names a person at the OIDC provider by either email or subject.
+// Identity names a person at the OIDC provider by email or subject, or all members of a group there.
 type Identity struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Email   string                 `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
 	Subject string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The person gets nothing. An operator or a restore sets this, and only an operator clears it.
-	Suspended     bool `protobuf:"varint,3,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	Suspended     bool   `protobuf:"varint,3,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	Group         string `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14771,6 +14823,161 @@ func (x *Identity) GetSuspended() bool {
 	return false
 }
 
+func (x *Identity) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+// Suspension bars a person from signing in, whatever names her. It has either email or subject.
+type Suspension struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The address is in lower case.
+	Email         string `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
+	Subject       string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	By            string `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	SinceWallMs   int64  `protobuf:"varint,5,opt,name=since_wall_ms,json=sinceWallMs,proto3" json:"since_wall_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Suspension) Reset() {
+	*x = Suspension{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Suspension) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Suspension) ProtoMessage() {}
+
+func (x *Suspension) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
+func (*Suspension) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
+}
+
+func (x *Suspension) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *Suspension) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Suspension) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Suspension) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Suspension) GetSinceWallMs() int64 {
+	if x != nil {
+		return x.SinceWallMs
+	}
+	return 0
+}
+
+// SetSuspension suspends a person, or lifts her suspension. Its value is the stored Suspension, or
+// the one that was lifted.
+type SetSuspension struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Email         string                 `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Lift          bool                   `protobuf:"varint,4,opt,name=lift,proto3" json:"lift,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSuspension) Reset() {
+	*x = SetSuspension{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSuspension) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSuspension) ProtoMessage() {}
+
+func (x *SetSuspension) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSuspension.ProtoReflect.Descriptor instead.
+func (*SetSuspension) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
+}
+
+func (x *SetSuspension) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *SetSuspension) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *SetSuspension) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *SetSuspension) GetLift() bool {
+	if x != nil {
+		return x.Lift
+	}
+	return false
+}
+
 // UserKey is the key of a user with a generation of its own.
 type UserKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -14784,7 +14991,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14796,7 +15003,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14809,7 +15016,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *UserKey) GetProject() string {
@@ -14853,7 +15060,7 @@ type ClusterRoleGrant struct {
 
 func (x *ClusterRoleGrant) Reset() {
 	*x = ClusterRoleGrant{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14865,7 +15072,7 @@ func (x *ClusterRoleGrant) String() string {
 func (*ClusterRoleGrant) ProtoMessage() {}
 
 func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14878,7 +15085,7 @@ func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
 func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ClusterRoleGrant) GetName() string {
@@ -14918,7 +15125,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14930,7 +15137,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14943,7 +15150,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -14987,7 +15194,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14999,7 +15206,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15012,7 +15219,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -15064,7 +15271,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15076,7 +15283,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15089,7 +15296,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -15155,7 +15362,7 @@ type UserPermission struct {
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15167,7 +15374,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15180,7 +15387,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -15266,7 +15473,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15278,7 +15485,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15291,7 +15498,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -15335,7 +15542,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15347,7 +15554,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15360,7 +15567,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -15403,7 +15610,7 @@ type ClusterLabel struct {
 
 func (x *ClusterLabel) Reset() {
 	*x = ClusterLabel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15415,7 +15622,7 @@ func (x *ClusterLabel) String() string {
 func (*ClusterLabel) ProtoMessage() {}
 
 func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15428,7 +15635,7 @@ func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
 func (*ClusterLabel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ClusterLabel) GetProvider() string {
@@ -15465,7 +15672,7 @@ type ClusterKeyValues struct {
 
 func (x *ClusterKeyValues) Reset() {
 	*x = ClusterKeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15477,7 +15684,7 @@ func (x *ClusterKeyValues) String() string {
 func (*ClusterKeyValues) ProtoMessage() {}
 
 func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15490,7 +15697,7 @@ func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
 func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ClusterKeyValues) GetProvider() string {
@@ -15538,7 +15745,7 @@ type Controller struct {
 
 func (x *Controller) Reset() {
 	*x = Controller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15550,7 +15757,7 @@ func (x *Controller) String() string {
 func (*Controller) ProtoMessage() {}
 
 func (x *Controller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15563,7 +15770,7 @@ func (x *Controller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Controller.ProtoReflect.Descriptor instead.
 func (*Controller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Controller) GetCollection() string {
@@ -15659,7 +15866,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15671,7 +15878,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15684,7 +15891,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{159}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Certificate) GetProject() string {
@@ -15888,7 +16095,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15900,7 +16107,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15913,7 +16120,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{160}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -15941,7 +16148,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15953,7 +16160,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15966,7 +16173,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{161}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -15993,7 +16200,7 @@ type ActOnCloud struct {
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16005,7 +16212,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16018,7 +16225,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{162}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -16071,7 +16278,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16083,7 +16290,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16096,7 +16303,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{163}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -16144,7 +16351,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16156,7 +16363,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16169,7 +16376,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -16194,7 +16401,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16206,7 +16413,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16219,7 +16426,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{165}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -16274,7 +16481,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16286,7 +16493,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16299,7 +16506,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{166}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -16338,7 +16545,7 @@ type CertificateObservation struct {
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16350,7 +16557,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16363,7 +16570,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{167}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -16494,7 +16701,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16506,7 +16713,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16519,7 +16726,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{168}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -16570,7 +16777,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16582,7 +16789,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16595,7 +16802,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -16641,7 +16848,7 @@ type AllowExits_Exit struct {
 
 func (x *AllowExits_Exit) Reset() {
 	*x = AllowExits_Exit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16653,7 +16860,7 @@ func (x *AllowExits_Exit) String() string {
 func (*AllowExits_Exit) ProtoMessage() {}
 
 func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16711,7 +16918,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16723,7 +16930,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16803,7 +17010,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"\x13fsm/fsmpb/fsm.proto\x12\x11keysteward.fsm.v1\x1a google/protobuf/descriptor.proto\"?\n" +
 	"\x05Batch\x126\n" +
-	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\x91,\n" +
+	"\bcommands\x18\x01 \x03(\v2\x1a.keysteward.fsm.v1.CommandR\bcommands\"\xdc,\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x121\n" +
@@ -16844,7 +17051,8 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06reseal\x18G \x01(\v2\x19.keysteward.fsm.v1.ResealH\x00R\x06reseal\x12C\n" +
 	"\fcreate_token\x18P \x01(\v2\x1e.keysteward.fsm.v1.CreateTokenH\x00R\vcreateToken\x12C\n" +
 	"\frevoke_token\x18Q \x01(\v2\x1e.keysteward.fsm.v1.RevokeTokenH\x00R\vrevokeToken\x12F\n" +
-	"\rextend_tokens\x18R \x01(\v2\x1f.keysteward.fsm.v1.ExtendTokensH\x00R\fextendTokens\x12=\n" +
+	"\rextend_tokens\x18R \x01(\v2\x1f.keysteward.fsm.v1.ExtendTokensH\x00R\fextendTokens\x12I\n" +
+	"\x0eset_suspension\x18S \x01(\v2 .keysteward.fsm.v1.SetSuspensionH\x00R\rsetSuspension\x12=\n" +
 	"\n" +
 	"put_object\x18Z \x01(\v2\x1c.keysteward.fsm.v1.PutObjectH\x00R\tputObject\x12F\n" +
 	"\rdelete_object\x18[ \x01(\v2\x1f.keysteward.fsm.v1.DeleteObjectH\x00R\fdeleteObject\x12A\n" +
@@ -17302,7 +17510,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"next_nonce\x18\x03 \x01(\x04R\tnextNonce\x12!\n" +
 	"\fblock_number\x18\x04 \x01(\x04R\vblockNumber\"?\n" +
 	"\bSeeFinal\x123\n" +
-	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xe7\r\n" +
+	"\x05block\x18\x01 \x01(\v2\x1d.keysteward.fsm.v1.FinalBlockR\x05block\"\xa8\x0e\n" +
 	"\x06Record\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.keysteward.fsm.v1.HeaderH\x00R\x06header\x12-\n" +
 	"\x04meta\x18\x02 \x01(\v2\x17.keysteward.fsm.v1.MetaH\x00R\x04meta\x123\n" +
@@ -17319,7 +17527,10 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	" \x01(\v2 .keysteward.fsm.v1.DepositStatusH\x00R\rdepositStatus\x120\n" +
 	"\x05audit\x18\v \x01(\v2\x18.keysteward.fsm.v1.AuditH\x00R\x05audit\x126\n" +
 	"\atrailer\x18\f \x01(\v2\x1a.keysteward.fsm.v1.TrailerH\x00R\atrailer\x120\n" +
-	"\x05token\x18\x14 \x01(\v2\x18.keysteward.fsm.v1.TokenH\x00R\x05token\x123\n" +
+	"\x05token\x18\x14 \x01(\v2\x18.keysteward.fsm.v1.TokenH\x00R\x05token\x12?\n" +
+	"\n" +
+	"suspension\x18\x15 \x01(\v2\x1d.keysteward.fsm.v1.SuspensionH\x00R\n" +
+	"suspension\x123\n" +
 	"\x06object\x18\x1e \x01(\v2\x19.keysteward.fsm.v1.ObjectH\x00R\x06object\x12B\n" +
 	"\vcertificate\x18\x1f \x01(\v2\x1e.keysteward.fsm.v1.CertificateH\x00R\vcertificate\x123\n" +
 	"\x06staged\x18( \x01(\v2\x19.keysteward.fsm.v1.StagedH\x00R\x06staged\x12L\n" +
@@ -17342,8 +17553,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\";\n" +
 	"\aTrailer\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x04R\arecords\x12\x16\n" +
-	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\xa4\n" +
-	"\n" +
+	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"\x8b\v\n" +
 	"\x04Meta\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
@@ -17381,7 +17591,9 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x0eaudit_left_out\x18, \x01(\x04R\fauditLeftOut\x12\x1e\n" +
 	"\n" +
 	"generation\x182 \x01(\x04R\n" +
-	"generation\x12!\n" +
+	"generation\x126\n" +
+	"\x17last_unnamed_generation\x183 \x01(\x04R\x15lastUnnamedGeneration\x12-\n" +
+	"\x12lifted_suspensions\x184 \x01(\x04R\x11liftedSuspensions\x12!\n" +
 	"\frunning_hash\x18< \x01(\fR\vrunningHash\x12+\n" +
 	"\x04mark\x18= \x01(\v2\x17.keysteward.fsm.v1.MarkR\x04mark\x124\n" +
 	"\arestore\x18F \x01(\v2\x1a.keysteward.fsm.v1.RestoreR\arestore\x120\n" +
@@ -18033,11 +18245,24 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"UsersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.IdentityR\x05value:\x028\x01\"j\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.keysteward.fsm.v1.IdentityR\x05value:\x028\x01\"\x86\x01\n" +
 	"\bIdentity\x12\x1a\n" +
 	"\x05email\x18\x01 \x01(\tB\x04\x80\xb5\x18\bR\x05email\x12\x1e\n" +
 	"\asubject\x18\x02 \x01(\tB\x04\x80\xb5\x18\bR\asubject\x12\"\n" +
-	"\tsuspended\x18\x03 \x01(\bB\x04\x80\xb5\x18\bR\tsuspended\"\x88\x01\n" +
+	"\tsuspended\x18\x03 \x01(\bB\x04\x80\xb5\x18\bR\tsuspended\x12\x1a\n" +
+	"\x05group\x18\x04 \x01(\tB\x04\x80\xb5\x18\tR\x05group\"\x88\x01\n" +
+	"\n" +
+	"Suspension\x12\x14\n" +
+	"\x05email\x18\x01 \x01(\tR\x05email\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x0e\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\x12\"\n" +
+	"\rsince_wall_ms\x18\x05 \x01(\x03R\vsinceWallMs\"\x83\x01\n" +
+	"\rSetSuspension\x12\x1a\n" +
+	"\x05email\x18\x01 \x01(\tB\x04\x80\xb5\x18\tR\x05email\x12\x1e\n" +
+	"\asubject\x18\x02 \x01(\tB\x04\x80\xb5\x18\tR\asubject\x12\x1c\n" +
+	"\x06reason\x18\x03 \x01(\tB\x04\x80\xb5\x18\tR\x06reason\x12\x18\n" +
+	"\x04lift\x18\x04 \x01(\bB\x04\x80\xb5\x18\tR\x04lift\"\x88\x01\n" +
 	"\aUserKey\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x14\n" +
 	"\x05cloud\x18\x02 \x01(\tR\x05cloud\x12\x1e\n" +
@@ -18312,7 +18537,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 185)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                         // 0: keysteward.fsm.v1.KeyState
 	(DepositCheck)(0),                     // 1: keysteward.fsm.v1.DepositCheck
@@ -18484,43 +18709,45 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*CloudUser)(nil),                     // 167: keysteward.fsm.v1.CloudUser
 	(*Identities)(nil),                    // 168: keysteward.fsm.v1.Identities
 	(*Identity)(nil),                      // 169: keysteward.fsm.v1.Identity
-	(*UserKey)(nil),                       // 170: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),              // 171: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                      // 172: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),                   // 173: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),              // 174: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),                // 175: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),                  // 176: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                     // 177: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),                  // 178: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),              // 179: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),                    // 180: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),                   // 181: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                     // 182: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),                  // 183: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),                    // 184: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),               // 185: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),           // 186: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),            // 187: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),           // 188: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),        // 189: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),               // 190: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),            // 191: keysteward.fsm.v1.DiscloseKubeconfig
-	(*AllowExits_Exit)(nil),               // 192: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 193: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 194: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 195: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 196: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 197: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 198: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 199: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 200: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 201: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 202: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 203: keysteward.fsm.v1.Identities.UsersEntry
-	nil,                                   // 204: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 205: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 206: google.protobuf.EnumValueOptions
+	(*Suspension)(nil),                    // 170: keysteward.fsm.v1.Suspension
+	(*SetSuspension)(nil),                 // 171: keysteward.fsm.v1.SetSuspension
+	(*UserKey)(nil),                       // 172: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),              // 173: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                      // 174: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),                   // 175: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),              // 176: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),                // 177: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),                  // 178: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                     // 179: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),                  // 180: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),              // 181: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),                    // 182: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),                   // 183: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                     // 184: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),                  // 185: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),                    // 186: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),               // 187: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),           // 188: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),            // 189: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),           // 190: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),        // 191: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),               // 192: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),            // 193: keysteward.fsm.v1.DiscloseKubeconfig
+	(*AllowExits_Exit)(nil),               // 194: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 195: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 196: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 197: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 198: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 199: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 200: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 201: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 202: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 203: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 204: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 205: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 206: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 207: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 208: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	23,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -18554,256 +18781,258 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	45,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
 	46,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
 	47,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
-	182, // 31: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	183, // 32: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	184, // 33: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	185, // 34: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	186, // 35: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	188, // 36: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	191, // 37: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	190, // 38: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
-	61,  // 39: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
-	63,  // 40: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
-	41,  // 41: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
-	42,  // 42: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
-	37,  // 43: keysteward.fsm.v1.Command.set_network:type_name -> keysteward.fsm.v1.SetNetwork
-	93,  // 44: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
-	95,  // 45: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
-	94,  // 46: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
-	96,  // 47: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
-	97,  // 48: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
-	48,  // 49: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
-	49,  // 50: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
-	34,  // 51: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
-	35,  // 52: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
-	40,  // 53: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
-	82,  // 54: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
-	83,  // 55: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
-	79,  // 56: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
-	86,  // 57: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
-	84,  // 58: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
-	85,  // 59: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
-	152, // 60: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	153, // 61: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	154, // 62: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
-	92,  // 63: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	162, // 64: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
-	26,  // 65: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
-	27,  // 66: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
-	28,  // 67: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
-	29,  // 68: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
-	30,  // 69: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
-	31,  // 70: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
-	32,  // 71: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
-	33,  // 72: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
-	24,  // 73: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
-	25,  // 74: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
-	118, // 75: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
-	192, // 76: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
-	110, // 77: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	91,  // 78: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
-	91,  // 79: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
-	115, // 80: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	130, // 81: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
-	38,  // 82: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
-	36,  // 83: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
-	136, // 84: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	137, // 85: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	39,  // 86: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	130, // 87: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	135, // 88: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
-	43,  // 89: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	129, // 90: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	126, // 91: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
-	8,   // 92: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
-	57,  // 93: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	130, // 94: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	133, // 95: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
-	62,  // 96: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
-	9,   // 97: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	130, // 98: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	133, // 99: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	130, // 100: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	143, // 101: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
-	67,  // 102: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	141, // 103: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	69,  // 104: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
-	10,  // 105: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	147, // 106: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	145, // 107: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	141, // 108: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
-	77,  // 109: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	133, // 110: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	193, // 111: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	193, // 112: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	11,  // 113: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
-	80,  // 114: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
-	12,  // 115: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
-	13,  // 116: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
-	130, // 117: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
-	80,  // 118: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	80,  // 119: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
-	89,  // 120: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	123, // 121: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
-	91,  // 122: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	125, // 123: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
-	91,  // 124: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	133, // 125: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	124, // 126: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
-	100, // 127: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
-	102, // 128: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	126, // 129: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	128, // 130: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	131, // 131: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	132, // 132: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	134, // 133: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	140, // 134: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	143, // 135: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	146, // 136: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	148, // 137: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
-	101, // 138: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	129, // 139: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	156, // 140: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	181, // 141: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	120, // 142: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	135, // 143: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	138, // 144: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	139, // 145: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
-	81,  // 146: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	149, // 147: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
-	104, // 148: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
-	113, // 149: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
-	114, // 150: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
-	115, // 151: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
-	106, // 152: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
-	107, // 153: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
-	108, // 154: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
-	109, // 155: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
-	123, // 156: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	124, // 157: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
-	36,  // 158: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
-	121, // 159: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
-	43,  // 160: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
-	116, // 161: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	119, // 162: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
-	103, // 163: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
-	110, // 164: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
-	105, // 165: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
-	110, // 166: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
-	110, // 167: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
-	111, // 168: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
-	112, // 169: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
-	130, // 170: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
-	14,  // 171: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
-	15,  // 172: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	117, // 173: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
-	122, // 174: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	127, // 175: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	0,   // 176: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	130, // 177: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	133, // 178: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	125, // 179: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	1,   // 180: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	130, // 181: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	16,  // 182: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	17,  // 183: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	130, // 184: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	2,   // 185: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	133, // 186: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	136, // 187: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	137, // 188: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	130, // 189: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	3,   // 190: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	141, // 191: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	142, // 192: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	145, // 193: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	144, // 194: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	147, // 195: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	44,  // 196: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	151, // 197: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	18,  // 198: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	141, // 199: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	4,   // 200: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	150, // 201: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	19,  // 202: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	151, // 203: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	150, // 204: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	141, // 205: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	18,  // 206: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	18,  // 207: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	4,   // 208: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	157, // 209: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	158, // 210: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	160, // 211: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	163, // 212: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	174, // 213: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	175, // 214: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	176, // 215: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	177, // 216: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	170, // 217: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	178, // 218: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	179, // 219: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	180, // 220: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	155, // 221: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 222: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	159, // 223: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	155, // 224: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	161, // 225: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 226: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	194, // 227: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	161, // 228: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 229: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	155, // 230: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	195, // 231: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	171, // 232: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	196, // 233: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	197, // 234: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	198, // 235: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	168, // 236: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
-	6,   // 237: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	165, // 238: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	172, // 239: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	173, // 240: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	164, // 241: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
-	175, // 242: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	176, // 243: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	166, // 244: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	199, // 245: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	167, // 246: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	171, // 247: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	200, // 248: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	201, // 249: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	202, // 250: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	169, // 251: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	203, // 252: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
-	172, // 253: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	155, // 254: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 255: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 256: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	204, // 257: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	155, // 258: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 259: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 260: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 261: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 262: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	156, // 263: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	156, // 264: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	20,  // 265: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	185, // 266: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	172, // 267: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	187, // 268: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	187, // 269: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	189, // 270: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	21,  // 271: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	5,   // 272: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	169, // 273: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	205, // 274: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	206, // 275: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	276, // [276:276] is the sub-list for method output_type
-	276, // [276:276] is the sub-list for method input_type
-	276, // [276:276] is the sub-list for extension type_name
-	274, // [274:276] is the sub-list for extension extendee
-	0,   // [0:274] is the sub-list for field type_name
+	171, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
+	184, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	185, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	186, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	187, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	188, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	190, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	193, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	192, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	61,  // 40: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
+	63,  // 41: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
+	41,  // 42: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
+	42,  // 43: keysteward.fsm.v1.Command.checkpoint:type_name -> keysteward.fsm.v1.Checkpoint
+	37,  // 44: keysteward.fsm.v1.Command.set_network:type_name -> keysteward.fsm.v1.SetNetwork
+	93,  // 45: keysteward.fsm.v1.Command.stage_restore:type_name -> keysteward.fsm.v1.StageRestore
+	95,  // 46: keysteward.fsm.v1.Command.finish_restore:type_name -> keysteward.fsm.v1.FinishRestore
+	94,  // 47: keysteward.fsm.v1.Command.abandon_restore:type_name -> keysteward.fsm.v1.AbandonRestore
+	96,  // 48: keysteward.fsm.v1.Command.confirm_restore:type_name -> keysteward.fsm.v1.ConfirmRestore
+	97,  // 49: keysteward.fsm.v1.Command.settle_account:type_name -> keysteward.fsm.v1.SettleAccount
+	48,  // 50: keysteward.fsm.v1.Command.confirm_token:type_name -> keysteward.fsm.v1.ConfirmToken
+	49,  // 51: keysteward.fsm.v1.Command.record_act:type_name -> keysteward.fsm.v1.RecordAct
+	34,  // 52: keysteward.fsm.v1.Command.allocate_to_signer:type_name -> keysteward.fsm.v1.AllocateToSigner
+	35,  // 53: keysteward.fsm.v1.Command.decide_signatures:type_name -> keysteward.fsm.v1.DecideSignatures
+	40,  // 54: keysteward.fsm.v1.Command.import_history:type_name -> keysteward.fsm.v1.ImportHistory
+	82,  // 55: keysteward.fsm.v1.Command.pause_signing:type_name -> keysteward.fsm.v1.PauseSigning
+	83,  // 56: keysteward.fsm.v1.Command.resume_signing:type_name -> keysteward.fsm.v1.ResumeSigning
+	79,  // 57: keysteward.fsm.v1.Command.observe_activity:type_name -> keysteward.fsm.v1.ObserveActivity
+	86,  // 58: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
+	84,  // 59: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
+	85,  // 60: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
+	152, // 61: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	153, // 62: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	154, // 63: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	92,  // 64: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
+	162, // 65: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	26,  // 66: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
+	27,  // 67: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
+	28,  // 68: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
+	29,  // 69: keysteward.fsm.v1.Command.offer_keys:type_name -> keysteward.fsm.v1.OfferKeys
+	30,  // 70: keysteward.fsm.v1.Command.register_offers:type_name -> keysteward.fsm.v1.RegisterOffers
+	31,  // 71: keysteward.fsm.v1.Command.observe_offers:type_name -> keysteward.fsm.v1.ObserveOffers
+	32,  // 72: keysteward.fsm.v1.Command.approve_deposit:type_name -> keysteward.fsm.v1.ApproveDeposit
+	33,  // 73: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
+	24,  // 74: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
+	25,  // 75: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
+	118, // 76: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
+	194, // 77: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	110, // 78: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	91,  // 79: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
+	91,  // 80: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
+	115, // 81: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
+	130, // 82: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	38,  // 83: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
+	36,  // 84: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
+	136, // 85: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	137, // 86: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	39,  // 87: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
+	130, // 88: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	135, // 89: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	43,  // 90: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
+	129, // 91: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	126, // 92: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	8,   // 93: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
+	57,  // 94: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
+	130, // 95: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	133, // 96: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	62,  // 97: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
+	9,   // 98: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
+	130, // 99: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	133, // 100: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	130, // 101: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	143, // 102: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	67,  // 103: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
+	141, // 104: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	69,  // 105: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
+	10,  // 106: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
+	147, // 107: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	145, // 108: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	141, // 109: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	77,  // 110: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
+	133, // 111: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	195, // 112: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	195, // 113: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	11,  // 114: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
+	80,  // 115: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
+	12,  // 116: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
+	13,  // 117: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
+	130, // 118: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
+	80,  // 119: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	80,  // 120: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
+	89,  // 121: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
+	123, // 122: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	91,  // 123: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	125, // 124: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	91,  // 125: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
+	133, // 126: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	124, // 127: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	100, // 128: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
+	102, // 129: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
+	126, // 130: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	128, // 131: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	131, // 132: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	132, // 133: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	134, // 134: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	140, // 135: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	143, // 136: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	146, // 137: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	148, // 138: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	101, // 139: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
+	129, // 140: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	170, // 141: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
+	156, // 142: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	183, // 143: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	120, // 144: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	135, // 145: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	138, // 146: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	139, // 147: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	81,  // 148: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
+	149, // 149: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	104, // 150: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
+	113, // 151: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
+	114, // 152: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
+	115, // 153: keysteward.fsm.v1.Record.pool_pod:type_name -> keysteward.fsm.v1.PoolPod
+	106, // 154: keysteward.fsm.v1.Record.last_move:type_name -> keysteward.fsm.v1.LastMove
+	107, // 155: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
+	108, // 156: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
+	109, // 157: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
+	123, // 158: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	124, // 159: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	36,  // 160: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
+	121, // 161: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	43,  // 162: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
+	116, // 163: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
+	119, // 164: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	103, // 165: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
+	110, // 166: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
+	105, // 167: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
+	110, // 168: keysteward.fsm.v1.DisputedPool.backup:type_name -> keysteward.fsm.v1.PoolSettings
+	110, // 169: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
+	111, // 170: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
+	112, // 171: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
+	130, // 172: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	14,  // 173: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
+	15,  // 174: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
+	117, // 175: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	122, // 176: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	127, // 177: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	0,   // 178: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	130, // 179: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	133, // 180: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	125, // 181: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	1,   // 182: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	130, // 183: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	16,  // 184: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	17,  // 185: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	130, // 186: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	2,   // 187: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	133, // 188: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	136, // 189: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	137, // 190: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	130, // 191: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	3,   // 192: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	141, // 193: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	142, // 194: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	145, // 195: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	144, // 196: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	147, // 197: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	44,  // 198: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	151, // 199: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	18,  // 200: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	141, // 201: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	4,   // 202: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	150, // 203: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	19,  // 204: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	151, // 205: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	150, // 206: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	141, // 207: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	18,  // 208: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	18,  // 209: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	4,   // 210: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	157, // 211: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	158, // 212: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	160, // 213: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	163, // 214: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	176, // 215: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	177, // 216: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	178, // 217: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	179, // 218: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	172, // 219: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	180, // 220: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	181, // 221: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	182, // 222: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	155, // 223: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	155, // 224: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	159, // 225: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	155, // 226: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	161, // 227: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 228: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	196, // 229: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	161, // 230: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 231: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	155, // 232: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	197, // 233: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	173, // 234: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	198, // 235: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	199, // 236: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	200, // 237: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	168, // 238: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	6,   // 239: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	165, // 240: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	174, // 241: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	175, // 242: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	164, // 243: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
+	177, // 244: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	178, // 245: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	166, // 246: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	201, // 247: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	167, // 248: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	173, // 249: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	202, // 250: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	203, // 251: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	204, // 252: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	169, // 253: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	205, // 254: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	174, // 255: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	155, // 256: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	155, // 257: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	155, // 258: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	206, // 259: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	155, // 260: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	155, // 261: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	155, // 262: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	155, // 263: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 264: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	156, // 265: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	156, // 266: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	20,  // 267: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	187, // 268: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	174, // 269: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	189, // 270: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	189, // 271: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	191, // 272: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	21,  // 273: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	5,   // 274: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	169, // 275: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	207, // 276: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	208, // 277: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	278, // [278:278] is the sub-list for method output_type
+	278, // [278:278] is the sub-list for method input_type
+	278, // [278:278] is the sub-list for extension type_name
+	276, // [276:278] is the sub-list for extension extendee
+	0,   // [0:276] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -18841,6 +19070,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Command_CreateToken)(nil),
 		(*Command_RevokeToken)(nil),
 		(*Command_ExtendTokens)(nil),
+		(*Command_SetSuspension)(nil),
 		(*Command_PutObject)(nil),
 		(*Command_DeleteObject)(nil),
 		(*Command_ActOnCloud)(nil),
@@ -18901,6 +19131,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_Audit)(nil),
 		(*Record_Trailer)(nil),
 		(*Record_Token)(nil),
+		(*Record_Suspension)(nil),
 		(*Record_Object)(nil),
 		(*Record_Certificate)(nil),
 		(*Record_Staged)(nil),
@@ -18938,7 +19169,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      22,
-			NumMessages:   183,
+			NumMessages:   185,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

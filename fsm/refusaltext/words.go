@@ -97,7 +97,7 @@ var words = map[string]string{ //nolint:gosec // no credentials
 		"tokens: register the cluster directly, or give it a cloud without identities",
 	"identity-excludes-tokens": "user {user} of {object} has an identity, and so gets no access token: " +
 		"that person runs keysteward login --sso",
-	"identity-invalid":         "the identity of {user} in {object} needs a user of that name, and either an email or a subject",
+	"identity-invalid":         "the identity of {user} in {object} needs a user of that name, and one of email, subject and group",
 	"imported-history-invalid": "invalid slashing protection history of key {key}",
 	"imported-key-invalid": "key {position} is invalid: public key of {pubkey-bytes} bytes, " +
 		"encrypted secret of {secret-bytes} bytes",
@@ -135,6 +135,8 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"lease-invalid":                "invalid lease duration of {ms} ms",
 	"member-incomplete":            "a member needs a node ID and a Raft address",
 	"namespace-in-use":             "another project uses namespace {namespace} of Kubernetes cluster {provider}/{cluster}",
+	"suspension-invalid":           "a suspension needs either an email or a subject, of at most {max} bytes",
+	"suspensions-too-many":         "{max} people are suspended, which is the limit: resume those whose accounts the provider has deleted",
 	"network-differs":              "the data belongs to the chain with genesis validators root {recorded}, not {given}",
 	"network-invalid":              "a network needs a chain ID or a genesis validators root of 32 bytes; this root has {bytes}",
 	"nonce-invalid":                "invalid nonce {nonce}",

@@ -20,7 +20,7 @@ func TestAppliedFieldsAreThoseOfClientGo(t *testing.T) {
 	list, err := policyObjects(who, planned([]*fsmpb.UserPermission{
 		{Metadata: named("here"), Namespace: "ns", Resources: []string{"pods"}, Verbs: []string{"get"}},
 		{Metadata: named("wide"), ApiGroups: []string{"apps"}, Resources: []string{"*"}, Verbs: []string{"*"}},
-	}, map[string]string{"limits.cpu": "4", "pods": "5"}))
+	}, map[string]string{"limits.cpu": "4", "pods": "5"}), nil)
 	require.NoError(t, err)
 	require.Len(t, list, 5)
 	quota := list[0]

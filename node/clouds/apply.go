@@ -26,14 +26,22 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 	if !ok || !fsm.IsUp(cloud) || row.GetRemoving() || upToDate {
 		return nil
 	}
-	withTokens := tokenUsers(view, row, cloud)
-	list, err := policyObjects(owner(view, row), cloud, withTokens...)
+	accounts := newRoster(view, row, t.worker.cfg.Now())
+	members, err := c.readMembers(ctx, accounts, owner(view, row))
+	if err != nil {
+		return err
+	}
+	list, err := policyObjects(owner(view, row), cloud, accounts)
 	if err != nil {
 		return err
 	}
 	applying, span := t.startSpan(ctx, "objects applied")
-	err = t.applyAll(applying, c, list, cloud)
-	if err == nil && len(withTokens) > 0 && !c.hasAccepted(tokenIssuer) {
+	err = t.applyAll(applying, c, list, cloud, accounts)
+	if ctx.Err() == nil && !isConnectionError(err) {
+		// This must follow clearDrifted, or a request that schedules another attempt would be forgotten.
+		defer t.worker.noteAttempt(row, members)
+	}
+	if err == nil && len(accounts.planned) > 0 && !c.hasAccepted(tokenIssuer) {
 		err = c.tryToken(applying)
 		t.worker.recordLoginFailure(ctx, c)
 	}
@@ -59,7 +67,7 @@ func (t *task) apply(ctx context.Context, c *connection) error {
 
 // applyAll makes the objects in the cluster match the plan. It withdraws old access before it does anything else, so that a
 // failure in another step cannot leave that access in place. This matters when a key was rotated because it leaked.
-func (t *task) applyAll(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) error {
+func (t *task) applyAll(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud, accounts *roster) error {
 	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may still reach the cluster
 	// later. The drift check corrects whatever such a request changes.
 	defer t.worker.checkDriftSoon()
@@ -68,7 +76,7 @@ func (t *task) applyAll(ctx context.Context, c *connection, list []policyObject,
 	if len(cloud.GetActions()) <= 1 {
 		return t.grant(ctx, c, list, cloud)
 	}
-	missing, err := t.withdraw(ctx, c, list, cloud)
+	missing, err := t.withdraw(ctx, c, list, cloud, accounts)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

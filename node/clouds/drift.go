@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -70,6 +71,7 @@ func (w *worker) checkDrift(ctx context.Context, c *connection) error {
 		worker: w, c: c, before: before, upTo: view.Meta().GetGeneration(), policyObjects: make(map[objectID]policyObject),
 		rows:     make(map[objectID]*fsmpb.Certificate),
 		requests: make(map[string]bool), live: make(map[string]bool), usedNamespaces: make(map[string]bool),
+		accounts: found.accountsByCloud(), members: make(map[string]bool),
 	}
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { s.want(view, row) })
 	s.reapplyDrifted(found)
@@ -77,7 +79,7 @@ func (w *worker) checkDrift(ctx context.Context, c *connection) error {
 	// Controller.Check creates test CSRs that belong to no cloud and have generation 0. Mark that generation as in use, so
 	// that these CSRs are not deleted at once.
 	s.live[generationID(owner(view, nil).CloudID(), 0)] = true
-	return errors.Join(s.deleteUnused(ctx, found), s.deleteRequests(ctx, found), s.releaseNamespaces(ctx, found))
+	return errors.Join(s.deleteUnused(ctx, view, found), s.deleteRequests(ctx, found), s.releaseNamespaces(ctx, found))
 }
 
 // driftCheck holds what one drift check expects to find in a cluster.
@@ -91,6 +93,8 @@ type driftCheck struct {
 	requests       map[string]bool                 // requests has the names of the CSRs that are still awaited.
 	live           map[string]bool                 // live has the generationID of each generation that is in use.
 	usedNamespaces map[string]bool                 // usedNamespaces are in use or being removed by a task.
+	accounts       map[string][]metav1.Object      // accounts has the service accounts that were found, by the ID of their cloud.
+	members        map[string]bool                 // members has the names of those that belong to a team.
 }
 
 func generationID(cloudID string, generation uint64) string {
@@ -115,7 +119,9 @@ func (s *driftCheck) want(view *fsm.View, row *fsmpb.Certificate) {
 	if row.GetUserOnly() || rsyncOf(view, clusterOf(row)) != nil {
 		return
 	}
-	list, err := policyObjects(who, cloud, tokenUsers(view, row, cloud)...)
+	accounts := newRoster(view, row, s.worker.cfg.Now())
+	maps.Copy(s.members, accounts.addMembers(s.accounts[who.CloudID()]))
+	list, err := policyObjects(who, cloud, accounts)
 	if err != nil {
 		return // An invalid plan was never applied, so it has no objects.
 	}
@@ -226,17 +232,27 @@ func (s *driftCheck) delete(ctx context.Context, id objectID, o metav1.Object) e
 	return err
 }
 
-func (s *driftCheck) deleteUnused(ctx context.Context, found *inventory) error {
+func (s *driftCheck) deleteUnused(ctx context.Context, view *fsm.View, found *inventory) error {
 	var errs []error
 	// The objects that grant access are deleted first.
 	for _, of := range resources {
 		for id, o := range found.policyObjects {
-			if _, wanted := s.policyObjects[id]; !wanted && id.resource == of {
+			if id.resource == of && !s.keeps(view, id, o) {
 				errs = append(errs, s.delete(ctx, id, o))
 			}
 		}
 	}
 	return mainError(errs)
+}
+
+// keeps is false for an account of the plan if a suspended person has a token for it. The plan then creates it again, and the old
+// tokens do not fit the new account.
+func (s *driftCheck) keeps(view *fsm.View, id objectID, o metav1.Object) bool {
+	_, planned := s.policyObjects[id]
+	if id.resource != serviceAccounts {
+		return planned
+	}
+	return s.members[id.name] || (planned && !isOfSuspendedPerson(view, o))
 }
 
 // deleteRequests deletes the CSRs that no task waits for. A CSR whose generation is no longer in use is deleted at once. Any

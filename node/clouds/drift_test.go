@@ -28,7 +28,7 @@ func testDriftCheck(t *testing.T, s *scene) {
 	s.awaitUp("c")
 	cloud := s.get("c")
 	c := s.connection(0)
-	list := must(policyObjects(owner(s.View(), s.row("c", 0)), cloud))(t)
+	list := must(policyObjects(owner(s.View(), s.row("c", 0)), cloud, nil))(t)
 	old := s.user("c", 0)
 	stop()
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)

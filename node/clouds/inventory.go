@@ -22,6 +22,17 @@ type inventory struct {
 	namespaces    []*core.Namespace
 }
 
+func (found *inventory) accountsByCloud() map[string][]metav1.Object {
+	accounts := make(map[string][]metav1.Object)
+	for id, o := range found.policyObjects {
+		if id.resource == serviceAccounts {
+			cloud := o.GetLabels()[certificate.LabelCloud]
+			accounts[cloud] = append(accounts[cloud], o)
+		}
+	}
+	return accounts
+}
+
 // listAll calls list for each page.
 func listAll(what string, selector string, list func(metav1.ListOptions) (next string, err error)) error {
 	o := metav1.ListOptions{LabelSelector: selector, Limit: pageSize}

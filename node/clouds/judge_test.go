@@ -55,8 +55,8 @@ func (s *scene) promiseOf(kube *kubetest.Cluster, row *fsmpb.Certificate) ([]byt
 	if row.GetAccountRevision() == 0 {
 		return s.renderKubeconfig(row, ""), p
 	}
-	account := owner(s.View(), row).ObjectName(kindUser, p.User)
-	p.LogsInAs = "system:serviceaccount:" + AccountNamespace + ":" + account
+	account := AccountName(s.View(), row)
+	p.LogsInAs = "system:serviceaccount:" + AccountNamespace + ":" + p.User + "."
 	admin, err := kubeclient.NewCore(kube.Admin, nil)
 	require.NoError(s.t, err)
 	token, err := admin.Token(s.t.Context(), AccountNamespace, account, tokenSeconds)

@@ -20,6 +20,7 @@ type metrics struct {
 	up           *prometheus.GaugeVec
 	issued       prometheus.Histogram
 	foreign      prometheus.Counter
+	personTokens prometheus.Counter
 	driftChecks  *prometheus.CounterVec
 	driftObjects *prometheus.CounterVec
 }
@@ -49,6 +50,10 @@ func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error)
 		foreign: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "cloud_foreign_requests_total", Help: "CSRs of other parties under the name of one of ours.",
 		}),
+		personTokens: prometheus.NewCounter(prometheus.CounterOpts{
+			Namespace: "keysteward", Name: "cloud_person_tokens_total",
+			Help: "Tokens issued for people who sign in. The audit log has only the first of each person, cloud and session.",
+		}),
 		driftChecks: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "cloud_sweeps_total", Help: "Drift checks of Kubernetes clusters, by result.",
 		}, []string{"result"}),
@@ -58,7 +63,7 @@ func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error)
 		}, []string{"what"}),
 	}
 	var errs []error
-	for _, c := range []prometheus.Collector{m, m.up, m.issued, m.foreign, m.driftChecks, m.driftObjects} {
+	for _, c := range []prometheus.Collector{m, m.up, m.issued, m.foreign, m.personTokens, m.driftChecks, m.driftObjects} {
 		errs = append(errs, registry.Register(c))
 	}
 	if err := errors.Join(errs...); err != nil {

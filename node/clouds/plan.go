@@ -15,9 +15,9 @@ import (
 )
 
 // policyObjects returns the Kubernetes objects that implement a logical cloud's limits and permissions. Quotas come first and
-// role bindings last, so that limits apply before access is granted. withTokens names the users who authenticate with tokens,
-// and therefore need a service account.
-func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens ...string) ([]policyObject, error) {
+// role bindings last, so that limits apply before access is granted. The service accounts of members are bound, but
+// are no objects of the plan.
+func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, accounts *roster) ([]policyObject, error) {
 	list, err := limitObjects(who, cloud)
 	if err != nil {
 		return nil, err
@@ -27,12 +27,18 @@ func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, withTokens 
 	for _, u := range settings.GetUsers() {
 		own := who
 		own.Generation = u.GetGeneration()
-		subject := rbac.Subject{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: own.CommonName(u.GetName())}
-		if slices.Contains(withTokens, u.GetName()) {
-			subject = rbac.Subject{Kind: rbac.ServiceAccountKind, Namespace: AccountNamespace, Name: own.ObjectName(kindUser, u.GetName())}
-			list = append(list, policyObject{objectID: objectID{serviceAccounts, subject.Namespace, subject.Name}, owner: who})
+		m := member{name: u.GetName()}
+		planned, ofMembers, withTokens := accounts.accountsOf(u.GetName())
+		if !withTokens {
+			m.subjects = []rbac.Subject{{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: own.CommonName(u.GetName())}}
 		}
-		members.users = append(members.users, member{u.GetName(), subject})
+		for _, account := range planned {
+			list = append(list, policyObject{objectID: objectID{serviceAccounts, AccountNamespace, account}, owner: who})
+		}
+		for _, account := range slices.Concat(planned, ofMembers) {
+			m.subjects = append(m.subjects, rbac.Subject{Kind: rbac.ServiceAccountKind, Namespace: AccountNamespace, Name: account})
+		}
+		members.users = append(members.users, m)
 	}
 	var bindings []policyObject
 	bind := func(id objectID, kind, role string, subjects []rbac.Subject) {
@@ -120,8 +126,8 @@ type members struct {
 }
 
 type member struct {
-	name    string
-	subject rbac.Subject
+	name     string
+	subjects []rbac.Subject
 }
 
 // subjects returns the RBAC subjects for the named users and groups. If both arguments are empty, it returns all users and
@@ -131,7 +137,7 @@ func (m members) subjects(users, groups []string) []rbac.Subject {
 	var list []rbac.Subject
 	for _, u := range m.users {
 		if all || slices.Contains(users, u.name) {
-			list = append(list, u.subject)
+			list = append(list, u.subjects...)
 		}
 	}
 	for _, group := range m.groups {

@@ -1,6 +1,8 @@
 package clouds
 
 import (
+	"time"
+
 	core "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -20,7 +22,7 @@ func PlannedObjects(view *fsm.View, row *fsmpb.Certificate) []PlannedObject {
 	cloud := view.Cloud(row.GetProject(), row.GetCloud())
 	list := []PlannedObject{{core.SchemeGroupVersion.WithKind("Namespace"), cloud.GetNamespace()}}
 	// The error about an invalid plan is ignored here, because the status in row already reports it.
-	objects, _ := policyObjects(owner(view, row), cloud, tokenUsers(view, row, cloud)...)
+	objects, _ := policyObjects(owner(view, row), cloud, newRoster(view, row, time.Time{}))
 	for _, o := range objects {
 		list = append(list, PlannedObject{o.resource.GroupVersion().WithKind(o.configuration().Kind), o.name})
 	}

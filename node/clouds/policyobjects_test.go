@@ -26,7 +26,7 @@ func TestPolicyObjects(t *testing.T) {
 	list, err := policyObjects(who, planned([]*fsmpb.UserPermission{
 		{Metadata: named("here"), Namespace: "ns", Resources: []string{"pods"}, Verbs: []string{"get"}},
 		{Metadata: named("wide"), ApiGroups: []string{"apps"}, Resources: []string{"*"}, Verbs: []string{"*"}},
-	}, map[string]string{"limits.cpu": "4"}))
+	}, map[string]string{"limits.cpu": "4"}), nil)
 	require.NoError(t, err)
 	var kinds []string
 	names := make(map[objectID]bool)
@@ -40,7 +40,7 @@ func TestPolicyObjects(t *testing.T) {
 	require.Empty(t, list[2].namespace)
 	require.Equal(t, who.CommonName("user"), list[3].subjects[0].Name)
 
-	_, err = policyObjects(who, planned(nil, map[string]string{"pods": "many"}))
+	_, err = policyObjects(who, planned(nil, map[string]string{"pods": "many"}), nil)
 	require.Equal(t, CodeApplyFailed, explain(err).code)
 }
 
@@ -50,7 +50,7 @@ func TestChangedObjectsDoNotMatch(t *testing.T) {
 	who := certificate.Owner{ClusterID: "id", Project: "p", Cloud: "c", Generation: 7}
 	list, err := policyObjects(who, planned([]*fsmpb.UserPermission{
 		{Metadata: named("here"), Namespace: "ns", Resources: []string{"pods"}, Verbs: []string{"get"}},
-	}, map[string]string{"limits.cpu": "4"}))
+	}, map[string]string{"limits.cpu": "4"}), nil)
 	require.NoError(t, err)
 	quota := list[0]
 	role := list[1]

@@ -78,7 +78,7 @@ func rsyncRemarks(remark func(string, map[string]string) []string, verb string, 
 // Each revision of the plan gets new AppContexts, and each object's name ends with the ID of its AppContext. So a delayed
 // call for an old AppContext cannot touch a current object.
 func (p *rsyncPass) planContexts(row *fsmpb.Certificate) (limits, access []*rsync.Context, err error) {
-	list, err := policyObjects(owner(p.view, row), cloudOf(p.view, row))
+	list, err := policyObjects(owner(p.view, row), cloudOf(p.view, row), nil)
 	if err != nil {
 		return nil, nil, err
 	}

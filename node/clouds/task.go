@@ -123,6 +123,10 @@ func (t *task) planChangedLocked(wanted uint64) {
 	if t.key.kind == taskObjects && t.interrupt != nil && !t.recording {
 		t.interrupt()
 	}
+	t.endBackoff()
+}
+
+func (t *task) endBackoff() {
 	select {
 	case t.planChanged <- struct{}{}:
 	default:

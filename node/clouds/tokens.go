@@ -33,34 +33,20 @@ func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string,
 	if err != nil {
 		return "", problemOf(err)
 	}
+	return conn.token(ctx, view, row, AccountName(view, row))
+}
+
+func (c *connection) token(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, account string) (string, error) {
 	cloud := cloudOf(view, row)
 	seconds := cmp.Or(int64(cloud.GetExpirationSeconds()), tokenSeconds)
 	if fsm.HasIdentity(cloud, row.GetGeneration()) {
 		seconds = min(seconds, tokenSeconds)
 	}
-	token, err := conn.core.Token(ctx, AccountNamespace, AccountName(view, row), seconds)
+	token, err := c.core.Token(ctx, AccountNamespace, account, seconds)
 	if err != nil {
 		return "", problemOf(err)
 	}
 	return token, nil
-}
-
-// AccountName returns the name of the service account of the user that row belongs to. It changes with the user's generation.
-func AccountName(view *fsm.View, row *fsmpb.Certificate) string {
-	return owner(view, row).ObjectName(kindUser, cloudOf(view, row).GetUser())
-}
-
-// tokenUsers returns the users of a logical cloud who log in to one Kubernetes cluster with tokens instead of certificates.
-// row selects the cluster. It must be the record that tracks the cloud's objects there (the main row), and not the record of
-// an additional user.
-func tokenUsers(view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud) []string {
-	var names []string
-	for _, u := range fsm.PlannedSettings(cloud).GetUsers() {
-		if view.CertificateFor(row.GetProject(), row.GetCloud(), row.GetReference(), u.GetGeneration()).GetAccountRevision() != 0 {
-			names = append(names, u.GetName())
-		}
-	}
-	return names
 }
 
 // applyAccount applies a service account. It creates AccountNamespace if necessary; that namespace is never deleted.

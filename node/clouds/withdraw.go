@@ -19,14 +19,16 @@ import (
 // withdraw revokes the access that a logical cloud no longer grants. list has the objects that the Kubernetes cluster should
 // contain. Objects that grant access and are not in list are deleted. Those that are in list and already exist are updated,
 // because their old content may allow too much. withdraw returns the objects that remain to be applied.
-func (t *task) withdraw(ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
+func (t *task) withdraw(
+	ctx context.Context, c *connection, list []policyObject, cloud *fsmpb.LogicalCloud, accounts *roster,
+) ([]policyObject, error) {
 	release, err := acquire(ctx, t.worker.withdrawals)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	existing := make(map[objectID]bool)
-	errs := []error{t.deleteObsolete(ctx, c, accessResources, list, existing)}
+	errs := []error{t.deleteObsolete(ctx, c, accessResources, list, accounts, existing)}
 	var missing []policyObject
 	// Go backward, to update bindings before roles. If one change removes a user and adds rights to a role, the other order
 	// would briefly give that user the new rights.
@@ -81,20 +83,22 @@ func (t *task) deleteObsoleteQuotas(ctx context.Context, c *connection, list []p
 		return err
 	}
 	defer release()
-	return t.deleteObsolete(ctx, c, limitResources, list, make(map[objectID]bool))
+	return t.deleteObsolete(ctx, c, limitResources, list, nil, make(map[objectID]bool))
 }
 
-// deleteObsolete deletes the cloud's Kubernetes objects that are not in plan, the list of desired objects. It spares objects
-// that belong to a newer generation of the cloud than this task does. Every object that stays is added to the map kept.
+// deleteObsolete deletes the cloud's Kubernetes objects that are not in plan, the list of desired objects. It spares the
+// accounts of members, and objects that belong to a newer generation of the cloud than this task does. Every object that stays is
+// added to the map kept.
 func (t *task) deleteObsolete(
-	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool,
+	ctx context.Context, c *connection, kinds []schema.GroupVersionResource, plan []policyObject, accounts *roster, kept map[objectID]bool,
 ) error {
 	wanted := make(map[objectID]bool)
 	for _, p := range plan {
 		wanted[p.objectID] = true
 	}
 	return t.eachObject(ctx, c, kinds, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
-		if wanted[id] || generation > t.key.generation {
+		isMember := id.resource == serviceAccounts && accounts.teamOf(found) != ""
+		if wanted[id] || isMember || generation > t.key.generation {
 			kept[id] = true
 			return nil
 		}

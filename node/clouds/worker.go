@@ -53,6 +53,8 @@ type worker struct {
 	// drifted marks the progress records whose objects have drifted in Kubernetes and must be applied again. The value is the
 	// record's generation when the drift was found.
 	drifted map[rowKey]uint64
+	// attempts has the clouds that have members, or for which a person waits.
+	attempts map[rowKey]lastAttempt
 }
 
 func newWorker(r *run, key clusterKey) *worker {
@@ -65,7 +67,7 @@ func newWorker(r *run, key clusterKey) *worker {
 		requests: make(chan struct{}, requestSlots), objects: make(chan struct{}, objectSlots), withdrawals: make(chan struct{}, objectSlots),
 		tasks: make(map[taskKey]*task), link: newLink(), idle: idle,
 		namespaceLocks: make(map[string]*sync.Mutex), reportedAt: make(map[rowKey]time.Time), waited: make(map[rowKey]bool),
-		otherClusterSeen: true, drifted: make(map[rowKey]uint64),
+		otherClusterSeen: true, drifted: make(map[rowKey]uint64), attempts: make(map[rowKey]lastAttempt),
 	}
 }
 

@@ -116,12 +116,17 @@ func (s *spec) expand() (err error) {
 	return nil
 }
 
+// NamesOne reports whether an identity has exactly one of an address, a subject and a group.
+func NamesOne(id wire.CloudIdentity) bool {
+	return len(slices.DeleteFunc([]string{id.Email, id.Subject, id.Group}, func(s string) bool { return s == "" })) == 1
+}
+
 func (s *spec) checkIdentity(user string) error {
 	switch id := s.Identities[user]; {
 	case !slices.Contains(Users(s.LogicalCloudSpec), user):
 		return errors.New("not among spec.users: add the user, or remove the identity")
-	case (id.Email == "") == (id.Subject == ""):
-		return errors.New("give either email or subject")
+	case !NamesOne(id):
+		return errors.New("give one of email, subject and group")
 	}
 	return nil
 }

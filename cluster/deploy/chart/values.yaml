@@ -81,8 +81,11 @@ oidc:
   # Scopes besides openid. Some providers need groups.
   scopes: [email]
   groupsClaim: groups
+  # Domains whose addresses count as verified if the provider does not say so, as with Entra ID.
+  emailDomains: []
   # Roles; the first match applies. Each entry has subject, email or group, a role, and optionally
   # namespaces and projects: {group: staking, role: operator}. The role user gets only its own kubeconfigs.
+  # With combine: true, later matching entries of the same role add their namespaces or projects.
   users: []
   # Whom people without access should ask, such as platform@example.org.
   contact: ""

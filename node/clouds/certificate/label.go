@@ -17,6 +17,8 @@ const (
 	LabelCloud = "keysteward.io/cloud"
 	// LabelGeneration is the generation of the logical cloud, in decimal.
 	LabelGeneration = "keysteward.io/generation"
+	// LabelTeam is on the service account of a team's member. It is the [ObjectName] of the team's user, which has its generation.
+	LabelTeam = "keysteward.io/team"
 )
 
 // These annotations hold the names that do not fit into labels.
@@ -27,6 +29,16 @@ const (
 	AnnotationCloud = "keysteward.io/logical-cloud"
 	// AnnotationReference is the name of the cluster reference.
 	AnnotationReference = "keysteward.io/reference"
+)
+
+// These annotations of a service account say which person has last got a token for it.
+const (
+	// AnnotationSubject is her subject at the OIDC provider.
+	AnnotationSubject = "keysteward.io/subject"
+	// AnnotationEmail is her address, which the provider may not have verified.
+	AnnotationEmail = "keysteward.io/email"
+	// AnnotationLastUsed is the day in UTC, such as 2006-01-02.
+	AnnotationLastUsed = "keysteward.io/last-used"
 )
 
 // Owner identifies the logical cloud that a Kubernetes object belongs to, including the cloud's generation and the cluster

@@ -86,16 +86,19 @@ func addUserCommand(a *kit.App) *cobra.Command {
 		cloudfile.SetUsers(s, append(cloudfile.Users(*s), name))
 		return addIdentity(s, name, id)
 	})
-	cmd.Example = "  keysteward clouds users add shop web carol --email carol@example.org --update"
+	cmd.Example = "  keysteward clouds users add shop web carol --email carol@example.org --update\n" +
+		"  keysteward clouds users add shop web developers --group team-web --update"
 	cmd.Flags().StringVar(&id.Email, "email", "",
 		"verified address of the person who signs in as this user; an existing user loses its access tokens and its certificate")
 	cmd.Flags().StringVar(&id.Subject, "subject", "", "instead of --email: that person's subject at the OIDC provider")
+	cmd.Flags().StringVar(&id.Group, "group", "", "instead of --email: the provider's group whose members sign in as this user")
+	kit.WithoutVariable(cmd, "group")
 	kit.WithoutVariable(cmd, "email")
 	kit.WithoutVariable(cmd, "subject")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		given := cmd.Flags().Changed("email") || cmd.Flags().Changed("subject")
-		if given && (id.Email == "") == (id.Subject == "") {
-			return kit.Usagef("give a value for either --email or --subject")
+		given := cmd.Flags().Changed("email") || cmd.Flags().Changed("subject") || cmd.Flags().Changed("group")
+		if given && !cloudfile.NamesOne(id) {
+			return kit.Usagef("give a value for one of --email, --subject and --group")
 		}
 		return nil
 	}
@@ -106,7 +109,7 @@ func addIdentity(s *wire.LogicalCloudSpec, user string, id wire.CloudIdentity) e
 	switch old, tied := s.Identities[user]; {
 	case id == wire.CloudIdentity{}:
 		return nil
-	case tied && (old.Email != id.Email || old.Subject != id.Subject):
+	case tied && (old.Email != id.Email || old.Subject != id.Subject || old.Group != id.Group):
 		return fmt.Errorf("already belongs to %s: choose another name, or change the identity in the cloud's file", identityText(old))
 	case s.Identities == nil:
 		s.Identities = make(map[string]wire.CloudIdentity)
@@ -119,6 +122,9 @@ func identityText(id wire.CloudIdentity) string {
 	text := id.Email
 	if id.Subject != "" {
 		text = "subject:" + id.Subject
+	}
+	if id.Group != "" {
+		text = "group:" + id.Group
 	}
 	if id.Suspended {
 		text += " (suspended)"

@@ -155,6 +155,9 @@ KEYSTEWARD_OIDC_ROLES: /var/run/keysteward/oidc-roles/roles.json
 {{- with .scopes }}
 KEYSTEWARD_OIDC_SCOPES: {{ join "," . | quote }}
 {{- end }}
+{{- with .emailDomains }}
+KEYSTEWARD_OIDC_EMAIL_DOMAINS: {{ join "," . | quote }}
+{{- end }}
 {{- with .contact }}
 KEYSTEWARD_OIDC_CONTACT: {{ . | quote }}
 {{- end }}

@@ -1,5 +1,6 @@
 // An OpenID provider on loopback: node provider.mjs REDIRECT-URL. It prints its issuer URL.
 // Mallory claims Alice's address, which is not verified. A file NAME.disabled disables an account.
+// Those whose name begins with dev are in the group team-web, until there is a file NAME.left.
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { createServer } from "node:http";
@@ -13,7 +14,7 @@ const claimsOf = (name) => ({
   sub: name,
   email: `${name === "mallory" ? "alice" : name}@example.org`,
   email_verified: name !== "mallory",
-  groups: ["staff"],
+  groups: name.startsWith("dev") && !existsSync(`${name}.left`) ? ["staff", "team-web"] : ["staff"],
 });
 
 const provider = new Provider(issuer, {

@@ -1,0 +1,101 @@
+package fsm
+
+import (
+	"iter"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// A suspension bars a person whom the OIDC provider still knows, or whose session has not ended yet. It is independent of the roles
+// file and of all clouds, so no project can grant around it. Only an admin lifts it: a restore keeps those of both states.
+
+const tableSuspensions = "suspensions"
+
+// MaxSuspensions is the highest number of suspensions that admins can create.
+const MaxSuspensions = 10_000
+
+// maxPersonBytes limits an address or a subject.
+const maxPersonBytes = 1024
+
+func suspensionKey(email, subject string) []byte { return []byte(personText(email, subject) + "\x00") }
+
+// personText is part of audit records, so it must never change.
+func personText(email, subject string) string {
+	if email != "" {
+		return "email " + email
+	}
+	return "subject " + subject
+}
+
+// Suspensions iterates over the suspended people: first by address, then by subject.
+func (v *View) Suspensions() iter.Seq[*fsmpb.Suspension] {
+	return lowerBound[*fsmpb.Suspension](v.txn, tableSuspensions, nil)
+}
+
+// IsSuspended reports whether a person is suspended by her address, in any letter case, or by her subject. Either can be empty.
+func (v *View) IsSuspended(email, subject string) bool {
+	return v.suspension(strings.ToLower(email), "") != nil || v.suspension("", subject) != nil
+}
+
+func (v *View) suspension(email, subject string) *fsmpb.Suspension {
+	return first[*fsmpb.Suspension](v.txn, tableSuspensions, suspensionKey(email, subject))
+}
+
+func namesOnePerson(email, subject string) bool {
+	return (email == "") != (subject == "") && len(email+subject) <= maxPersonBytes
+}
+
+// setSuspension changes nothing when it is repeated. The proposer lowers the case of the address, because the result of that
+// depends on a program's version of Unicode.
+func (w *entryTxn) setSuspension(c *fsmpb.SetSuspension) Result {
+	if !namesOnePerson(c.GetEmail(), c.GetSubject()) {
+		return Result{Refusal: refuseSuspensionInvalid(maxPersonBytes)}
+	}
+	old := w.view().suspension(c.GetEmail(), c.GetSubject())
+	switch {
+	case c.GetLift() && old != nil:
+		mustDelete(w.txn, tableSuspensions, old)
+		w.meta.LiftedSuspensions++
+		w.record("person.resume", suspensionSubject(c).object, "")
+	case !c.GetLift() && old == nil:
+		return w.addSuspension(c)
+	}
+	return Result{Value: old}
+}
+
+func (w *entryTxn) addSuspension(c *fsmpb.SetSuspension) Result {
+	if len(gather(w.view().Suspensions())) >= MaxSuspensions {
+		return Result{Refusal: refuseSuspensionsTooMany(MaxSuspensions)}
+	}
+	s := &fsmpb.Suspension{
+		Email: c.GetEmail(), Subject: c.GetSubject(), Reason: truncate(c.GetReason()),
+		By: truncate(w.cmd.GetCaller().GetName()), SinceWallMs: w.cmd.GetWallMs(),
+	}
+	mustInsert(w.txn, tableSuspensions, s)
+	w.record("person.suspend", suspensionSubject(c).object, s.GetReason())
+	return Result{Value: s}
+}
+
+func suspensionSubject(c *fsmpb.SetSuspension) subject {
+	action := "person.suspend"
+	if c.GetLift() {
+		action = "person.resume"
+	}
+	return subject{action, truncate(personText(c.GetEmail(), c.GetSubject()))}
+}
+
+// keepSuspensions adds the suspensions of the discarded state to those of the backup.
+func (w *entryTxn) keepSuspensions(old *entryTxn) {
+	for s := range old.view().Suspensions() {
+		mustInsert(w.txn, tableSuspensions, s)
+	}
+}
+
+func (c *checker) checkSuspensions() {
+	for s := range c.view.Suspensions() {
+		if !namesOnePerson(s.GetEmail(), s.GetSubject()) {
+			c.failf("a suspension has the address %q and the subject %q", s.GetEmail(), s.GetSubject())
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package clouds
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// Kubernetes' audit log knows a caller only by the name of her service account, and is read after that account was deleted. So
+// the name begins with words for people, and ends with the object name that makes it unique:
+//
+//	alice.keysteward-…-g3-…                          the user alice
+//	web.bob-at-example.org.HASH.keysteward-…-g4-…    a member of the team web
+
+// These limits keep the name of an account below Kubernetes' 253 characters.
+const (
+	maxReadableUser   = 48
+	maxReadablePerson = 110
+)
+
+// AccountName returns the name of the service account of the user that row belongs to. It changes with the user's generation.
+func AccountName(view *fsm.View, row *fsmpb.Certificate) string {
+	user := cloudOf(view, row).GetUser()
+	unique := owner(view, row).ObjectName(kindUser, user)
+	if !view.AccountNamesUser(row.GetGeneration()) {
+		return unique
+	}
+	return readable(user, maxReadableUser) + "." + unique
+}
+
+// memberAccountName returns the name of a person's account in a team. A new address is a new account, so that the name stays true.
+func memberAccountName(user, team string, p Person) string {
+	who := "id-" + p.Subject
+	email := ""
+	if p.EmailVerified {
+		email = strings.ToLower(p.Email)
+		who = strings.ReplaceAll(email, "@", "-at-")
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", p.Subject, email))
+	return fmt.Sprintf("%s.%s.%x.%s", readable(user, maxReadableUser), readable(who, maxReadablePerson), sum[:8], team)
+}
+
+var separators = regexp.MustCompile(`[^a-z0-9]+`)
+
+// readable turns a text into a DNS subdomain of at most this length.
+func readable(text string, length int) string {
+	name := separators.ReplaceAllStringFunc(strings.ToLower(text), func(found string) string {
+		if found == "." {
+			return found
+		}
+		return "-"
+	})
+	name = strings.Trim(name[:min(len(name), length)], "-.")
+	if name == "" {
+		return "user"
+	}
+	return name
+}

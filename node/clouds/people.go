@@ -1,0 +1,187 @@
+package clouds
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"time"
+
+	core "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
+)
+
+// A person's account is annotated before she gets a token for it, so that a suspension finds every account with a token of hers.
+//
+// A member's request creates only her account. The cloud's task is the one writer of its bindings, so a request that began before
+// a right was withdrawn cannot bring it back. If the leader dies in between, her next request or a drift check binds the account.
+
+// MaxMembers is how many members of teams a cloud can have in one cluster. It keeps a binding far below Kubernetes' limit of size.
+const MaxMembers = 2000
+
+// applyRounds is how often a request has its cloud applied. The first attempt may have read the accounts before hers was there.
+const applyRounds = 3
+
+// Person is somebody who has signed in at the OIDC provider.
+type Person struct {
+	Subject, Email string
+	EmailVerified  bool
+}
+
+func (p Person) annotations(now time.Time) map[string]string {
+	return map[string]string{
+		certificate.AnnotationSubject:  p.Subject,
+		certificate.AnnotationEmail:    p.Email,
+		certificate.AnnotationLastUsed: now.UTC().Format(time.DateOnly),
+	}
+}
+
+// PersonToken is [Controller.Token] for a person whom the identity of the row's user names. A member of a team gets a token of
+// her own account. The caller must check afterwards that she may still have it. The error is a [*Problem].
+func (c *Controller) PersonToken(ctx context.Context, row *fsmpb.Certificate, p Person) (string, error) {
+	conn, view, err := c.connection(ctx, clusterOf(row))
+	if err != nil {
+		return "", problemOf(err)
+	}
+	w, err := c.worker(ctx, clusterOf(row))
+	if err != nil {
+		return "", problemOf(err)
+	}
+	main := view.Certificate(row.GetProject(), row.GetCloud(), row.GetReference())
+	request := accountRequest{worker: w, c: conn, view: view, row: row, main: main, person: p}
+	account, err := request.prepare(ctx)
+	if err != nil {
+		return "", problemOf(err)
+	}
+	token, err := conn.token(ctx, view, row, account)
+	if err == nil {
+		c.metrics.personTokens.Inc()
+	}
+	return token, err
+}
+
+// accountRequest is a person's request for the account of the user of row, in the cloud that main tracks.
+type accountRequest struct {
+	worker    *worker
+	c         *connection
+	view      *fsm.View
+	row, main *fsmpb.Certificate
+	person    Person
+}
+
+// prepare returns the name of the person's account, once that has her rights.
+func (r accountRequest) prepare(ctx context.Context) (string, error) {
+	cloud := cloudOf(r.view, r.row)
+	account := AccountName(r.view, r.row)
+	isReady := func() (bool, error) { return r.annotate(ctx, account) }
+	if fsm.IsTeam(cloud, r.row.GetGeneration()) {
+		account = memberAccountName(cloud.GetUser(), teamLabel(r.view, r.row), r.person)
+		isReady = func() (bool, error) { return r.worker.boundMembers(r.main)[account], nil }
+		if err := r.applyMember(ctx, account); err != nil {
+			return "", err
+		}
+	}
+	for round := 0; ; round++ {
+		if ready, err := isReady(); ready || err != nil {
+			return account, err
+		}
+		if round == applyRounds || !r.worker.reapplyAndWait(ctx, r.main) {
+			return "", reasonErrorf(CodeApplyFailed, "the service account %s does not have its rights yet", account)
+		}
+	}
+}
+
+// annotate reports whether the account of a plan exists. A suspension that was lifted can have deleted it.
+func (r accountRequest) annotate(ctx context.Context, account string) (bool, error) {
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": r.person.annotations(r.worker.cfg.Now())}})
+	if err != nil {
+		return false, fmt.Errorf("annotate service account %s: %w", account, err)
+	}
+	// The manager differs from that of the plan, whose next apply would otherwise remove the annotations.
+	options := metav1.PatchOptions{FieldManager: certificate.FieldManager + "-sign-in"}
+	_, err = r.c.metadata.Resource(serviceAccounts).Namespace(AccountNamespace).Patch(ctx, account, types.MergePatchType, patch, options)
+	if apierrors.IsNotFound(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("annotate service account %s: %w", account, err)
+	}
+	return true, nil
+}
+
+func (r accountRequest) applyMember(ctx context.Context, account string) error {
+	if bound := r.worker.boundMembers(r.main); !bound[account] && len(bound) >= MaxMembers {
+		return reasonErrorf(CodeApplyFailed, "the cloud has %d members in this cluster, which is the limit: "+
+			"its operator can give a team a cloud of its own", MaxMembers)
+	}
+	who := owner(r.view, r.main)
+	meta := kubeclient.ApplyMeta{Name: account, Namespace: AccountNamespace, Labels: who.Labels(), Annotations: who.Annotations()}
+	meta.Labels[certificate.LabelTeam] = teamLabel(r.view, r.row)
+	maps.Copy(meta.Annotations, r.person.annotations(r.worker.cfg.Now()))
+	if err := r.c.applyAccount(ctx, kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, "ServiceAccount", meta)); err != nil {
+		return fmt.Errorf("apply service account %s: %w", account, err)
+	}
+	return nil
+}
+
+// lastAttempt is what the requests of people need to know of the attempts to apply a cloud.
+type lastAttempt struct {
+	// members has the accounts that the attempt has put into the bindings. It is never changed.
+	members map[string]bool
+	// next is closed when the next attempt has ended. It is nil while no request waits for that.
+	next chan struct{}
+}
+
+func (w *worker) boundMembers(main *fsmpb.Certificate) map[string]bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.attempts[keyOf(main)].members
+}
+
+// noteAttempt also counts an attempt in which some object failed. As for other users, that is reported in the cloud's status, and
+// does not withhold the rights that could be applied.
+func (w *worker) noteAttempt(main *fsmpb.Certificate, members map[string]bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if next := w.attempts[keyOf(main)].next; next != nil {
+		close(next)
+	}
+	delete(w.attempts, keyOf(main))
+	if len(members) > 0 {
+		w.attempts[keyOf(main)] = lastAttempt{members: members}
+	}
+}
+
+// reapplyAndWait has a cloud applied without a backoff, and reports whether an attempt has ended before ctx.
+func (w *worker) reapplyAndWait(ctx context.Context, main *fsmpb.Certificate) bool {
+	w.mu.Lock()
+	last := w.attempts[keyOf(main)]
+	if last.next == nil {
+		last.next = make(chan struct{})
+		w.attempts[keyOf(main)] = last
+	}
+	w.mu.Unlock()
+	w.scheduleReapply(main)
+	w.endBackoff(main)
+	select {
+	case <-last.next:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (w *worker) endBackoff(main *fsmpb.Certificate) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if t := w.tasks[taskKey{keyOf(main), taskObjects, main.GetGeneration()}]; t != nil {
+		t.endBackoff()
+	}
+}

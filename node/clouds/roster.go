@@ -1,0 +1,133 @@
+package clouds
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/clouds/certificate"
+)
+
+// keepUnusedMembersFor is how long a member's account outlives its last token.
+const keepUnusedMembersFor = 31 * 24 * time.Hour
+
+// roster has the service accounts of one cloud's users in one Kubernetes cluster. Each user who logs in with tokens has an account
+// in the plan. A team also has one for each member, and only Kubernetes knows those. A nil roster has no accounts.
+type roster struct {
+	view *fsm.View
+	now  time.Time
+	// planned has the account of each user who logs in with tokens, and barred those of them whose person is suspended.
+	planned map[string]string
+	barred  map[string]bool
+	// teams has the user for each value of certificate.LabelTeam.
+	teams map[string]string
+	// members has the accounts of each user that is a team, once [roster.addMembers] was called.
+	members map[string][]string
+}
+
+// newRoster needs the row that tracks the cloud's objects (the main row), and not that of an additional user.
+func newRoster(view *fsm.View, main *fsmpb.Certificate, now time.Time) *roster {
+	r := &roster{
+		view: view, now: now, planned: make(map[string]string), barred: make(map[string]bool),
+		teams: make(map[string]string), members: make(map[string][]string),
+	}
+	for _, u := range fsm.PlannedSettings(view.Cloud(main.GetProject(), main.GetCloud())).GetUsers() {
+		row := view.CertificateFor(main.GetProject(), main.GetCloud(), main.GetReference(), u.GetGeneration())
+		if row.GetAccountRevision() == 0 {
+			continue
+		}
+		account := AccountName(view, row)
+		r.planned[u.GetName()] = account
+		if view.IsSuspended(u.GetIdentity().GetEmail(), u.GetIdentity().GetSubject()) {
+			r.barred[account] = true
+		}
+		if u.GetIdentity().GetGroup() != "" {
+			r.teams[teamLabel(view, row)] = u.GetName()
+		}
+	}
+	return r
+}
+
+func teamLabel(view *fsm.View, row *fsmpb.Certificate) string {
+	return owner(view, row).ObjectName(kindUser, cloudOf(view, row).GetUser())
+}
+
+// accountsOf reports whether a user logs in with tokens, and returns its account in the plan and those of its members.
+func (r *roster) accountsOf(user string) (planned, members []string, withTokens bool) {
+	if r == nil {
+		return nil, nil, false
+	}
+	account, withTokens := r.planned[user]
+	if withTokens && !r.barred[account] {
+		planned = []string{account}
+	}
+	return planned, r.members[user], withTokens
+}
+
+// teamOf returns the user whose rights an account must have as a member, or "". The name must agree with the label, because a
+// name cannot be changed: whoever may label accounts cannot move her own into another team.
+func (r *roster) teamOf(account metav1.Object) string {
+	team := account.GetLabels()[certificate.LabelTeam]
+	if r.teams[team] == "" || !strings.HasSuffix(account.GetName(), "."+team) || isOfSuspendedPerson(r.view, account) {
+		return ""
+	}
+	used, err := time.Parse(time.DateOnly, account.GetAnnotations()[certificate.AnnotationLastUsed])
+	if err != nil || r.now.Sub(used) > keepUnusedMembersFor {
+		return ""
+	}
+	return r.teams[team]
+}
+
+func isOfSuspendedPerson(view *fsm.View, account metav1.Object) bool {
+	about := account.GetAnnotations()
+	return view.IsSuspended(about[certificate.AnnotationEmail], about[certificate.AnnotationSubject])
+}
+
+// addMembers adds those of the accounts that are members, and returns their names.
+func (r *roster) addMembers(accounts []metav1.Object) map[string]bool {
+	added := make(map[string]bool)
+	for _, account := range accounts {
+		if user := r.teamOf(account); user != "" {
+			r.members[user] = append(r.members[user], account.GetName())
+			added[account.GetName()] = true
+		}
+	}
+	for _, names := range r.members {
+		slices.Sort(names)
+	}
+	return added
+}
+
+// listAccounts returns our service accounts that match the requirements for labels, each of which begins with a comma.
+func (c *connection) listAccounts(ctx context.Context, requirements string) ([]metav1.Object, error) {
+	var accounts []metav1.Object
+	err := listAll("service accounts", c.selector+requirements, func(o metav1.ListOptions) (string, error) {
+		list, err := c.metadata.Resource(serviceAccounts).Namespace(AccountNamespace).List(ctx, o)
+		if err != nil {
+			return "", err
+		}
+		for i := range list.Items {
+			accounts = append(accounts, &list.Items[i])
+		}
+		return list.Continue, nil
+	})
+	return accounts, err
+}
+
+// readMembers fills in a cloud's members from Kubernetes, and returns their names. If the right to list them was lost, the cloud has
+// none, so that other access can still be withdrawn.
+func (c *connection) readMembers(ctx context.Context, r *roster, who certificate.Owner) (map[string]bool, error) {
+	if len(r.teams) == 0 {
+		return r.addMembers(nil), nil
+	}
+	accounts, err := c.listAccounts(ctx, ","+certificate.LabelCloud+"="+who.CloudID())
+	if err != nil && !lacksOptionalRight(serviceAccounts, err) {
+		return nil, err
+	}
+	return r.addMembers(accounts), nil
+}
