@@ -3,14 +3,19 @@
 package kubeaccount
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
 	core "k8s.io/api/core/v1"
+	rbac "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
@@ -23,26 +28,70 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// Name is the name of the service account in kube-system, and of its Secret, ClusterRole and ClusterRoleBinding.
-const Name = "keysteward-registered"
+const (
+	// Name is the name of the service account, and of its Secret, ClusterRole and ClusterRoleBinding.
+	Name = "keysteward-registered"
+	// DefaultNamespace is the namespace that account.yaml names.
+	DefaultNamespace = "kube-system"
+
+	namespacesPath = "/api/v1/namespaces"
+	rbacPath       = "/apis/rbac.authorization.k8s.io/v1"
+)
+
+// Account is the result of [Create].
+type Account struct {
+	// Cluster has the connection settings, with the account's token as the credential.
+	Cluster   kubeconfig.Cluster
+	Namespace string
+	// Former is the namespace of an earlier account, which has lost its permissions to this one. It is usually empty.
+	Former string
+}
 
 //go:embed account.yaml
 var manifests string
 
-// Create applies the account's manifests and returns the cluster's connection settings, with the account's token as the
-// credential. The argument admin is an administrator's flattened kubeconfig, which may run an exec plugin. A repeated call
-// returns the same token.
-func Create(ctx context.Context, admin []byte) (kubeconfig.Cluster, error) {
+// Create applies the account's manifests in a namespace, which it creates if necessary. If namespace is empty, the account stays
+// where it is, and a new one goes to [DefaultNamespace]. The argument admin is an administrator's flattened kubeconfig, which may
+// run an exec plugin. A repeated call returns the same token.
+func Create(ctx context.Context, admin []byte, namespace string) (Account, error) {
 	api, err := connect(admin)
 	if err != nil {
-		return kubeconfig.Cluster{}, fmt.Errorf("use the administrator's kubeconfig: %w", err)
+		return Account{}, fmt.Errorf("use the administrator's kubeconfig: %w", err)
 	}
 	defer utilnet.CloseIdleConnectionsFor(api.Client.Transport)
-	token, err := applyAll(ctx, api)
+	const failed = "create the account, which needs a cluster administrator's kubeconfig: %w"
+	present, err := presentNamespace(ctx, api)
 	if err != nil {
-		return kubeconfig.Cluster{}, fmt.Errorf("create the account, which needs a cluster administrator's kubeconfig: %w", err)
+		return Account{}, fmt.Errorf(failed, err)
 	}
-	return WithToken(admin, token)
+	account := Account{Namespace: cmp.Or(namespace, present, DefaultNamespace)}
+	if present != account.Namespace {
+		account.Former = present
+	}
+	token, err := applyAll(ctx, api, account.Namespace)
+	if err != nil {
+		return Account{}, fmt.Errorf(failed, err)
+	}
+	account.Cluster, err = WithToken(admin, token)
+	return account, err
+}
+
+// presentNamespace returns the namespace of the account that has the permissions, or "" if there is none.
+func presentNamespace(ctx context.Context, api *rest.RESTClient) (string, error) {
+	result := api.Get().AbsPath(rbacPath, "clusterrolebindings", Name).Do(ctx)
+	if apierrors.IsNotFound(result.Error()) {
+		return "", nil
+	}
+	var binding rbac.ClusterRoleBinding
+	if err := decode(result, &binding); err != nil {
+		return "", fmt.Errorf("read clusterrolebindings/%s: %w", Name, err)
+	}
+	for _, subject := range binding.Subjects {
+		if subject.Kind == rbac.ServiceAccountKind && subject.Name == Name {
+			return subject.Namespace, nil
+		}
+	}
+	return "", nil
 }
 
 // WithToken returns the connection settings from a flattened kubeconfig, with the user's credential replaced by token.
@@ -71,24 +120,24 @@ func connect(flat []byte) (*rest.RESTClient, error) {
 }
 
 // applyAll applies the manifests, waits until Kubernetes has put the token into the Secret, and returns the token.
-func applyAll(ctx context.Context, api *rest.RESTClient) (string, error) {
-	const (
-		system = "/api/v1/namespaces/kube-system"
-		rbac   = "/apis/rbac.authorization.k8s.io/v1"
-	)
+func applyAll(ctx context.Context, api *rest.RESTClient, namespace string) (string, error) {
 	const (
 		pause   = 100 * time.Millisecond
 		timeout = 30 * time.Second
 	)
-	documents := strings.Split(manifests, "---\n")
+	documents := strings.Split(strings.ReplaceAll(manifests, DefaultNamespace, strconv.Quote(namespace)), "---\n")
+	inNamespace := namespacesPath + "/" + namespace
 	var account, other metav1.PartialObjectMetadata
-	if err := apply(ctx, api, system, "serviceaccounts", documents[0], &account); err != nil {
+	if err := requireNamespace(ctx, api, namespace); err != nil {
 		return "", err
 	}
-	if err := apply(ctx, api, rbac, "clusterroles", documents[1], &other); err != nil {
+	if err := apply(ctx, api, inNamespace, "serviceaccounts", documents[0], &account); err != nil {
+		return "", fmt.Errorf("%w; if the cluster protects namespace %s, choose another with --account-namespace", err, namespace)
+	}
+	if err := apply(ctx, api, rbacPath, "clusterroles", documents[1], &other); err != nil {
 		return "", err
 	}
-	if err := apply(ctx, api, rbac, "clusterrolebindings", documents[2], &other); err != nil {
+	if err := apply(ctx, api, rbacPath, "clusterrolebindings", documents[2], &other); err != nil {
 		return "", err
 	}
 	var token string
@@ -96,24 +145,44 @@ func applyAll(ctx context.Context, api *rest.RESTClient) (string, error) {
 	// the same name, Kubernetes deletes it.
 	err := wait.PollUntilContextTimeout(ctx, pause, timeout, true, func(ctx context.Context) (bool, error) {
 		var secret core.Secret
-		err := apply(ctx, api, system, "secrets", documents[3], &secret)
+		err := apply(ctx, api, inNamespace, "secrets", documents[3], &secret)
 		token = string(secret.Data[core.ServiceAccountTokenKey])
 		return token != "" && secret.Annotations[core.ServiceAccountUIDKey] == string(account.UID), err
 	})
 	if wait.Interrupted(err) {
-		return "", fmt.Errorf("no token in Secret kube-system/%s: check kube-controller-manager: %w", Name, err)
+		return "", fmt.Errorf("no token in Secret %s/%s: check kube-controller-manager: %w", namespace, Name, err)
 	}
 	return token, err
+}
+
+// requireNamespace creates a namespace that is missing. It does not write to one that exists, because policies often forbid that.
+func requireNamespace(ctx context.Context, api *rest.RESTClient, name string) error {
+	err := api.Get().AbsPath(namespacesPath, name).Do(ctx).Error()
+	if apierrors.IsNotFound(err) {
+		manifest := fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": %q}}`, name)
+		err = api.Post().AbsPath(namespacesPath).SetHeader("Content-Type", "application/json").Body(manifest).Do(ctx).Error()
+	}
+	if err != nil && !apierrors.IsAlreadyExists(err) {
+		return fmt.Errorf("find or create namespace %s: %w", name, err)
+	}
+	return nil
 }
 
 func apply(ctx context.Context, api *rest.RESTClient, prefix, resource, manifest string, stored any) error {
 	result := api.Patch(types.ApplyPatchType).AbsPath(prefix, resource, Name).
 		Param("fieldManager", "keysteward").Param("force", "true").Body([]byte(manifest)).Do(ctx)
-	if err := result.Error(); err != nil {
+	if err := decode(result, stored); err != nil {
 		return fmt.Errorf("apply %s/%s: %w", resource, Name, err)
 	}
-	if body, _ := result.Raw(); json.Unmarshal(body, stored) != nil {
-		return fmt.Errorf("apply %s/%s: the answer is not from a Kubernetes API server", resource, Name)
+	return nil
+}
+
+func decode(result rest.Result, into any) error {
+	if err := result.Error(); err != nil {
+		return err
+	}
+	if body, _ := result.Raw(); json.Unmarshal(body, into) != nil {
+		return errors.New("the answer is not from a Kubernetes API server")
 	}
 	return nil
 }

@@ -80,8 +80,10 @@ func TestCloudInThreeCommands(t *testing.T) {
 	d.must("clouds", "delete", "shop", "web")
 	d.must("clouds", "clusters", "delete", "acme", "eu")
 	kube.StopSigner()
-	require.Contains(t, d.must("clouds", "clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"),
-		"users get tokens")
+	register := []string{"clouds", "clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"}
+	require.Regexp(t, "(?s)namespace kube-system has lost its permissions.*users get tokens",
+		d.must(append(register, "--account-namespace", "kube-keysteward")...))
+	require.Contains(t, d.must(append(register, "--no-check")...), "service account kube-keysteward/", "the account does not move back")
 	cloud = "api"
 	apply(": web", ": api")
 	d.must("kubeconfig", "get", "shop", "api", "--exec", "--out", alice, "--force")

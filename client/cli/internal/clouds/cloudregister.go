@@ -28,9 +28,11 @@ or a long-lived token. Exec plugins, proxies, insecure-skip-tls-verify and imper
 are rejected.
 
 With --create-account the context is an administrator's, may use an exec plugin, and stays
-on this machine. The command creates the service account kube-system/` + kubeaccount.Name + `
+on this machine. The command creates the service account ` + kubeaccount.Name + `
 with the permissions that Keysteward needs, and sends its token. That account can grant
-any permission, so it is as powerful as an administrator.
+any permission, so it is as powerful as an administrator, and so is anyone who can read
+the Secrets of --account-namespace. Choose a name that begins with kube-, such as
+kube-keysteward, because no logical cloud can have such a namespace.
 
 A missing provider is created. Registering the same address again replaces the kubeconfig.
 Then the cluster is tested, as by "keysteward clouds clusters check". Problems are printed,
@@ -47,7 +49,7 @@ type registerFlags struct {
 	kubeconfig, context, userEndpoint string
 	createAccount, noCheck            bool
 	addressOnly, moveClouds           bool
-	csrStatus                         string
+	csrStatus, accountNamespace       string
 }
 
 func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
@@ -63,6 +65,9 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 		if f.createAccount && (f.addressOnly || f.csrStatus == "monitor") {
 			return kit.Usagef("--create-account creates an account that watches CSRs: use it without --address-only and --csr-status monitor")
 		}
+		if err := f.checkAccountNamespace(cmd); err != nil {
+			return err
+		}
 		if f.moveClouds && f.noCheck {
 			return kit.Usagef("--move-clouds tests the cluster first: use it without --no-check")
 		}
@@ -75,6 +80,8 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 	flags.StringVar(&f.context, "context", "", "context of the kubeconfig (default: the current one)")
 	flags.StringVar(&f.userEndpoint, "user-endpoint", "", "URL of the API server in users' kubeconfigs; empty: the registered one")
 	flags.BoolVar(&f.createAccount, "create-account", false, "create a service account with the kubeconfig, and register that instead")
+	flags.StringVar(&f.accountNamespace, "account-namespace", "",
+		"with --create-account: its namespace, created if missing (default: unchanged, at first "+kubeaccount.DefaultNamespace+")")
 	flags.BoolVar(&f.addressOnly, "address-only", false, "send only the address and CA, for a provider with --via-rsync")
 	flags.StringVar(&f.csrStatus, "csr-status", "",
 		"source of the status of CSRs: watch, or monitor for EMCO's agent (default: unchanged, at first watch)")
@@ -131,13 +138,10 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		return err
 	}
 	if f.createAccount {
-		limited, cancel := f.Limit(ctx)
-		defer cancel()
-		cluster, err = kubeaccount.Create(limited, flat)
+		cluster, err = f.applyAccount(ctx, cmd, flat)
 		if err != nil {
 			return err
 		}
-		f.note(cmd, "service account kube-system/"+kubeaccount.Name+" applied, with its Secret, ClusterRole and ClusterRoleBinding")
 	}
 	spec := wire.KubernetesClusterSpec{CSRStatus: f.csrStatus}
 	if cmd.Flags().Changed("user-endpoint") {
