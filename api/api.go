@@ -40,6 +40,8 @@ type Config struct {
 	Operation  operation.Config
 	Overview   overview.Config
 	OIDC       signin.OIDC
+	// TokenHint is a sentence on the sign-in page that says where to get an access token. It can be empty.
+	TokenHint string
 	// WithoutClouds turns logical clouds off.
 	WithoutClouds bool
 }
@@ -99,6 +101,7 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, document)}
 	page := page.New(page.Config{
 		Overview: overview, Events: events, Validators: cfg.Validators, OIDC: cfg.OIDC, WithoutClouds: cfg.WithoutClouds,
+		TokenHint: cfg.TokenHint,
 	})
 	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), signin.Routes(cfg.OIDC, gate.Cookies()))
 	cloudService := clouds.New(cfg.Clouds, cfg.Clusters)

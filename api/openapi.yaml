@@ -1217,6 +1217,10 @@ paths:
           in: query
           description: "`PROJECT/NAME` of a logical cloud whose groups the session must hold, if not all of the person's groups fit."
           schema: {type: string}
+        - name: choose
+          in: query
+          description: Makes the provider ask for an account, even if it remembers one.
+          schema: {type: boolean}
       responses:
         "303":
           description: To the provider, or to `/sign-in?error=oidc-unavailable`.
@@ -3692,7 +3696,8 @@ paths:
       description: |
         Needs the browser session of a person. Redirects to `http://127.0.0.1:PORT/` with `state`,
         `code`, and one `server` for each address of this cluster. A program must send the code to
-        no other address. If the person cancels, it receives only `state`.
+        no other address. If the person cancels, it receives only `state`. If she could not sign in,
+        it also receives `error` and `error_description`, which it must treat as untrusted text.
       parameters: *signInAttempt
       requestBody: *pageForm
       responses: *pageResponses
@@ -6368,6 +6373,7 @@ components:
         namespace: {type: string}
         references: {type: array, items: {type: string}}
         group: {type: string, description: "The group through which the person has the user, if that is a team."}
+        unavailable: {type: array, items: {type: string}, description: "The references in whose clusters users cannot log in at present."}
         inactive: {type: boolean, description: "The identity gets no kubeconfig, because it is suspended, or the cloud was not updated since it was set."}
 
     CloudIdentity:

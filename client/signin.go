@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -14,12 +15,16 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 const commandLinePath = "/v1/session/command-line"
 
 // ErrSignInCanceled means that the person did not confirm a sign-in.
 var ErrSignInCanceled = errors.New("the sign-in was canceled in the browser")
+
+// ErrSignInRefused is wrapped if the cluster or its identity provider did not let the person sign in.
+var ErrSignInRefused = errors.New("the sign-in failed in the browser")
 
 // SignIn is one attempt of a person to sign in with a company account.
 type SignIn struct {
@@ -63,6 +68,10 @@ func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 	switch {
 	case !s.Matches(query):
 		return "", errors.New("the browser's answer belongs to another sign-in")
+	case query.Has("error"):
+		// Anyone who knows the state can choose this text, and it goes to a terminal.
+		reason := outside.Secrets{}.Quote(cmp.Or(query.Get("error_description"), query.Get("error")))
+		return "", fmt.Errorf("%w: %s", ErrSignInRefused, reason)
 	case !query.Has("code"):
 		return "", ErrSignInCanceled
 	}

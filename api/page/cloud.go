@@ -52,17 +52,16 @@ func (v *visit) cloud() (any, error) {
 	}
 	slices.Reverse(row.Actions)
 	p := &cloudPage{cloudRow: row, Cloud: k, Settings: fsm.PlannedSettings(k), Quotas: k.GetPlan().GetQuotas()}
-	permissions := k.GetPlan().GetPermissions()
 	if !fsm.IsUp(k) {
 		p.Settings = fsm.WantedSettings(k)
 		p.Quotas = slices.Collect(v.state.ClusterQuotas(project, name))
-		permissions = slices.Collect(v.state.UserPermissions(project, name))
 	}
+	granted := grantsOf(v.state, k)
 	for _, u := range p.Settings.GetUsers() {
-		p.addMember(cloudMember{Name: u.GetName(), Identity: fsm.IdentityText(u.GetIdentity())}, permissions)
+		p.Members = append(p.Members, granted.to(cloudMember{Name: u.GetName(), Identity: fsm.IdentityText(u.GetIdentity())}))
 	}
 	for _, group := range p.Settings.GetGroups() {
-		p.addMember(cloudMember{Name: group, IsGroup: true}, permissions)
+		p.Members = append(p.Members, granted.to(cloudMember{Name: group, IsGroup: true}))
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(row.Cells)) {
 		for _, cell := range row.Cells[cluster] {
@@ -72,18 +71,34 @@ func (v *visit) cloud() (any, error) {
 	return p, nil
 }
 
-func (p *cloudPage) addMember(m cloudMember, permissions []*fsmpb.UserPermission) {
-	for _, role := range p.Settings.GetClusterRoles() {
+// grants are the rights in a cloud. For a live cloud they are those of its plan.
+type grants struct {
+	namespace   string
+	roles       []*fsmpb.ClusterRoleGrant
+	permissions []*fsmpb.UserPermission
+}
+
+func grantsOf(v *fsm.View, k *fsmpb.LogicalCloud) grants {
+	if fsm.IsUp(k) {
+		return grants{k.GetNamespace(), fsm.PlannedSettings(k).GetClusterRoles(), k.GetPlan().GetPermissions()}
+	}
+	permissions := slices.Collect(v.UserPermissions(k.GetProject(), k.GetMetadata().GetName()))
+	return grants{k.GetNamespace(), fsm.WantedSettings(k).GetClusterRoles(), permissions}
+}
+
+// to returns a member with its rights.
+func (g grants) to(m cloudMember) cloudMember {
+	for _, role := range g.roles {
 		if m.isAmong(role.GetUsers(), role.GetGroups()) {
 			m.Roles = append(m.Roles, role.GetName())
 		}
 	}
-	for _, permission := range permissions {
+	for _, permission := range g.permissions {
 		if m.isAmong(permission.GetUsers(), permission.GetGroups()) {
-			m.Permissions = append(m.Permissions, permissionLine{permission.GetMetadata().GetName(), permissionText(permission, p.Namespace)})
+			m.Permissions = append(m.Permissions, permissionLine{permission.GetMetadata().GetName(), permissionText(permission, g.namespace)})
 		}
 	}
-	p.Members = append(p.Members, m)
+	return m
 }
 
 // isAmong reports whether a grant to these users and groups includes the member. A grant without names is for all.

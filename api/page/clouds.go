@@ -2,7 +2,6 @@ package page
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -27,11 +26,15 @@ type cloudList struct {
 
 type cloudRow struct {
 	Name, Path, Namespace, State string
-	Users                        []string
-	Changes                      []wire.CloudChange
-	Actions                      []wire.CloudAction
-	Cells                        map[string][]cloudCell
-	MayDownload, MayUpdate       bool
+	// Users are the users that the list names, and MoreUsers counts the others.
+	Users     []listedUser
+	MoreUsers int
+	// MainUser is the user whose kubeconfig the list offers.
+	MainUser               string
+	Changes                []wire.CloudChange
+	Actions                []wire.CloudAction
+	Cells                  map[string][]cloudCell
+	MayDownload, MayUpdate bool
 }
 
 type cloudCell struct {
@@ -66,8 +69,7 @@ func (v *visit) clouds() (any, error) {
 	text := strings.ToLower(strings.TrimSpace(v.Param("q")))
 	matches := uint64(0)
 	for k := range v.state.AllClouds() {
-		words := fmt.Sprint(k.GetProject(), "/", k.GetMetadata().GetName(), " ", k.GetNamespace(), " ", k.GetUser(), k.GetUsers())
-		if !v.call.Caller.SeesProject(k.GetProject()) || !strings.Contains(strings.ToLower(words), text) {
+		if !v.call.Caller.SeesProject(k.GetProject()) || !cloudMatches(k, text) {
 			continue
 		}
 		matches++
@@ -82,6 +84,7 @@ func (v *visit) clouds() (any, error) {
 		if err != nil {
 			return nil, err
 		}
+		row.Users, row.MoreUsers = usersToList(k, text)
 		list.Rows = append(list.Rows, row)
 		list.Columns = slices.AppendSeq(list.Columns, maps.Keys(row.Cells))
 	}
@@ -95,7 +98,7 @@ func (v *visit) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 	name := k.GetMetadata().GetName()
 	row := cloudRow{
 		Name: project + "/" + name, Path: "/v2/projects/" + project + "/logical-clouds/" + name, Namespace: k.GetNamespace(),
-		Users: append([]string{k.GetUser()}, k.GetUsers()...), Cells: make(map[string][]cloudCell),
+		MainUser: fsm.PlannedSettings(k).GetUsers()[0].GetName(), Cells: make(map[string][]cloudCell),
 	}
 	var s wire.LogicalCloudStatus
 	if err := v.call.Invoke(http.MethodGet, row.Path+"/status?consistency=stale", nil, &s); err != nil {

@@ -23,11 +23,9 @@ var (
 // attempt is a command line that waits for its code. A link chooses only the port, so a code never leaves the browser's machine.
 type attempt struct{ loopback, state, challenge string }
 
-func readAttempt(c *httpserver.Call) (attempt, error) {
-	port, err := strconv.ParseUint(c.Query.Get("port"), 10, 16)
-	a := attempt{
-		loopback: "http://127.0.0.1:" + strconv.FormatUint(port, 10), state: c.Query.Get("state"), challenge: c.Query.Get("challenge"),
-	}
+func readAttempt(query url.Values) (attempt, error) {
+	port, err := strconv.ParseUint(query.Get("port"), 10, 16)
+	a := attempt{loopback: "http://127.0.0.1:" + strconv.FormatUint(port, 10), state: query.Get("state"), challenge: query.Get("challenge")}
 	if err != nil || port == 0 || !randomText.MatchString(a.state) || !randomText.MatchString(a.challenge) {
 		return a, problem.BadField("port", "this link is incomplete: open the whole address that keysteward login --sso prints")
 	}
@@ -39,24 +37,37 @@ func (a attempt) callback(query url.Values) string {
 	return a.loopback + "/?" + query.Encode()
 }
 
+// waitingAttempt returns the command line that waits for a sign-in with the destination next.
+func waitingAttempt(next string) (_ attempt, waits bool) {
+	to, err := url.Parse(next)
+	if err != nil || to.Path != commandLinePath {
+		return attempt{}, false
+	}
+	a, err := readAttempt(to.Query())
+	return a, err == nil
+}
+
 type confirmation struct {
 	Session wire.Session
 	Cancel  string
+	// Next is the address of this page.
+	Next string
 }
 
 func showConfirmation(c *httpserver.Call) (httpserver.Answer, error) {
-	a, err := readAttempt(c)
+	a, err := readAttempt(c.Query)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	answer, err := sendPage(c, http.StatusOK, "command-line", confirmation{Session: c.Session(), Cancel: a.callback(url.Values{})})
+	page := confirmation{Session: c.Session(), Cancel: a.callback(url.Values{}), Next: c.Request().URL.RequestURI()}
+	answer, err := sendPage(c, http.StatusOK, "command-line", page)
 	// Browsers apply form-action also to the redirect that follows a form.
 	answer.Header.Set("Content-Security-Policy", strings.Replace(policy, "form-action", "form-action "+a.loopback, 1))
 	return answer, err
 }
 
 func (s *Service) confirmCommandLine(c *httpserver.Call) (httpserver.Answer, error) {
-	a, err := readAttempt(c)
+	a, err := readAttempt(c.Query)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}

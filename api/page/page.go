@@ -28,6 +28,8 @@ type Config struct {
 	Events     *events.Service
 	Validators validators.Config
 	OIDC       signin.OIDC
+	// TokenHint says where to get an access token.
+	TokenHint string
 	// WithoutClouds hides logical clouds.
 	WithoutClouds bool
 }
@@ -81,7 +83,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/actions/{action}", changers.WithSessions(), localState, s.submitDialog, "object"),
 		op(get, "/static/{file}", httpserver.Public, withoutState, staticFile),
 		op(get, "/sign-in", httpserver.Public, localState, s.showSignIn, "next", "error"),
-		op(post, "/sign-in", httpserver.Public, localState, signIn),
+		op(post, "/sign-in", httpserver.Public, localState, s.signIn),
 		op(get, commandLinePath, people.WithSessions(), localState, showConfirmation, attemptParameters...),
 		op(post, commandLinePath, people.WithSessions(), localState, s.confirmCommandLine, attemptParameters...),
 		op(post, "/sign-out", httpserver.Public, localState, signOut),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 
@@ -13,48 +14,67 @@ import (
 )
 
 type signInForm struct {
-	Next, Error       string
+	Next, TokenHint string
+	// Error says why the last sign-in or session has ended, and TokenError why a token was not accepted.
+	Error, TokenError string
+	// Terminal is the address that ends the wait of a command line. It is empty if none waits.
+	Terminal          string
 	OIDC, Certificate bool
 }
 
-var signInErrors = map[string]string{
-	"ended":            "Your session has ended. Sign in to continue where you were.",
-	"oidc-unavailable": "The identity provider is unreachable. Try again, or use a token.",
-	"oidc-failed":      "The identity provider did not confirm your identity. Try again.",
-	"oidc-no-role":     "Your account has no role in this cluster.",
-}
-
 func (s *Service) showSignIn(c *httpserver.Call) (httpserver.Answer, error) {
-	failure := signInErrors[c.Query.Get("error")]
-	if c.Query.Get("error") == "oidc-no-role" {
-		failure += " Ask " + cmp.Or(s.cfg.OIDC.Contact, "an admin") + "."
+	code := c.Query.Get("error")
+	form := s.newSignInForm(c, c.Query.Get("next"))
+	form.Error = s.signInFailure(code, signin.RefusedAccount(c))
+	if details := signin.Explanation(c); form.Error != "" && details != "" {
+		form.Error += " Details: " + details
 	}
-	if details := signin.Explanation(c); failure != "" && details != "" {
-		failure += " Details: " + details
+	if a, waits := waitingAttempt(form.Next); waits && form.OIDC {
+		outcome := url.Values{}
+		if form.Error != "" {
+			outcome = url.Values{"error": {code}, "error_description": {form.Error}}
+		}
+		form.Terminal = a.callback(outcome)
 	}
-	return sendSignIn(c, http.StatusOK, c.Query.Get("next"), failure)
+	return sendPage(c, http.StatusOK, "sign-in", form)
 }
 
-func sendSignIn(c *httpserver.Call, status int, next, failure string) (httpserver.Answer, error) {
-	return sendPage(c, status, "sign-in", signInForm{
-		Next: localAddress(next), Error: failure, OIDC: c.OffersOIDC(), Certificate: hasCertificate(c.Request()),
-	})
+// signInFailure returns the text for the parameter `error`, or "" for an unknown code.
+func (s *Service) signInFailure(code, account string) string {
+	yours := strings.TrimSpace("Your account " + account)
+	ask := "Ask " + cmp.Or(s.cfg.OIDC.Contact, "an admin") + "."
+	return map[string]string{
+		"ended":            "Your session has ended. Sign in to continue where you were.",
+		"oidc-unavailable": "The identity provider is unreachable. Try again later.",
+		"oidc-failed":      "The identity provider did not confirm your identity. Try again.",
+		"oidc-no-role":     yours + " has no role in this cluster. " + ask,
+	}[code]
+}
+
+func (s *Service) newSignInForm(c *httpserver.Call, next string) signInForm {
+	return signInForm{Next: localAddress(next), TokenHint: s.cfg.TokenHint, OIDC: c.OffersOIDC(), Certificate: hasCertificate(c.Request())}
+}
+
+func (s *Service) refuseToken(c *httpserver.Call, status int, next, reason string) (httpserver.Answer, error) {
+	form := s.newSignInForm(c, next)
+	form.TokenError = reason
+	return sendPage(c, status, "sign-in", form)
 }
 
 func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
-func signIn(c *httpserver.Call) (httpserver.Answer, error) {
+func (s *Service) signIn(c *httpserver.Call) (httpserver.Answer, error) {
 	form, err := readForm(c)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	token := strings.TrimSpace(form.Get("token"))
 	if token == "" && !hasCertificate(c.Request()) {
-		return sendSignIn(c, http.StatusBadRequest, form.Get("next"), "Enter an access token.")
+		return s.refuseToken(c, http.StatusBadRequest, form.Get("next"), "Enter an access token.")
 	}
 	err = c.SignIn(token)
 	if p, denied := errors.AsType[*problem.Problem](err); denied {
-		return sendSignIn(c, p.Kind.Status, form.Get("next"), p.Detail)
+		return s.refuseToken(c, p.Kind.Status, form.Get("next"), p.Detail)
 	}
 	return seeOther(localAddress(form.Get("next"))), err
 }

@@ -1,6 +1,7 @@
 package signin
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/subtle"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -27,6 +29,7 @@ const (
 	startPath         = "/v1/session/oidc"
 	attemptCookie     = "keysteward-sign-in"
 	explanationCookie = "keysteward-sign-in-failure"
+	accountCookie     = "keysteward-refused-account"
 	attemptLife       = 10 * time.Minute
 )
 
@@ -64,7 +67,11 @@ func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	if cloud := c.Query.Get("cloud"); cloudPath.MatchString(cloud) {
 		a.Cloud = cloud
 	}
-	_, client, err := s.provider.discover(c.Context())
+	choose, err := c.Flag("choose")
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
+	discovered, client, err := s.provider.discover(c.Context())
 	if err != nil {
 		return s.failed(c, a, "oidc-unavailable", err), nil
 	}
@@ -74,7 +81,26 @@ func (s *service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	cookie.SameSite = http.SameSiteLaxMode // The browser must send the cookie when it returns from the provider's site.
 	c.SetCookie(cookie)
-	return seeOther(client.AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier))), nil
+	options := []oauth2.AuthCodeOption{oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier)}
+	if choose {
+		options = append(options, oauth2.SetAuthURLParam("prompt", promptForAccount(discovered)))
+	}
+	return seeOther(client.AuthCodeURL(a.State, options...)), nil
+}
+
+// promptForAccount returns the prompt with which a provider lets a person change her account. Every provider must support "login"
+// (OpenID Connect Core, section 15.1), and many refuse or ignore "select_account". Google documents only the latter.
+func promptForAccount(discovered *oidc.Provider) string {
+	const selectAccount = "select_account"
+	var metadata struct {
+		Issuer  string   `json:"issuer"`
+		Prompts []string `json:"prompt_values_supported"`
+	}
+	_ = discovered.Claims(&metadata) // A malformed list counts as none.
+	if metadata.Issuer == "https://accounts.google.com" || slices.Contains(metadata.Prompts, selectAccount) {
+		return selectAccount
+	}
+	return "login"
 }
 
 func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
@@ -91,7 +117,7 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
 	if query.Has("error") {
 		answer := "the provider answered " + providerError(query.Get("error"), query.Get("error_description"), "")
-		explain(c, answer)
+		tellForm(c, explanationCookie, answer)
 		return s.failed(c, a, "oidc-failed", errors.New(answer)), nil
 	}
 	if wait := s.exchanges.Take(c.Caller.Key(), time.Now()); wait > 0 {
@@ -104,19 +130,26 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	user := id.user()
 	user.WantedCloud = a.Cloud
 	if err := c.SignInUser(user); err != nil {
-		if missing := id.missing(); missing != "" {
-			explain(c, missing)
-			err = fmt.Errorf("%w; %s", err, missing)
-		}
-		if id.userInfoFailure != "" {
-			err = fmt.Errorf("%w; UserInfo failed: %s", err, id.userInfoFailure)
-		}
-		return s.failed(c, a, "oidc-no-role", err), nil
+		return s.refused(c, a, id, err), nil
 	}
 	if id.hasUnverifiedEmail() {
 		c.Log().Warn("unverified email address ignored", "subject", id.subject)
 	}
 	return continueAt(a.Next), nil
+}
+
+// refused leads a person whom the provider has confirmed, and this cluster has not, to the sign-in form.
+func (s *service) refused(c *httpserver.Call, a attempt, id *identity, err error) httpserver.Answer {
+	person := id.user()
+	tellForm(c, accountCookie, providerText(cmp.Or(person.Email, "with the subject "+person.Subject), ""))
+	if missing := id.missing(); missing != "" {
+		tellForm(c, explanationCookie, missing)
+		err = fmt.Errorf("%w; %s", err, missing)
+	}
+	if id.userInfoFailure != "" {
+		err = fmt.Errorf("%w; UserInfo failed: %s", err, id.userInfoFailure)
+	}
+	return s.failed(c, a, "oidc-no-role", err)
 }
 
 // continueAt answers with a page that sends the browser on to path. An HTTP redirect would still count as coming from the
@@ -131,10 +164,10 @@ func continueAt(path string) httpserver.Answer {
 	return answer
 }
 
-// explain passes a text to the sign-in form. It uses a cookie, because a text in the URL would let any link choose what the
+// tellForm passes a text to the sign-in form. It uses a cookie, because a text in the URL would let any link choose what the
 // form says.
-func explain(c *httpserver.Call, text string) {
-	cookie := access.ExpiredCookie(c.Request(), explanationCookie) //nolint:gosec // it has the attributes
+func tellForm(c *httpserver.Call, name, text string) {
+	cookie := access.ExpiredCookie(c.Request(), name) //nolint:gosec // it has the attributes
 	cookie.Value = url.QueryEscape(text)
 	cookie.MaxAge = 60
 	cookie.SameSite = http.SameSiteLaxMode
@@ -143,8 +176,13 @@ func explain(c *httpserver.Call, text string) {
 
 // Explanation returns why this browser's sign-in has just failed, or "" if there are no details. It removes the cookie, so
 // the text is shown only once.
-func Explanation(c *httpserver.Call) string {
-	expired := access.ExpiredCookie(c.Request(), explanationCookie)
+func Explanation(c *httpserver.Call) string { return takeText(c, explanationCookie) }
+
+// RefusedAccount completes the words "Your account" after a refusal, like [Explanation] only once.
+func RefusedAccount(c *httpserver.Call) string { return takeText(c, accountCookie) }
+
+func takeText(c *httpserver.Call, name string) string {
+	expired := access.ExpiredCookie(c.Request(), name)
 	cookie, err := c.Request().Cookie(expired.Name)
 	if err != nil {
 		return ""

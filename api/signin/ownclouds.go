@@ -29,7 +29,7 @@ func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 			own.Clouds = append(own.Clouds, wire.OwnCloud{
 				Project: cloud.GetProject(), Cloud: cloud.GetMetadata().GetName(), User: user, Namespace: cloud.GetNamespace(),
 				References: cloud.GetPlan().GetReferences(), Inactive: !slices.Contains(person.UsersIn(cloud), user),
-				Group: identities[user].GetGroup(),
+				Group: identities[user].GetGroup(), Unavailable: unavailableReferences(v, cloud),
 			})
 		}
 	}

@@ -38,6 +38,8 @@ type OIDC struct {
 	Transport http.RoundTripper
 	// Contact says whom people ask for access, such as "platform@example.org". It can be empty.
 	Contact string
+	// DownloadURL is where people get the program keysteward. It can be empty.
+	DownloadURL string
 }
 
 // provider caches the provider's endpoints. They are discovered at the first sign-in, so that a node can start while the

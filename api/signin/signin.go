@@ -33,7 +33,7 @@ func Routes(cfg OIDC, cookies *access.Cookies) []httpserver.Route {
 		op(http.MethodGet, "/v1/session/clouds", people.WithSessions(), httpserver.Reads, s.listOwnClouds),
 		op(http.MethodGet, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, s.describeSignIn),
 		op(http.MethodPost, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, httpserver.WithBody(s.redeemCode)),
-		op(http.MethodGet, startPath, httpserver.Public, httpserver.LocalState, s.startOIDC, "next", "cloud"),
+		op(http.MethodGet, startPath, httpserver.Public, httpserver.LocalState, s.startOIDC, "next", "cloud", "choose"),
 		// OIDC providers add their own query parameters to the callback. It is therefore a WithoutState route, because such
 		// routes accept unknown parameters.
 		op(http.MethodGet, CallbackPath, httpserver.Public, httpserver.WithoutState, s.finishOIDC),

@@ -3343,7 +3343,10 @@ type OwnCloud struct {
 	Namespace  string   `json:"namespace"`
 	Project    string   `json:"project"`
 	References []string `json:"references"`
-	User       string   `json:"user"`
+
+	// Unavailable The references in whose clusters users cannot log in at present.
+	Unavailable []string `json:"unavailable,omitempty,omitzero"`
+	User        string   `json:"user"`
 }
 
 // OwnClouds defines model for OwnClouds.
@@ -5002,6 +5005,9 @@ type StartOIDCParams struct {
 
 	// Cloud `PROJECT/NAME` of a logical cloud whose groups the session must hold, if not all of the person's groups fit.
 	Cloud string `form:"cloud,omitempty" json:"cloud,omitempty,omitzero"`
+
+	// Choose Makes the provider ask for an account, even if it remembers one.
+	Choose bool `form:"choose,omitempty" json:"choose,omitempty,omitzero"`
 }
 
 // ListPausesParams defines parameters for ListPauses.

@@ -70,6 +70,8 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 	}
 	l.site = &site{folder: l.folder, ports: p}
 	l.site.Flags = func(int) []string { return o.NodeFlags }
+	// This is a variable, because the older releases that --keysteward can name would refuse the flag.
+	l.site.Env = []string{"KEYSTEWARD_TOKEN_HINT=After make run, there is one in the file .local/tokens/admin."}
 	l.spawner = newSpawner()
 	defer l.spawner.close()
 	l.nodes = newSupervisor(l.spawner, l.binary, l.site, l.reportEnd)

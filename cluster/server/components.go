@@ -277,7 +277,7 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 		},
 		Access:   callers,
 		Overview: c.overview,
-		OIDC:     c.oidc,
+		OIDC:     c.oidc, TokenHint: o.signIn.tokenHint,
 		Validators: validators.Config{
 			MaxExitsPerDay: o.maxExitsPerDay, RefusedExits: &c.refusedExits,
 			PoolOnly:      o.deposits.off(),

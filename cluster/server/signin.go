@@ -25,6 +25,7 @@ type signInOptions struct {
 	duration                  time.Duration
 	oidc                      signin.OIDC
 	secretFile, caFile, roles string
+	tokenHint                 string
 }
 
 func (o *signInOptions) bind(f *pflag.FlagSet) {
@@ -41,6 +42,9 @@ func (o *signInOptions) bind(f *pflag.FlagSet) {
 	f.StringSliceVar(&o.oidc.EmailDomains, "oidc-email-domains", nil,
 		"domains whose addresses count as verified if the provider does not say so; users must be unable to choose such an address")
 	f.StringVar(&o.oidc.Contact, "oidc-contact", "", "whom people without access should ask, such as platform@example.org; anyone can read it")
+	f.StringVar(&o.oidc.DownloadURL, "oidc-download-url", "",
+		"https URL at which people who sign in get the program keysteward (default: the project's releases)")
+	f.StringVar(&o.tokenHint, "token-hint", "", "sentence on the sign-in page that says where to get an access token; anyone can read it")
 	f.StringVar(&o.caFile, "oidc-ca-file", "", "PEM file with the provider's CAs (default: those of the system)")
 }
 
@@ -49,6 +53,8 @@ func (o *signInOptions) check() error {
 	switch {
 	case o.duration < time.Minute || o.duration > 24*time.Hour:
 		return fmt.Errorf("--session-duration %v: expected 1m to 24h", o.duration)
+	case c.DownloadURL != "" && !isSecureLink(c.DownloadURL):
+		return errors.New("--oidc-download-url: expected https://HOST[/PATH] without a password; http is for loopback addresses only")
 	case c.Issuer+c.ClientID+c.RedirectURL+o.roles+o.secretFile+o.caFile == "" && len(c.EmailDomains) == 0:
 		return nil
 	}
@@ -83,6 +89,11 @@ func securePath(text string) (path string, ok bool) {
 		return "", false
 	}
 	return u.Path, outside.IsConfidential(u)
+}
+
+func isSecureLink(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && u.Host != "" && u.User == nil && outside.IsConfidential(u)
 }
 
 // open reads the files that the OIDC flags name. It does not contact the provider.

@@ -23,6 +23,8 @@ func TestSignInFlags(t *testing.T) {
 		"http://localhost:8200/v1/session/oidc/callback "
 	for flags, want := range map[string]string{
 		"": "<nil>", valid: "<nil>", "--session-duration 25h": "expected 1m to 24h", "--oidc-roles r": "--oidc-issuer is required",
+		valid + "--oidc-download-url https://tools.example/get?name=keysteward":     "<nil>",
+		valid + "--oidc-download-url javascript://tools.example":                    "--oidc-download-url: expected https",
 		valid + "--oidc-issuer http://id.example":                                   "--oidc-issuer: expected https",
 		valid + "--oidc-issuer https://id.example/.well-known/openid-configuration": "--oidc-issuer: expected https",
 		valid + "--oidc-redirect-url https://ks.example/":                           "expected https://HOST/v1/session/oidc/callback",

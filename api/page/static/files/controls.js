@@ -53,7 +53,7 @@ document.addEventListener("click", (event) => {
 // After a link from another site the browser omits the cookie, although there can be a session.
 async function resumeSession() {
   const response = await fetch("/ui/overview", { method: "HEAD", headers: { Accept: "text/html" } });
-  if (response.ok && new URL(response.url).pathname !== "/sign-in") location.replace(find("[name=next]").value);
+  if (response.ok && new URL(response.url).pathname !== "/sign-in") location.replace(find(".sign").dataset.next);
 }
 
 async function copy(button) {
