@@ -41,6 +41,7 @@ type shell struct {
 	terminal bool
 	columns  int      // of standard output; 0 is a pipe
 	stdout   *display // to read while the command runs
+	stderr   *os.File // replaces the error output
 	command  string   // how kubectl calls it
 	stdin    io.Reader
 	ctx      context.Context
@@ -120,6 +121,9 @@ func (s shell) run(t *testing.T, args ...string) said {
 	root.SetArgs(append([]string{}, args...))
 	root.SetOut(out)
 	root.SetErr(&errs)
+	if s.stderr != nil {
+		root.SetErr(s.stderr)
+	}
 	root.SetIn(strings.NewReader(""))
 	if s.stdin != nil {
 		root.SetIn(s.stdin)

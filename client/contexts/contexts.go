@@ -29,6 +29,8 @@ type Context struct {
 	ClientKey  string   `json:"clientKey,omitempty"  yaml:"client-key,omitempty"`
 	// SSO means that a person signs in with a company account. TokenFile then has her session.
 	SSO bool `json:"sso,omitempty" yaml:"sso,omitempty"`
+	// CACopy has the certificates of CAFile in PEM, as they were at the last sign-in with SSO. They count only if that file is missing.
+	CACopy string `json:"-" yaml:"ca-copy,omitempty"`
 	// Kubernetes is set if the servers are reached through a Kubernetes API.
 	Kubernetes Kubernetes `json:"kubernetes,omitzero" yaml:"kubernetes,omitempty"`
 	// LocalDir is the folder of a development cluster. keysteward-local replaces a context only if this field is set.

@@ -37,6 +37,9 @@ type Options struct {
 	// FullNames adds each context under the name USER@REFERENCE/PROJECT/CLOUD, and also under its short name,
 	// USER@REFERENCE, if that name is free. It is ignored if Context is set.
 	FullNames bool
+	// NoNewShortNames makes FullNames update only the short names that an earlier merge has given to this cloud. The first cloud to
+	// be merged would get a free one, so its meaning would differ between computers.
+	NoNewShortNames bool
 }
 
 // Merged is the result of [Merge].
@@ -90,15 +93,22 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 	var taken []string
 	merged := Merged{}
 	for _, e := range fresh {
-		if o.FullNames && o.Context == "" {
-			full := e.withFullName()
+		full := e.withFullName()
+		switch {
+		case !o.FullNames || o.Context != "":
+			taken = append(taken, files.put(e, o.Force)...)
+		case o.NoNewShortNames:
+			taken = append(taken, files.put(full, o.Force)...)
+			if files.hasContext(e.name) {
+				_ = files.put(e, false)
+			}
+			e = full
+		default:
 			taken = append(taken, files.put(full, o.Force)...)
 			if len(files.put(e, o.Force)) > 0 {
 				merged.Taken = append(merged.Taken, e.name)
 				e = full
 			}
-		} else {
-			taken = append(taken, files.put(e, o.Force)...)
 		}
 		merged.Contexts = append(merged.Contexts, e.name)
 	}
@@ -247,6 +257,10 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 		change()
 	}
 	return nil
+}
+
+func (s fileSet) hasContext(name string) bool {
+	return slices.ContainsFunc(s, func(f *file) bool { return f.config.Contexts[name] != nil })
 }
 
 // extensionsOf returns the extensions of an entry, or nil if the entry is nil.

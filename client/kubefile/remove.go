@@ -20,6 +20,40 @@ type Removed struct {
 // Remove deletes the selected contexts of logical clouds from the files that kubectl reads. It also deletes the cluster and
 // user entries of these contexts, unless another context uses them. Entries without an [Origin] stay.
 func Remove(ctx context.Context, paths []string, selects func(context string, origin Origin) bool) (Removed, error) {
+	return remove(ctx, paths, func(files fileSet) selector {
+		selected := files.selection(selects)
+		return func(name string, _ *clientcmdapi.Context, origin Origin) bool {
+			return selected[identify(name, origin)]
+		}
+	})
+}
+
+// RemoveByPlugin is like [Remove], but selects each context by the arguments of its [Plugin]. A context stays unless its user
+// is an entry with the same [Origin] that runs a plugin.
+func RemoveByPlugin(ctx context.Context, paths []string, selects func(args []string, origin Origin) bool) (Removed, error) {
+	return remove(ctx, paths, func(files fileSet) selector {
+		return func(_ string, c *clientcmdapi.Context, origin Origin) bool {
+			user := files.user(c.AuthInfo)
+			runsPlugin := user != nil && user.Exec != nil && origin.made(user.Extensions)
+			return runsPlugin && selects(user.Exec.Args, origin)
+		}
+	})
+}
+
+// user returns the entry that kubectl uses, or nil.
+func (s fileSet) user(name string) *clientcmdapi.AuthInfo {
+	for _, f := range s {
+		if user := f.config.AuthInfos[name]; user != nil {
+			return user
+		}
+	}
+	return nil
+}
+
+// selector reports whether to remove a context that has an origin.
+type selector func(name string, c *clientcmdapi.Context, origin Origin) bool
+
+func remove(ctx context.Context, paths []string, selectorFor func(fileSet) selector) (Removed, error) {
 	var removed Removed
 	unlock, err := lock(ctx, paths)
 	if err != nil {
@@ -30,12 +64,12 @@ func Remove(ctx context.Context, paths []string, selects func(context string, or
 	if err != nil {
 		return removed, err
 	}
-	selected := files.selection(selects)
+	selects := selectorFor(files)
 	clusters := map[string]bool{}
 	users := map[string]bool{}
 	for _, f := range files {
 		for name, c := range f.config.Contexts {
-			if origin, ok := originOf(c.Extensions); ok && selected[identify(name, origin)] {
+			if origin, ok := originOf(c.Extensions); ok && selects(name, c, origin) {
 				clusters[c.Cluster] = true
 				users[c.AuthInfo] = true
 				removed.Contexts = append(removed.Contexts, name)
@@ -45,10 +79,14 @@ func Remove(ctx context.Context, paths []string, selects func(context string, or
 	}
 	files.dropUnused(clusters, users)
 	for _, f := range files {
-		if slices.Contains(removed.Contexts, f.config.CurrentContext) {
+		current := f.config.CurrentContext
+		if slices.Contains(removed.Contexts, current) && !files.hasContext(current) {
 			f.config.CurrentContext = ""
 			removed.Current = true
 		}
+	}
+	if len(removed.Contexts) == 0 {
+		return removed, nil
 	}
 	removed.Contexts = slices.Compact(slices.Sorted(slices.Values(removed.Contexts)))
 	removed.Files, err = files.save()

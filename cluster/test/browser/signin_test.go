@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +15,8 @@ import (
 const (
 	withAlice = "users: [ci, alice], identities: {alice: {email: alice@example.org}}"
 	// getPods names the kubeconfig, so that kubectl cannot fall back to its default address.
-	getPods = "kubectl --kubeconfig .kube/config get pods"
+	getPods     = "kubectl --kubeconfig .kube/config get pods"
+	getContexts = "kubectl --kubeconfig .kube/config config get-contexts --output name"
 )
 
 func TestAliceGetsHerOwnKubeconfigs(t *testing.T) {
@@ -25,14 +27,29 @@ func TestAliceGetsHerOwnKubeconfigs(t *testing.T) {
 	c.apply(t, "payroll", "users: [bob], identities: {bob: bob@example.org}")
 	l := newLaptop(t, c)
 
-	login := l.start("keysteward login --sso --server " + c.url)
+	l.open("/")
+	l.sees("Continue with company account")
+	require.NotContains(t, l.text(), "Access token")
+	l.check("sign-in-company")
+	l.click("Use an access token")
+	l.sees("Access token", "make run")
+	l.check("sign-in-company-token")
+
+	// From here on, her programs trust the server only through the file that she has downloaded.
+	l.env = append(l.env, "SSL_CERT_FILE=/dev/null")
+	l.succeeds(l.start("cp " + c.caFile + " downloaded.pem"))
+	login := l.start("keysteward login --sso --ca-file downloaded.pem --server " + c.url)
 	l.openNextAddress()
+	l.enterAccount("bob")
+	l.sees("Kubernetes access of bob@example.org")
+	l.click("Use another account")
 	l.enterAccount("alice")
 	l.sees("Kubernetes access of alice@example.org")
 	l.check("sign-in-command-line")
 	c.killLeader(t)
 	l.confirm()
 	require.Contains(t, l.succeeds(login), "your clouds: shop/web, shop/wiki")
+	l.succeeds(l.start("rm downloaded.pem"))
 	l.succeeds(l.start("keysteward kubeconfig get --merge"))
 	require.Contains(t, l.succeeds(l.start(getPods)), "No resources found in web namespace")
 
@@ -43,6 +60,9 @@ func TestAliceGetsHerOwnKubeconfigs(t *testing.T) {
 	l.open("/")
 	l.sees("Your clouds", "shop/wiki", "keysteward login --sso --server "+c.url)
 	require.NotContains(t, l.text(), "payroll")
+	l.sees("Ready", "list on pods", "Download keysteward")
+	shown := l.value(`[...document.querySelectorAll(".mine .copy")].map(e => e.textContent).join(" ")`)
+	require.Equal(t, strings.Fields(shown), strings.Fields(l.succeeds(l.start(getContexts))), "the page shows what --merge writes")
 	l.check("my-clouds")
 	l.screen(375, "dark")
 	l.check("my-clouds-phone-dark")
@@ -68,6 +88,7 @@ func TestAliceGetsHerOwnKubeconfigs(t *testing.T) {
 		}
 	}
 	l.fails(l.start("keysteward kubeconfig get --merge"), "ask the platform team to add your address alice@example.org")
+	require.Empty(t, l.succeeds(l.start(getContexts)))
 }
 
 func signInAgain(l *laptop) {
@@ -80,6 +101,19 @@ func signInAgain(l *laptop) {
 	l.openNextAddress()
 	l.click("Cancel")
 	l.fails(canceled, "canceled in the browser")
+
+	l.succeeds(l.start(onTerminal("kubectl __complete get pods --kubeconfig .kube/config x 2>/dev/null")))
+	l.succeeds(l.start("rm -r .kube/cache"))
+	canceled = l.start(onTerminal(getPods))
+	l.openNextAddress()
+	l.click("Cancel")
+	l.fails(canceled, "canceled in the browser): run keysteward login")
+	require.Len(l, l.addresses(), l.opened, "completion opens no browser, and a canceled kubectl only one")
+	login := l.start("keysteward login")
+	l.openNextAddress()
+	l.confirm()
+	l.succeeds(login)
+	l.succeeds(l.start("keysteward logout"))
 
 	var commands []func() (string, error)
 	for range 5 {

@@ -42,7 +42,8 @@ It is stored unencrypted, in a file that only you can read.
 
 With --sso you sign in with your company's account, in a browser ($BROWSER, or
 the system's). That gets you the kubeconfigs of your logical clouds and nothing
-else, whatever your role. The context then keeps signing in this way.
+else, whatever your role. The context then keeps signing in this way. It also
+keeps a copy of --ca-file, so you can delete that file.
 
 With --kubernetes, commands reach the members through the Kubernetes API, with
 your kubeconfig. Unless you give credentials, they read the administrator's
@@ -179,7 +180,10 @@ func (f *loginFlags) save(ctx context.Context, a *kit.App, name string) (err err
 	c.ClientCert = f.Cert
 	c.ClientKey = f.Key
 	c.SSO = f.sso
-	return contexts.Update(ctx, contexts.Path(a.LookupEnv), func(file *contexts.File) error {
+	kit.CopyCA(&c)
+	path := contexts.Path(a.LookupEnv)
+	sso.Saved{Path: path, Name: name}.ForgetFailures()
+	return contexts.Update(ctx, path, func(file *contexts.File) error {
 		if f.Token != "" {
 			if err := file.StoreToken(&c, string(f.Token)); err != nil {
 				return err

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,6 +43,9 @@ func (f *loginFlags) signIn(cmd *cobra.Command, a *kit.App) (err error) {
 	}
 	f.sso = true
 	f.Token, err = f.browser.SignIn(cmd.Context(), cmd, a, &f.Connection)
+	if errors.Is(err, sso.ErrNoAnswer) {
+		return fmt.Errorf("%w: see whether the browser shows a reason, and repeat the command", err)
+	}
 	return err
 }
 

@@ -55,7 +55,8 @@ rejects the request, the cached certificate is deleted.
 
 With --sso-context, the only credential is the session of "keysteward login --sso", and the
 cache lies beside it. If the session has ended, the command signs in again in a browser.
-Without a terminal it fails at once instead.
+It fails at once instead if its error output is no terminal, or if the last sign-in has
+just failed or was canceled.
 
 ` + kit.ExitHelp,
 		Example: "  keysteward credential --project shop --cloud web --ref eu --server https://node-1:8200 --token-file token",
@@ -165,7 +166,7 @@ func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit
 func (f *credentialFlags) fetch(ctx context.Context, c *client.Client, wait bool) (credential.Credential, error) {
 	o := f.options()
 	text, err := c.Kubeconfig(ctx, o)
-	if _, pending := errors.AsType[*client.KubeconfigPendingError](err); pending && wait {
+	if wait && meaning(err) == credential.Pending {
 		o.Hold = 0
 		text, err = c.AwaitKubeconfig(ctx, o, nil)
 	}
@@ -199,13 +200,18 @@ func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept cr
 	return serial != "" && serial == cmp.Or(kept.Serial, kubeconfig.TokenAccount(kept.Token)), err
 }
 
+// outages are the reasons for which the servers cannot use a Kubernetes cluster at all. kubectl does not wait for their end.
+var outages = []string{"cluster-unreachable", "cluster-authority", "cluster-unauthorized"}
+
 // meaning decides what an error of the server means for the cached certificate.
 func meaning(err error) credential.Meaning {
-	if _, ok := errors.AsType[*client.KubeconfigPendingError](err); ok {
-		return credential.Pending
-	}
+	pending, isPending := errors.AsType[*client.KubeconfigPendingError](err)
 	problem, answered := errors.AsType[*client.Problem](err)
 	switch {
+	case isPending && slices.Contains(outages, pending.Pending.Reason):
+		return credential.Away
+	case isPending:
+		return credential.Pending
 	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded), answered && problem.Status >= 500:
 		return credential.Away
 	case answered:

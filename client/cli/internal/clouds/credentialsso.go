@@ -3,6 +3,9 @@ package clouds
 import (
 	"errors"
 	"fmt"
+	"os"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,16 +18,23 @@ import (
 
 var errSignedOut = errors.New("you are not signed in")
 
+// unseenTimeout limits the wait while a shell completes a word, because the shell then accepts no input.
+const unseenTimeout = 3 * time.Second
+
 // runSignedIn answers kubectl with a person's session, and renews the session if it has ended.
 func (f *credentialFlags) runSignedIn(cmd *cobra.Command, a *kit.App) error {
-	saved := sso.Saved{Path: contexts.Path(a.LookupEnv), Name: f.ssoContext, Servers: f.Servers}
+	saved := sso.Saved{Path: contexts.Path(a.LookupEnv), Name: f.ssoContext, Servers: f.Servers, Program: os.Getppid()}
+	info, _ := a.LookupEnv(credential.ExecInfo)
+	completes := credential.IsInteractive(info) && kit.IsDiscarded(cmd.ErrOrStderr())
+	if completes && !cmd.Flags().Changed("timeout") {
+		f.Timeout = unseenTimeout
+	}
 	err := f.answerWithSession(cmd, a, saved)
 	if !errors.Is(err, errSignedOut) {
 		return err
 	}
-	// kubectl is not interactive in "cat pod.yaml | kubectl apply -f -", although a person is there.
-	info, _ := a.LookupEnv(credential.ExecInfo)
-	if !credential.IsInteractive(info) && !a.Terminal(cmd.ErrOrStderr()) {
+	// The input decides nothing: it is a pipe in "cat pod.yaml | kubectl apply -f -", and a terminal while a shell completes a word.
+	if !a.Terminal(cmd.ErrOrStderr()) {
 		return fmt.Errorf("%w: run %s", err, saved.LoginCommand())
 	}
 	signIn := func() (client.Token, error) { return f.browser.SignIn(cmd.Context(), cmd, a, &f.Connection) }
@@ -44,6 +54,10 @@ func (f *credentialFlags) answerWithSession(cmd *cobra.Command, a *kit.App, save
 	if f.Token == "" {
 		return errSignedOut
 	}
+	subject := strings.Join([]string{f.project, f.cloud, f.reference, f.user}, "/")
+	if reason := saved.RecentFailure(subject); reason != "" {
+		return errors.New(reason)
+	}
 	config := f.WithoutCredentials(cmd, a)
 	config.Token = f.Token
 	c, err := client.New(config)
@@ -60,6 +74,8 @@ func (f *credentialFlags) answerWithSession(cmd *cobra.Command, a *kit.App, save
 		return fmt.Errorf("%w (%s)", errSignedOut, refusal.Detail)
 	case client.IsType(err, client.TypeForbidden):
 		return errors.New(refusal.Detail)
+	case meaning(err) == credential.Away, meaning(err) == credential.Pending:
+		saved.RememberFailure(subject, err)
 	}
 	return err
 }

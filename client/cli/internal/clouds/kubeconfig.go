@@ -34,8 +34,9 @@ then contains a new SECRET access token with the role user, which can get this u
 credential and nothing else.
 
 After "keysteward login --sso", the kubeconfig has no secret: kubectl uses your session.
-Without arguments you get all your clouds. --merge then also sets the current context, if
-there is none.
+Without arguments you get all your clouds. --merge then adds only the full names. If there
+is no current context, it sets one whose cluster is available. Without arguments it also
+removes the contexts that it wrote for clouds that you no longer have.
 
 `
 
@@ -46,6 +47,9 @@ type kubeconfigFlags struct {
 	out, context             string
 	merge, setCurrent, force bool
 	exec, noWait             bool
+
+	// removed are the contexts of ended clouds that this run has removed.
+	removed kubefile.Removed
 }
 
 func KubeconfigCommand(a *kit.App) *cobra.Command {
@@ -107,7 +111,7 @@ func (f *kubeconfigFlags) check(args []string) error {
 	case f.context != "" && len(args) < 3:
 		return kit.Usagef("--kube-context needs a cluster REFERENCE")
 	case f.merge && f.force && len(args) == 0:
-		return kit.Usagef("--force with --merge needs a cloud, because several clouds would take each other's short names")
+		return kit.Usagef("--force with --merge needs a cloud: name the one whose entries you want to replace")
 	case f.user != "" && len(args) == 0:
 		return kit.Usagef("--user needs a cloud")
 	case f.out == "":
@@ -157,6 +161,8 @@ type received struct {
 	text   []byte
 	// plugin, if set, replaces the credentials.
 	plugin *kubefile.Plugin
+	// warned is set if the server has warned that the kubeconfig may not work, and unavailable if it knows so.
+	warned, unavailable bool
 }
 
 func (f *kubeconfigFlags) receive(
@@ -176,7 +182,8 @@ func (f *kubeconfigFlags) receive(
 		clear(text)
 		return received{}, err
 	}
-	return received{origin: kubefile.Origin{ClusterID: cluster.ClusterID, Project: o.Project, Cloud: o.Cloud}, text: text}, nil
+	origin := kubefile.Origin{ClusterID: cluster.ClusterID, Project: o.Project, Cloud: o.Cloud}
+	return received{origin: origin, text: text, warned: len(warnings) > 0}, nil
 }
 
 func (f *kubeconfigFlags) get(

@@ -109,36 +109,46 @@ func (f *kubeconfigFlags) secretNote(cmd *cobra.Command) string {
 	return "; it contains a private key"
 }
 
-func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *kit.App, all []received) error {
-	paths := []string{f.out}
-	if f.out == "-" {
-		variable, _ := a.LookupEnv("KUBECONFIG")
-		paths = kubefile.Paths(variable)
+// mergePaths returns the files that --merge changes.
+func (f *kubeconfigFlags) mergePaths(a *kit.App) []string {
+	if f.out != "-" {
+		return []string{f.out}
 	}
-	var total kubefile.Merged
-	for i, got := range all {
+	variable, _ := a.LookupEnv("KUBECONFIG")
+	return kubefile.Paths(variable)
+}
+
+// mergeInto merges the kubeconfigs in their order. One whose names are taken does not keep the others out.
+func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *kit.App, all []received) error {
+	paths := f.mergePaths(a)
+	total := kubefile.Merged{Files: f.removed.Files}
+	var taken []error
+	for _, got := range all {
 		merged, err := kubefile.Merge(ctx, paths, got.text, kubefile.Options{
-			Origin: got.origin, FullNames: true, Context: f.context, Force: f.force,
-			SetCurrent: f.setCurrent && i == 0, SetCurrentIfNone: kit.UsesSSO(cmd),
+			Origin: got.origin, FullNames: true, NoNewShortNames: kit.UsesSSO(cmd), Context: f.context, Force: f.force,
+			SetCurrent: f.setCurrent && len(total.Contexts) == 0, SetCurrentIfNone: kit.UsesSSO(cmd) && !got.unavailable,
 		})
 		if errors.Is(err, kubefile.ErrTaken) {
-			return fmt.Errorf("%w: choose another name with --kube-context and a REFERENCE, or replace them with --force", err)
+			taken = append(taken, fmt.Errorf("%w: choose another name with --kube-context and a REFERENCE, or replace them with --force", err))
+			continue
 		}
 		if err != nil {
 			return err
 		}
-		// Among a person's own clouds, short names are bound to collide.
-		byOthers := slices.DeleteFunc(merged.Taken, func(name string) bool { return slices.Contains(total.Contexts, name) })
-		warnOfTakenNames(cmd, got.origin, byOthers)
+		warnOfTakenNames(cmd, got.origin, merged.Taken)
 		total.Contexts = append(total.Contexts, merged.Contexts...)
 		total.Files = slices.Compact(append(total.Files, merged.Files...))
 		total.Current = merged.Current
 	}
-	kit.SetResult(cmd, kit.Fields{"files": kit.OrEmpty(total.Files), "contexts": total.Contexts})
-	if !f.Quiet {
+	result := kit.Fields{"files": kit.OrEmpty(total.Files), "contexts": total.Contexts}
+	if len(f.removed.Contexts) > 0 {
+		result["removed"] = f.removed.Contexts
+	}
+	kit.SetResult(cmd, result)
+	if !f.Quiet && len(total.Contexts) > 0 {
 		f.printMerged(cmd, paths, total)
 	}
-	return nil
+	return errors.Join(taken...)
 }
 
 func (f *kubeconfigFlags) printMerged(cmd *cobra.Command, paths []string, merged kubefile.Merged) {
@@ -150,7 +160,11 @@ func (f *kubeconfigFlags) printMerged(cmd *cobra.Command, paths []string, merged
 	for _, name := range merged.Contexts {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s\n", kit.OneLine(name))
 	}
-	if kit.UsesSSO(cmd) {
+	switch {
+	case !kit.UsesSSO(cmd):
+	case merged.Current == "":
+		printNotes(cmd, "kubectl has no current context, because none of these clusters is available: repeat the command later")
+	default:
 		printNotes(cmd, "kubectl uses the context "+merged.Current+"; to choose another: kubectl config use-context NAME")
 	}
 }

@@ -1,59 +1,117 @@
 package clouds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/cli/internal/sso"
 	"github.com/keysteward/keysteward/client/kubefile"
 )
 
-// getOwn delivers kubeconfigs that use a person's session. A cloud that fails does not keep her from the others.
+// The kubeconfigs of a person pass these arguments to the plugin. They also tell a later merge whose entry it is.
+const (
+	userArgument    = "--user="
+	sessionArgument = "--sso-context"
+)
+
+// ownRequest asks for one context, so that a warning or a refusal concerns only its cluster.
+type ownRequest struct {
+	client.KubeconfigOptions
+
+	unavailable bool
+}
+
+// getOwn delivers kubeconfigs that use a person's session. A cloud or a cluster that fails does not keep her from the others.
 func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string) error {
-	wanted, err := f.ownOptions(ctx, c, args)
+	own, err := c.OwnClouds(ctx)
+	if err != nil {
+		return err
+	}
+	wanted, err := f.ownRequests(own, args)
 	failures := []error{err}
+	if f.merge && len(args) == 0 {
+		failures = append(failures, f.removeEnded(ctx, cmd, a, c, own))
+	}
 	var all []received
-	for _, o := range wanted {
-		o.Exec = true
-		got, err := f.receive(ctx, cmd, a, c, o)
+	for _, r := range wanted {
+		got, err := f.receiveOwn(ctx, cmd, a, c, r)
 		if err != nil {
 			failures = append(failures, err)
 			continue
 		}
-		got.plugin = &kubefile.Plugin{Command: a.Command(), Interactive: true, Args: func(reference string) []string {
-			return append(f.pluginArguments(o, reference), "--user="+o.User, "--sso-context", f.Saved.Name)
-		}}
 		all = append(all, got)
 	}
+	// The first one can become kubectl's current context.
+	slices.SortStableFunc(all, func(a, b received) int { return a.doubt() - b.doubt() })
 	if len(all) > 0 {
 		failures = append(failures, f.deliver(ctx, cmd, a, all...))
 	}
 	return errors.Join(failures...)
 }
 
-// ownOptions returns the requests for the person's kubeconfigs, and why others are left out.
-func (f *kubeconfigFlags) ownOptions(ctx context.Context, c *client.Client, args []string) ([]client.KubeconfigOptions, error) {
-	if len(args) > 0 {
-		return []client.KubeconfigOptions{f.options(args)}, nil
+// doubt is higher for a kubeconfig that is less likely to work.
+func (r received) doubt() int {
+	switch {
+	case r.unavailable:
+		return 2
+	case r.warned:
+		return 1
 	}
-	own, err := c.OwnClouds(ctx)
-	if err != nil {
-		return nil, err
+	return 0
+}
+
+func (f *kubeconfigFlags) receiveOwn(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, r ownRequest) (received, error) {
+	o := r.KubeconfigOptions
+	o.Exec = true
+	got, err := f.receive(ctx, cmd, a, c, o)
+	got.unavailable = r.unavailable
+	got.plugin = &kubefile.Plugin{Command: a.Command(), Interactive: true, Args: func(reference string) []string {
+		return append(f.pluginArguments(o, reference), userArgument+o.User, sessionArgument, f.Saved.Name)
+	}}
+	return got, err
+}
+
+// ownRequests returns the requests for the person's kubeconfigs that the arguments select, and why others are left out.
+func (f *kubeconfigFlags) ownRequests(own wire.OwnClouds, args []string) ([]ownRequest, error) {
+	all, inactive := requestsFor(own)
+	if len(args) == 0 {
+		return all, errors.Join(sso.RequireClouds(own), inactive)
 	}
-	var wanted []client.KubeconfigOptions
-	failures := []error{sso.RequireClouds(own)}
+	wanted := slices.DeleteFunc(all, func(r ownRequest) bool {
+		named := slices.Equal(args, []string{r.Project, r.Cloud, r.Reference}[:len(args)])
+		return !named || cmp.Or(f.user, r.User) != r.User
+	})
+	switch {
+	case len(wanted) == 0:
+		return []ownRequest{{KubeconfigOptions: f.options(args)}}, nil // The server's refusal gives the reason.
+	case len(wanted) > 1 && f.context != "":
+		return nil, fmt.Errorf("--kube-context names one context, and you have %d users in this cloud: choose one, as in --user %s",
+			len(wanted), wanted[0].User)
+	}
+	return wanted, nil
+}
+
+// requestsFor returns a request for each context of a person. The error names the clouds that she cannot use.
+func requestsFor(own wire.OwnClouds) (all []ownRequest, _ error) {
+	var inactive []error
 	for _, cloud := range own.Clouds {
 		if cloud.Inactive {
-			failures = append(failures, fmt.Errorf("your access to logical cloud %s/%s is suspended, or not applied yet: ask %s",
+			inactive = append(inactive, fmt.Errorf("your access to logical cloud %s/%s is suspended, or not applied yet: ask %s",
 				cloud.Project, cloud.Cloud, own.Contact))
 			continue
 		}
-		wanted = append(wanted, client.KubeconfigOptions{Project: cloud.Project, Cloud: cloud.Cloud, User: cloud.User})
+		for _, reference := range cloud.References {
+			o := client.KubeconfigOptions{Project: cloud.Project, Cloud: cloud.Cloud, Reference: reference, User: cloud.User}
+			all = append(all, ownRequest{KubeconfigOptions: o, unavailable: slices.Contains(cloud.Unavailable, reference)})
+		}
 	}
-	return wanted, errors.Join(failures...)
+	return all, errors.Join(inactive...)
 }

@@ -2,7 +2,6 @@ package clouds
 
 import (
 	"context"
-	"encoding/pem"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,7 +13,6 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/kubefile"
-	"github.com/keysteward/keysteward/node/textfile"
 )
 
 // A kubeconfig passes the token and the CA to "keysteward credential" in these environment variables, so that the kubeconfig
@@ -41,7 +39,7 @@ func (f *kubeconfigFlags) withPlugin(
 		return f.pluginArguments(o, reference)
 	}}
 	if f.CAFile != "" {
-		plugin.Env[userCAVariable], err = onlyCertificates(f.CAFile)
+		plugin.Env[userCAVariable], err = kit.OnlyCertificates(f.CAFile)
 		if err != nil {
 			return err
 		}
@@ -84,18 +82,6 @@ func (f *kubeconfigFlags) ownUserToken(ctx context.Context, c *client.Client, re
 		return client.ReadToken(f.TokenFile)
 	}
 	return f.Token, nil
-}
-
-// onlyCertificates returns the certificates in a PEM file. It leaves out everything else, such as a private key.
-func onlyCertificates(file string) (string, error) {
-	text, err := textfile.ReadPEM(file)
-	var certificates []byte
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" {
-			certificates = append(certificates, pem.EncodeToMemory(block)...)
-		}
-	}
-	return string(certificates), err
 }
 
 // OwnCommand returns the command that starts this program: [kit.CommandName] if the PATH resolves that name to the running

@@ -37,6 +37,17 @@ func (a *App) ReadsTerminal(in io.Reader) bool {
 	return isFile && a.Terminal(file)
 }
 
+// IsDiscarded reports whether w is the null device.
+func IsDiscarded(w io.Writer) bool {
+	file, ok := underlying(w).(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	null, noNull := os.Stat(os.DevNull)
+	return err == nil && noNull == nil && os.SameFile(info, null)
+}
+
 func IsTerminal(w io.Writer) bool {
 	file, ok := underlying(w).(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))

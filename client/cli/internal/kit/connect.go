@@ -111,7 +111,7 @@ func (n *Connection) WithoutCredentials(cmd *cobra.Command, a *App) client.Confi
 		retryFor = time.Nanosecond
 	}
 	return client.Config{
-		Servers: n.Servers, CAFile: n.CAFile, RetryFor: retryFor, WaitTimeout: n.Timeout, Dial: a.Dial,
+		Servers: n.Servers, CAFile: n.CAFile, CA: n.copiedCA(), RetryFor: retryFor, WaitTimeout: n.Timeout, Dial: a.Dial,
 		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"html"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -55,7 +56,7 @@ func (c *callback) serve(ctx context.Context, w http.ResponseWriter, r *http.Req
 		c.token, c.err = c.attempt.Finish(ctx, r.URL.Query())
 		defer close(c.done)
 		if c.err != nil {
-			sendPage(w, "You are not signed in", "Reason: "+c.err.Error()+".")
+			sendPage(w, "You are not signed in", "Reason: "+strings.TrimSuffix(c.err.Error(), ".")+". You can close this tab.")
 			return
 		}
 		sendPage(w, "You are signed in", "You can close this tab and return to the terminal.")

@@ -10,6 +10,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/contexts"
 )
 
@@ -20,6 +21,8 @@ type Saved struct {
 	// Path is the contexts file.
 	Path, Name string
 	Servers    []string
+	// Program is the process ID of the program that runs the plugin.
+	Program int
 }
 
 // LoginCommand returns what a person runs to get this session.
@@ -52,7 +55,7 @@ func (s Saved) Read() (contexts.Context, client.Token, error) {
 
 // Renew replaces a session that has ended. Of the processes that do so together, one signs in, and the others share its outcome.
 func (s Saved) Renew(ctx context.Context, ended client.Token, signIn func() (client.Token, error), waiting func()) error {
-	lock := flock.New(s.Path + "." + s.Name + ".sign-in")
+	lock := flock.New(s.file("sign-in"))
 	defer lock.Close()
 	first, err := lock.TryLock()
 	if err == nil && !first {
@@ -70,10 +73,17 @@ func (s Saved) Renew(ctx context.Context, ended client.Token, signIn func() (cli
 	case !first:
 		return fmt.Errorf("the sign-in that another command began has failed: run %s", s.LoginCommand())
 	}
-	token, err := signIn()
-	if err != nil {
+	if err := s.failedSignIn(); err != nil {
 		return err
 	}
+	token, err := signIn()
+	if err != nil {
+		if ctx.Err() == nil { // After Ctrl-C, the person's next command may open the browser again.
+			s.remember(signInFailure, "", err)
+		}
+		return err
+	}
+	s.ForgetFailures()
 	return s.store(ctx, token)
 }
 
@@ -94,6 +104,7 @@ func (s Saved) store(ctx context.Context, token client.Token) error {
 		if err := file.StoreToken(&c, string(token)); err != nil {
 			return err
 		}
+		kit.CopyCA(&c)
 		file.Set(c)
 		return nil
 	})

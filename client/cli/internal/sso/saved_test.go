@@ -1,16 +1,19 @@
 package sso
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/contexts"
+	"github.com/keysteward/keysteward/node/timetest"
 )
 
 func savedAs(t *testing.T, c contexts.Context) Saved {
@@ -65,4 +68,46 @@ func TestReplacedContextIsNeitherUsedNorOverwritten(t *testing.T) {
 		require.Empty(t, token)
 		require.Error(t, s.store(t.Context(), "new"))
 	}
+}
+
+func TestFailedSignInOpensNoFurtherBrowser(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		s := savedAs(t, contexts.Context{Name: "work", Servers: []string{"https://a"}, SSO: true})
+		opens := func(ctx context.Context, program int) (opened bool) {
+			s.Program = program
+			err := s.Renew(ctx, "ended", func() (client.Token, error) {
+				opened = true
+				return "", client.ErrSignInCanceled
+			}, nil)
+			require.ErrorContains(t, err, "canceled in the browser")
+			return opened
+		}
+		interrupted, interrupt := context.WithCancel(t.Context())
+		interrupt()
+		require.True(t, opens(interrupted, 1))
+		require.True(t, opens(t.Context(), 1), "Ctrl-C is no failure")
+		require.False(t, opens(t.Context(), 1))
+		require.False(t, opens(t.Context(), 2), "the next command of a script")
+		time.Sleep(signInPause) //nolint:forbidigo // virtual time
+		require.False(t, opens(t.Context(), 1), "a program that keeps trying")
+		require.True(t, opens(t.Context(), 2))
+		s.ForgetFailures()
+		require.True(t, opens(t.Context(), 2))
+	})
+}
+
+func TestOnlyTheSameRequestSharesAFailure(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		s := savedAs(t, contexts.Context{Name: "work", Servers: []string{"https://a"}, SSO: true})
+		s.RememberFailure("eu", errors.New("no route"))
+		require.Equal(t, "no route", s.RecentFailure("eu"))
+		require.Empty(t, s.RecentFailure("us"))
+		other := s
+		other.Program++
+		require.Empty(t, other.RecentFailure("eu"))
+		time.Sleep(credentialPause) //nolint:forbidigo // virtual time
+		require.Empty(t, s.RecentFailure("eu"))
+	})
 }

@@ -18,7 +18,8 @@ import (
 // patience is how long a person may take in the browser.
 const patience = 5 * time.Minute
 
-var errNoAnswer = errors.New("the sign-in was not confirmed in the browser within five minutes: repeat the command")
+// ErrNoAnswer means that the browser did not return in time.
+var ErrNoAnswer = errors.New("the sign-in was not confirmed in the browser within five minutes")
 
 // Browser has the flags that say how a person reaches the sign-in page.
 type Browser struct {
@@ -38,7 +39,7 @@ func (b *Browser) SignIn(ctx context.Context, cmd *cobra.Command, a *kit.App, n 
 		return "", err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, errNoAnswer)
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, ErrNoAnswer)
 	defer cancel()
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp4", fmt.Sprintf("127.0.0.1:%d", b.port))
 	if err != nil {
