@@ -1241,7 +1241,7 @@ paths:
             text/html:
               schema: {type: string}
         "303":
-          description: To `/sign-in` with `error=oidc-failed` or `error=oidc-no-role`. The node's log has the reason.
+          description: To `/sign-in` with `error=oidc-failed`, `oidc-no-role` or `oidc-suspended`. The node's log has the reason.
         default: {$ref: "#/components/responses/Problem"}
   /v1/suspensions:
     parameters:

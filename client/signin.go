@@ -58,6 +58,10 @@ func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) 
 	return s, nil
 }
 
+// PreferCloud makes the session hold the groups of one logical cloud, given as PROJECT/NAME, if not all of the person's groups fit.
+// Call it before the URL is opened, and at most once. Servers before version 0.7.0 refuse such a URL.
+func (s *SignIn) PreferCloud(cloud string) { s.URL += "&cloud=" + url.QueryEscape(cloud) }
+
 // Matches reports whether the query of a request to the program's port belongs to this attempt. Any web page can send others.
 func (s *SignIn) Matches(query url.Values) bool {
 	return subtle.ConstantTimeCompare([]byte(query.Get("state")), []byte(s.state)) == 1

@@ -71,8 +71,8 @@ func confirmOwner(c *httpserver.Call, want kubeconfigRequest) error {
 // teamHint tells a person why her session may lack a group. It does not depend on the cloud, whose existence she must not learn.
 func teamHint(person *access.User, project, cloud string) string {
 	if person.OmittedGroups == 0 {
-		return "if you have just joined its team, sign in again"
+		return "if you have just joined its team, sign in again with keysteward login"
 	}
-	return fmt.Sprintf("%d of your groups did not fit into your session: to get this cloud's, open /v1/session/oidc?cloud=%s/%s "+
-		"on this server in your browser, then sign in again", person.OmittedGroups, project, cloud)
+	return fmt.Sprintf("%d of your groups did not fit into your session: to get this cloud's, run keysteward login --prefer-cloud %s/%s",
+		person.OmittedGroups, project, cloud)
 }

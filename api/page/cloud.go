@@ -23,11 +23,13 @@ type cloudPage struct {
 
 // cloudMember is a user or a group with its rights.
 type cloudMember struct {
-	Name        string
-	Identity    string
-	IsGroup     bool
-	Roles       []string
-	Permissions []permissionLine
+	Name     string
+	Identity string
+	// IsGroup is set for a group of Kubernetes, and IsTeam for a user whose identity is a group of the provider.
+	IsGroup, IsTeam bool
+	Suspended       bool
+	Roles           []string
+	Permissions     []permissionLine
 }
 
 type permissionLine struct{ Name, Text string }
@@ -58,7 +60,11 @@ func (v *visit) cloud() (any, error) {
 	}
 	granted := grantsOf(v.state, k)
 	for _, u := range p.Settings.GetUsers() {
-		p.Members = append(p.Members, granted.to(cloudMember{Name: u.GetName(), Identity: fsm.IdentityText(u.GetIdentity())}))
+		id := u.GetIdentity()
+		p.Members = append(p.Members, granted.to(cloudMember{
+			Name: u.GetName(), Identity: fsm.IdentityText(id), IsTeam: id.GetGroup() != "",
+			Suspended: v.state.IsSuspended(id.GetEmail(), id.GetSubject()),
+		}))
 	}
 	for _, group := range p.Settings.GetGroups() {
 		p.Members = append(p.Members, granted.to(cloudMember{Name: group, IsGroup: true}))

@@ -18,10 +18,11 @@ const cloudRows = 25
 
 type cloudList struct {
 	// Columns are the clusters of the listed clouds, as PROVIDER/CLUSTER.
-	Columns  []string
-	Rows     []cloudRow
-	Next     uint64
-	Clusters []clusterRow
+	Columns   []string
+	Rows      []cloudRow
+	Next      uint64
+	Clusters  []clusterRow
+	Suspended suspendedList
 }
 
 type cloudRow struct {
@@ -65,8 +66,8 @@ func (v *visit) clouds() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := &cloudList{Clusters: v.clusterRows()}
 	text := strings.ToLower(strings.TrimSpace(v.Param("q")))
+	list := &cloudList{Clusters: v.clusterRows(), Suspended: v.suspendedPeople(text)}
 	matches := uint64(0)
 	for k := range v.state.AllClouds() {
 		if !v.call.Caller.SeesProject(k.GetProject()) || !cloudMatches(k, text) {

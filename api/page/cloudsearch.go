@@ -15,7 +15,7 @@ const listedUsers = 3
 // listedUser is a user of a cloud in the list of clouds.
 type listedUser struct {
 	Name string
-	// Who says who signs in as the user. It is set only where the row shows it.
+	// Who says who signs in as the user. It is set for a team, and for a person whom the search has found.
 	Who   string
 	found bool
 }
@@ -37,9 +37,12 @@ func usersOf(k *fsmpb.LogicalCloud, text string) []listedUser {
 			users = append(users, listedUser{Name: u.GetName(), found: finds(text, u.GetName())})
 		}
 		id := u.GetIdentity()
-		if who := cmp.Or(id.GetEmail(), id.GetSubject()); finds(text, who) {
-			users[i].Who = who
+		switch {
+		case finds(text, cmp.Or(id.GetEmail(), id.GetSubject(), id.GetGroup())):
+			users[i].Who = fsm.IdentityText(id)
 			users[i].found = true
+		case id.GetGroup() != "" && users[i].Who == "":
+			users[i].Who = fsm.IdentityText(id)
 		}
 	}
 	return users

@@ -47,6 +47,7 @@ func (s *Service) signInFailure(code, account string) string {
 		"ended":            "Your session has ended. Sign in to continue where you were.",
 		"oidc-unavailable": "The identity provider is unreachable. Try again later.",
 		"oidc-failed":      "The identity provider did not confirm your identity. Try again.",
+		"oidc-suspended":   yours + " is suspended in this cluster. " + ask,
 		"oidc-no-role":     yours + " has no role in this cluster. " + ask,
 	}[code]
 }

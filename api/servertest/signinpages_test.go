@@ -112,10 +112,60 @@ func TestListOfCloudsStaysShortAndFindsAPerson(t *testing.T) {
 		"identities":{"alice":{"email":"anna@example.org"},"bob":{"subject":"id-bob"},"user-39":{"email":"zoe@example.org"}}`))
 	require.Contains(t, h.pageText("/ui/clouds"), ">jane, alice, bob and 40 more<")
 	for query, want := range map[string]string{
-		"ZOE@example.org": ">user-39 (zoe@example.org), jane", "id-bob": ">bob (id-bob), jane", "user-17": ">user-17, jane",
-		"anna@": ">alice (anna@example.org)", "alice@": ">alice (Alice@Example.org)", "nobody@": "Nothing matches", "email": "Nothing matches",
+		"ZOE@example.org": ">user-39 (email zoe@example.org), jane", "id-bob": ">bob (subject id-bob), jane",
+		"user-17": ">user-17, jane",
+		"anna@":   ">alice (email anna@example.org)", "alice@": ">alice (email Alice@Example.org)",
+		"nobody@": "No cloud matches", "email": "No cloud matches",
 	} {
 		require.Contains(t, h.pageText("/ui/clouds?q="+url.QueryEscape(query)), want)
 	}
 	require.NotContains(t, h.pageText("/ui/clouds?q=zoe", h.browserOf(person("kim", "operator"))), "zoe@", "her project is another")
+}
+
+func TestPagesKnowTeams(t *testing.T) {
+	t.Parallel()
+	h, _ := cloudWithTeam(t)
+	require.Contains(t, h.pageText("/ui/clouds"), ">jane, web (group team-web), bob<")
+	require.Contains(t, h.pageText("/ui/clouds?q=TEAM-web"), ">web (group team-web), jane, bob<")
+	require.Contains(t, h.pageText("/ui/clouds?open=p/c"), "all members of the group team-web")
+	require.Regexp(t, `(?s)through the group</span> team-web.*>web@r1/p/c<`, h.pageText("/my-clouds", h.browserOf(member("nina", "team-web"))))
+	beforeJoining := h.pageText("/my-clouds", h.browserOf(member("nina")))
+	require.Equal(t, "/v1/session/oidc", linkOf(t, beforeJoining, "sign in again").Path, "only the provider knows her groups")
+	require.NotContains(t, beforeJoining, "did not fit")
+}
+
+func TestPagesShowWhoIsSuspended(t *testing.T) {
+	t.Parallel()
+	h, _ := cloudWithTeam(t)
+	require.NotContains(t, h.pageText("/ui/clouds")+h.pageText("/ui/clouds?open=p/c"), "uspended")
+	h.suspend(`{"subject":"id-bob","reason":"<lost laptop>"}`)
+	require.Regexp(t, "Subject id-bob.*&lt;lost laptop&gt;", h.pageText("/ui/clouds"))
+	require.Contains(t, h.pageText("/ui/clouds?open=p/c"), "This person is suspended")
+	limited := h.browserOf(person("kim", "operator"))
+	require.Equal(t, http.StatusForbidden, h.get("/v1/suspensions", limited).Code)
+	require.NotContains(t, h.pageText("/ui/clouds", limited), "id-bob")
+	for i := range 30 {
+		h.suspend(fmt.Sprintf(`{"email":"p%d@example.org"}`, i))
+	}
+	require.Contains(t, h.pageText("/ui/clouds"), "6 more are not listed")
+	require.Contains(t, h.pageText("/ui/clouds?q=ID-bob"), "Subject id-bob")
+}
+
+func TestSuspendedPersonLearnsWhyAndCanLeave(t *testing.T) {
+	t.Parallel()
+	o := newOIDCTest(t)
+	o.node.RaiseFeatureLevel()
+	kim := mockoidc.MockUser{Subject: "s-1", Email: "kim@example.org", EmailVerified: true}
+	session := cookiesOf(o.visit(kim, "/"))
+	o.suspend(`{"email":"kim@example.org"}`)
+	back := linkOf(t, o.form(o.visit(kim, confirmPage)), "Return to the terminal")
+	require.Equal(t, "Your account kim@example.org is suspended in this cluster. Ask an admin.", back.Query().Get("error_description"))
+
+	open := func(path string) string {
+		return o.do("", http.MethodGet, path, "", session, header("Accept", browser)).Body.String()
+	}
+	refusal := open("/my-clouds")
+	require.Contains(t, refusal, "@example.org is suspended")
+	another := linkOf(t, open(linkOf(t, refusal, "Sign in again").String()), "Use another account")
+	require.Equal(t, http.StatusSeeOther, o.do("", http.MethodGet, another.String(), "", session).Code)
 }

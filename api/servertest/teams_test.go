@@ -116,7 +116,8 @@ func TestCloudsCannotOverflowASession(t *testing.T) {
 	crowded := h.browserOf(nina)
 	require.Equal(t, "viewer", read[wire.Session](t, h.get("/v1/session", crowded)).Role)
 	require.InDelta(t, 501-165, read[wire.OwnClouds](t, h.get("/v1/session/clouds", crowded)).OmittedGroups, 10)
-	require.Contains(t, h.kubeconfig(ofR1, crowded).Body.String(), "/v1/session/oidc?cloud=p/c")
+	require.Contains(t, h.kubeconfig(ofR1, crowded).Body.String(), "keysteward login --prefer-cloud p/c")
+	require.Regexp(t, "(?s)of your groups did not fit.*--prefer-cloud", h.pageText("/my-clouds", crowded))
 
 	nina.WantedCloud = "p/c"
 	require.Equal(t, http.StatusOK, h.kubeconfig(ofR1, bearing(h.commandLineOf(h.browserOf(nina)))).Code)

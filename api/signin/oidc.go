@@ -142,6 +142,9 @@ func (s *service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 func (s *service) refused(c *httpserver.Call, a attempt, id *identity, err error) httpserver.Answer {
 	person := id.user()
 	tellForm(c, accountCookie, providerText(cmp.Or(person.Email, "with the subject "+person.Subject), ""))
+	if errors.Is(err, access.ErrSuspended) {
+		return s.failed(c, a, "oidc-suspended", err)
+	}
 	if missing := id.missing(); missing != "" {
 		tellForm(c, explanationCookie, missing)
 		err = fmt.Errorf("%w; %s", err, missing)

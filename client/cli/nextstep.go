@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,10 +32,18 @@ func nextStep(cmd *cobra.Command, err error) string {
 		return "add an address of the leader to --server, or correct its --advertise-api; " +
 			"followers forward requests only if they are unsealed and all nodes are upgraded"
 	}
+	if kit.UsesSSO(cmd) && isForPeople(cmd) && client.IsType(err, client.TypeForbidden) {
+		return "" // The refusal says whom to ask, and no other command or credential would help.
+	}
 	if cmd.Flags().Lookup("raft-tls-ca") != nil {
 		return serverStep(value, err) // A server lacks the flags that the advice about credentials and certificates names.
 	}
 	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))
+}
+
+// isForPeople reports whether the session of "login --sso" is enough for a command.
+func isForPeople(cmd *cobra.Command) bool {
+	return slices.Contains([]string{"whoami", "kubeconfig get"}, kit.CommandPath(cmd))
 }
 
 // contextStep returns advice for errors about settings that came from a context, a variable or a prompt, and not from a flag.

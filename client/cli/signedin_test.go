@@ -20,7 +20,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/clienttest"
 	"github.com/keysteward/keysteward/client/contexts"
-	"github.com/keysteward/keysteward/node/porttest"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 const fromTerminal = `{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","spec":{"interactive":true}}`
@@ -33,7 +33,8 @@ type person struct {
 	admin   shell
 	cluster *clienttest.Cluster
 	// own is the list of her clouds. While it is nil, the servers fail to give it.
-	own atomic.Pointer[wire.OwnClouds]
+	own       atomic.Pointer[wire.OwnClouds]
+	suspended atomic.Bool
 }
 
 // signedIn returns Alice, who has shop/web in eu and us, and shop/wiki in eu.
@@ -45,6 +46,8 @@ func signedIn(t *testing.T) *person {
 		"clouds references add shop wiki eu --provider acme", "clouds instantiate shop wiki --wait")
 	p.cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch own := p.own.Load(); {
+		case p.suspended.Load():
+			clienttest.Problem(w, http.StatusForbidden, "forbidden", "alice@example.org is suspended: ask an admin")
 		case r.URL.Path != "/v1/session/clouds":
 			return false
 		case own == nil:
@@ -138,6 +141,8 @@ func TestMergeRemovesOnlyHerEndedContexts(t *testing.T) {
 	down.Unavailable = down.References
 	p.has(inactive, down)
 	require.Contains(t, p.fails(t, "kubeconfig get --merge"), "shop/wiki is suspended")
+	p.own.Store(&wire.OwnClouds{Clouds: []wire.OwnCloud{hers("web", "eu")}, OmittedGroups: 2})
+	require.Regexp(t, "2 of your groups .* --prefer-cloud", p.run(t, "kubeconfig", "get", "--merge").err)
 	p.own.Store(nil)
 	require.NotZero(t, p.run(t, "kubeconfig", "get", "--merge", "--timeout", "100ms").code)
 	p.has(hers("web", "eu"))
@@ -155,8 +160,21 @@ func TestMergeRemovesOnlyHerEndedContexts(t *testing.T) {
 	ofAnotherCluster.env["KUBECONFIG"] = writeFile(t, strings.ReplaceAll(string(text), clienttest.ClusterID, "another"))
 	p.has()
 	require.NotContains(t, ofAnotherCluster.fails(t, "kubeconfig get --merge"), "removed")
-	require.Contains(t, p.fails(t, "kubeconfig get --merge"), "no logical cloud names you")
+	require.Contains(t, p.fails(t, "kubeconfig get --merge"), "add your address alice@example.org to one; if you have just joined a team")
 	require.Equal(t, "by-hand key second token", p.contexts(t))
+}
+
+func TestSuspendedPersonKeepsHerContextsAndGetsNoWrongAdvice(t *testing.T) {
+	t.Parallel()
+	p := signedIn(t)
+	p.do(t, "kubeconfig get --merge")
+	before := p.kubeconfig(t)
+	p.suspended.Store(true)
+	p.terminal = true
+	for _, line := range []string{"kubeconfig get --merge", "whoami", p.plugin()} {
+		require.Regexp(t, `^[^\n]*alice@example.org is suspended[^\n]*\n$`, p.fails(t, line))
+	}
+	require.Equal(t, before, p.kubeconfig(t))
 }
 
 func TestTakenNameDoesNotKeepOutHerOtherClouds(t *testing.T) {
@@ -252,6 +270,12 @@ func TestSignInOutlastsItsCAFile(t *testing.T) {
 	require.NoError(t, os.Remove(c.CAFile))
 	sh.do(t, "whoami --context work")
 	require.Contains(t, sh.run(t, "whoami", "--context", "work", "--ca-file", c.CAFile+".typo").err, "no such file")
+}
+
+func TestPreferredCloudIsChecked(t *testing.T) {
+	t.Parallel()
+	shell{}.rejects(t, "login --sso --prefer-cloud web", ExitUsage, "expected PROJECT/CLOUD")
+	shell{}.rejects(t, "login --prefer-cloud shop/web --server "+closedPort(t), ExitUsage, "needs --sso")
 }
 
 func TestAccountNamespaceIsChecked(t *testing.T) {

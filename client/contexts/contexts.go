@@ -29,6 +29,8 @@ type Context struct {
 	ClientKey  string   `json:"clientKey,omitempty"  yaml:"client-key,omitempty"`
 	// SSO means that a person signs in with a company account. TokenFile then has her session.
 	SSO bool `json:"sso,omitempty" yaml:"sso,omitempty"`
+	// PreferredCloud is PROJECT/NAME of the logical cloud whose groups each of her sessions must hold. It is usually empty.
+	PreferredCloud string `json:"preferredCloud,omitempty" yaml:"preferred-cloud,omitempty"`
 	// CACopy has the certificates of CAFile in PEM, as they were at the last sign-in with SSO. They count only if that file is missing.
 	CACopy string `json:"-" yaml:"ca-copy,omitempty"`
 	// Kubernetes is set if the servers are reached through a Kubernetes API.

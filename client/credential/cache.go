@@ -61,6 +61,7 @@ type record struct {
 	Certificate []byte    `json:"certificate"`
 	Key         []byte    `json:"key"`
 	Token       string    `json:"token,omitempty"`
+	Version     string    `json:"version,omitempty"`
 
 	credential Credential
 }
@@ -85,6 +86,7 @@ func (c *Cache) load() (record, bool) {
 	if err != nil {
 		return record{}, false
 	}
+	r.credential.Version = r.Version
 	return r, true
 }
 
@@ -94,6 +96,7 @@ func (c *Cache) save(r record) error {
 	r.Subject = c.subject
 	r.Certificate = r.credential.Certificate
 	r.Token = r.credential.Token
+	r.Version = r.credential.Version
 	text, err := json.Marshal(r)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrCache, err)

@@ -26,6 +26,8 @@ type Credential struct {
 	NotBefore, NotAfter time.Time
 	// Serial is the certificate's serial number in hexadecimal digits.
 	Serial string
+	// Version is what the cluster called the credential before it was fetched. The cache keeps it for [Source.Current].
+	Version string
 }
 
 // Format writes "[redacted]" whatever the verb.

@@ -20,11 +20,12 @@ import (
 type loginFlags struct {
 	kit.Connection
 
-	force      bool
-	kubernetes bool
-	release    contexts.Kubernetes
-	sso        bool
-	browser    sso.Browser
+	force          bool
+	kubernetes     bool
+	release        contexts.Kubernetes
+	sso            bool
+	browser        sso.Browser
+	preferredCloud string
 }
 
 func LoginCommand(a *kit.App) *cobra.Command {
@@ -61,6 +62,8 @@ The context's name is then CONTEXT, or the release's.
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().BoolVar(&f.force, "force", false, "replace a context that has other servers, or with --sso other credentials")
 	cmd.Flags().BoolVar(&f.sso, "sso", false, "sign in with your company's account, to get your own kubeconfigs")
+	cmd.Flags().StringVar(&f.preferredCloud, "prefer-cloud", "",
+		"with --sso, if not all your groups fit into a session: PROJECT/CLOUD whose groups come first (default: unchanged)")
 	f.browser.AddTo(cmd)
 	f.addKubernetesFlags(cmd)
 	return cmd
@@ -77,6 +80,8 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 	switch {
 	case f.wantsSSO(cmd):
 		err = f.signIn(cmd, a)
+	case kit.OnCommandLine(cmd, "prefer-cloud"):
+		err = kit.Usagef("--prefer-cloud needs --sso")
 	case !f.Saved.Kubernetes.IsSet() || f.TokenFile != "":
 		err = f.readToken(cmd, a)
 	}

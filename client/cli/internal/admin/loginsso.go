@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,13 +14,19 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/cli/internal/sso"
+	"github.com/keysteward/keysteward/node/textfile"
 )
+
+var cloudPath = regexp.MustCompile(`^[\w.-]+/[\w.-]+$`)
 
 func (f *loginFlags) checkSSO(cmd *cobra.Command) error {
 	for _, flag := range []string{"kubernetes", "token-file", "client-cert", "client-key"} {
 		if f.sso && cmd.Flags().Changed(flag) {
 			return kit.Usagef("--sso excludes --%s and its variable %s", flag, kit.EnvName(flag))
 		}
+	}
+	if f.preferredCloud != "" && !cloudPath.MatchString(f.preferredCloud) {
+		return kit.Usagef("--prefer-cloud %s: expected PROJECT/CLOUD", textfile.Quote(f.preferredCloud))
 	}
 	return nil
 }
@@ -42,6 +49,9 @@ func (f *loginFlags) signIn(cmd *cobra.Command, a *kit.App) (err error) {
 			"or replace them with --force", old.Name, strings.Join(f.Servers, ","))
 	}
 	f.sso = true
+	if cmd.Flags().Changed("prefer-cloud") {
+		f.Saved.PreferredCloud = f.preferredCloud
+	}
 	f.Token, err = f.browser.SignIn(cmd.Context(), cmd, a, &f.Connection)
 	if errors.Is(err, sso.ErrNoAnswer) {
 		return fmt.Errorf("%w: see whether the browser shows a reason, and repeat the command", err)
@@ -52,6 +62,7 @@ func (f *loginFlags) signIn(cmd *cobra.Command, a *kit.App) (err error) {
 func printOwnClouds(ctx context.Context, cmd *cobra.Command, c *client.Client) {
 	own, err := c.OwnClouds(ctx)
 	if err == nil {
+		sso.WarnOfOmittedGroups(cmd, own)
 		err = sso.RequireClouds(own)
 	}
 	if err != nil {

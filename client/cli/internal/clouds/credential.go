@@ -21,7 +21,6 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/sso"
 	"github.com/keysteward/keysteward/client/contexts"
 	"github.com/keysteward/keysteward/client/credential"
-	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
 const cacheFor = time.Minute
@@ -137,6 +136,9 @@ func (f *credentialFlags) answer(ctx context.Context, cmd *cobra.Command, a *kit
 			// Print messages about retries only if kubectl is blocked until a retry succeeds. That is the case when there is
 			// no cached certificate to fall back on.
 			f.Muted.Store(!wait)
+			if f.Saved.SSO {
+				return f.fetchWithVersion(ctx, c, wait)
+			}
 			return f.fetch(ctx, c, wait)
 		},
 		Current: func(ctx context.Context, kept credential.Credential) (bool, error) {
@@ -181,7 +183,7 @@ func (f *credentialFlags) options() client.KubeconfigOptions {
 	return client.KubeconfigOptions{Project: f.project, Cloud: f.cloud, Reference: f.reference, User: f.user, Hold: -1}
 }
 
-// tokenReuse is how long a token is used before it is replaced. Each new one costs an audit record. But a token must outlast an
+// tokenReuse is how long a token is used before it is replaced. Each new one costs a request to Kubernetes. But a token must outlast an
 // outage, and only Kubernetes knows whether its service account was deleted and created again.
 const tokenReuse = 10 * time.Minute
 
@@ -197,7 +199,7 @@ func (f *credentialFlags) current(ctx context.Context, c *client.Client, kept cr
 		// and the answer to that request gives the reason.
 		return false, nil
 	}
-	return serial != "" && serial == cmp.Or(kept.Serial, kubeconfig.TokenAccount(kept.Token)), err
+	return serial != "" && serial == cmp.Or(kept.Serial, kept.Version), err
 }
 
 // outages are the reasons for which the servers cannot use a Kubernetes cluster at all. kubectl does not wait for their end.

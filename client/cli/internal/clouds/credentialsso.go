@@ -1,6 +1,7 @@
 package clouds
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -78,4 +79,17 @@ func (f *credentialFlags) answerWithSession(cmd *cobra.Command, a *kit.App, save
 		saved.RememberFailure(subject, err)
 	}
 	return err
+}
+
+// fetchWithVersion gets a token, and the version by which the plugin later sees whether the token is still right. It asks for the
+// version first, so that a change in between makes the token look outdated.
+func (f *credentialFlags) fetchWithVersion(ctx context.Context, c *client.Client, wait bool) (credential.Credential, error) {
+	version, err := c.CertificateSerial(ctx, f.options())
+	if meaning(err) == credential.Away {
+		return credential.Credential{}, err
+	}
+	// Other errors are dropped, because only the answer to the next request has their reason.
+	found, err := f.fetch(ctx, c, wait)
+	found.Version = version
+	return found, err
 }

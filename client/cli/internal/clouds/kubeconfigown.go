@@ -37,7 +37,11 @@ func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit
 	}
 	wanted, err := f.ownRequests(own, args)
 	failures := []error{err}
-	if f.merge && len(args) == 0 {
+	if len(args) == 0 {
+		sso.WarnOfOmittedGroups(cmd, own)
+	}
+	// Without all her groups, the list can lack clouds that she still has.
+	if f.merge && len(args) == 0 && own.OmittedGroups == 0 {
 		failures = append(failures, f.removeEnded(ctx, cmd, a, c, own))
 	}
 	var all []received
@@ -53,6 +57,9 @@ func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit
 	slices.SortStableFunc(all, func(a, b received) int { return a.doubt() - b.doubt() })
 	if len(all) > 0 {
 		failures = append(failures, f.deliver(ctx, cmd, a, all...))
+	}
+	if len(all) > 0 && len(args) == 0 && f.merge && !f.Quiet {
+		printNotes(cmd, sso.AfterJoining+", and repeat this command")
 	}
 	return errors.Join(failures...)
 }

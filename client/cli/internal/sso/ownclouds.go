@@ -3,8 +3,14 @@ package sso
 import (
 	"fmt"
 
+	"github.com/spf13/cobra"
+
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
+
+// AfterJoining is the advice for a person whose session is older than her membership.
+const AfterJoining = "if you have just joined a team, sign in again with keysteward login"
 
 // RequireClouds tells a person whom no cloud names what to ask for.
 func RequireClouds(own wire.OwnClouds) error {
@@ -12,8 +18,16 @@ func RequireClouds(own wire.OwnClouds) error {
 	case len(own.Clouds) > 0:
 		return nil
 	case own.Email == "":
-		return fmt.Errorf("no logical cloud names you, and your account has no verified email address: ask %s to add your subject %q to one",
-			own.Contact, own.Subject)
+		return fmt.Errorf("no logical cloud names you, and your account has no verified email address: ask %s to add your subject %q to one; %s",
+			own.Contact, own.Subject, AfterJoining)
 	}
-	return fmt.Errorf("no logical cloud names you yet: ask %s to add your address %s to one", own.Contact, own.Email)
+	return fmt.Errorf("no logical cloud names you yet: ask %s to add your address %s to one; %s", own.Contact, own.Email, AfterJoining)
+}
+
+// WarnOfOmittedGroups tells a person how to get a cloud that her session has no room for.
+func WarnOfOmittedGroups(cmd *cobra.Command, own wire.OwnClouds) {
+	if own.OmittedGroups > 0 {
+		kit.Warn(cmd, fmt.Sprintf("%d of your groups did not fit into your session: to get a missing cloud, "+
+			"run keysteward login --prefer-cloud PROJECT/CLOUD", own.OmittedGroups))
+	}
 }

@@ -51,6 +51,9 @@ func (b *Browser) SignIn(ctx context.Context, cmd *cobra.Command, a *kit.App, n 
 	if err != nil {
 		return "", err
 	}
+	if n.Saved.PreferredCloud != "" {
+		attempt.PreferCloud(n.Saved.PreferredCloud)
+	}
 	request := "Open this address in a browser to sign in:"
 	if !b.onlyPrint && openBrowser(a, attempt.URL) {
 		request = "Sign in with your browser. If it does not open, use this address:"

@@ -1,0 +1,39 @@
+package page
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/keysteward/keysteward/api/httpserver"
+)
+
+// suspendedList has the first suspended people who match the search. More counts the other matches.
+type suspendedList struct {
+	Rows []suspendedRow
+	More int
+}
+
+type suspendedRow struct {
+	Person, Reason, By string
+	Since              time.Time
+}
+
+// suspendedPeople returns nothing for a caller with limits, who cannot read /v1/suspensions either.
+func (v *visit) suspendedPeople(text string) (list suspendedList) {
+	if v.Limited() {
+		return list
+	}
+	for s := range v.state.Suspensions() {
+		switch {
+		case text != "" && !finds(text, s.GetEmail()+s.GetSubject()):
+		case len(list.Rows) == cloudRows:
+			list.More++
+		default:
+			list.Rows = append(list.Rows, suspendedRow{
+				Person: cmp.Or(s.GetEmail(), "Subject "+s.GetSubject()), Reason: s.GetReason(), By: s.GetBy(),
+				Since: httpserver.Time(s.GetSinceWallMs()),
+			})
+		}
+	}
+	return list
+}
