@@ -80,10 +80,10 @@ func TestCloudInThreeCommands(t *testing.T) {
 	d.must("clouds", "delete", "shop", "web")
 	d.must("clouds", "clusters", "delete", "acme", "eu")
 	kube.StopSigner()
-	register := []string{"clouds", "clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"}
+	register := []string{"clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"}
 	require.Regexp(t, "(?s)namespace kube-system has lost its permissions.*users get tokens",
-		d.must(append(register, "--account-namespace", "kube-keysteward")...))
-	require.Contains(t, d.must(append(register, "--no-check")...), "service account kube-keysteward/", "the account does not move back")
+		d.must("clouds", append(register, "--account-namespace", "kube-keysteward")...))
+	require.Contains(t, d.must("clouds", append(register, "--no-check")...), "service account kube-keysteward/", "the account does not move back")
 	cloud = "api"
 	apply(": web", ": api")
 	d.must("kubeconfig", "get", "shop", "api", "--exec", "--out", alice, "--force")
