@@ -71,7 +71,7 @@ type Signer struct {
 	// separate queues, so that a block does not wait behind a large batch of attestations.
 	blocks, votes decisions
 	turns         *turns
-	registered    registrations
+	repeats       *repeats
 	timeout       time.Duration
 	metrics       *metrics
 	duties        duties
@@ -93,6 +93,7 @@ func New(cfg Config) (*Signer, error) {
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
 		Now: s.clock.now, AwaitTurn: s.awaitReportTurn,
 	})
+	s.repeats = newRepeats(cfg.Chain)
 	s.proposals.log.Since = time.Now()
 	s.duties.byPod = s.metrics.byPod
 	s.leader.shares = s.shares
@@ -203,7 +204,7 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if err := checkFeeRecipient(s.node.View(), pubkey, m); err != nil {
 		return validator.Signature{}, err
 	}
-	if signature, again := s.registered.get(pubkey, m.Root); again {
+	if signature, again := s.repeats.get(pubkey, m); again {
 		return signature, nil
 	}
 	if u == later {
@@ -220,8 +221,8 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 		return validator.Signature{}, err
 	}
 	signature, err := s.secrets.sign(ctx, s.node.View(), pubkey, m.Root)
-	if err == nil && m.Type == message.TypeValidatorRegistration {
-		s.registered.put(pubkey, m.Root, signature)
+	if err == nil {
+		s.repeats.put(pubkey, m, signature)
 	}
 	return signature, err
 }

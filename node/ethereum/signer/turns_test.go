@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
-	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
@@ -189,16 +188,4 @@ func TestUrgencyOfMessages(t *testing.T) {
 	} {
 		require.Equal(t, want, urgencyOf(&m, 7), m)
 	}
-}
-
-func TestOnlyTheSameRegistrationIsRepeated(t *testing.T) {
-	t.Parallel()
-	var r registrations
-	r.put(validator.PublicKey{1}, [32]byte{2}, validator.Signature{3})
-	signature, again := r.get(validator.PublicKey{1}, [32]byte{2})
-	require.True(t, again)
-	require.Equal(t, validator.Signature{3}, signature)
-	_, otherRoot := r.get(validator.PublicKey{1}, [32]byte{})
-	_, otherKey := r.get(validator.PublicKey{}, [32]byte{2})
-	require.False(t, otherRoot || otherKey)
 }
