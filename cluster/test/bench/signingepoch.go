@@ -46,6 +46,7 @@ func (a *attestations) measureEpoch(ctx context.Context, who string, conns *sign
 	a.used = len(a.keys)
 	begin = a.chain.Start(max(a.chain.Slot(begin)+1, (a.epoch-1)*slotsPerEpoch))
 	first := a.chain.Slot(begin)
+	a.burstSlot = first
 	var all sync.WaitGroup
 	for _, keys := range a.byPod() {
 		all.Go(func() { l.burst(ctx, begin, first, keys) })
@@ -66,6 +67,20 @@ func (a *attestations) measureEpoch(ctx context.Context, who string, conns *sign
 		figures = append(figures, latency(name, l.took[kind]), extreme(name+", slowest", l.took[kind], 1))
 	}
 	return figures
+}
+
+// measureNextBurst asks for the selection proofs and registrations of the epoch after that of [attestations.measureEpoch], without
+// other duties. All were asked for before, except one selection proof of each key.
+func (a *attestations) measureNextBurst(ctx context.Context, conns *signerConns) (figure, error) {
+	l := &epochLoad{attestations: a, conns: conns, took: map[string][]time.Duration{}}
+	begin := time.Now()
+	var all sync.WaitGroup
+	for _, keys := range a.byPod() {
+		all.Go(func() { l.burst(ctx, begin, a.burstSlot+slotsPerEpoch, keys) })
+	}
+	all.Wait()
+	const name = "Keysteward, the next epoch: selection proofs and registrations alone, until the last"
+	return figure{Name: name, Unit: "s", Value: time.Since(begin).Seconds()}, l.first
 }
 
 func (a *attestations) byPod() map[string][]validatorKey {

@@ -20,6 +20,8 @@ type attestations struct {
 	epoch int64 // of the next attestations
 	used  int   // keys that have attested in it
 	slot  int64 // of the last ones
+	// burstSlot is the first slot of the epoch that was measured last.
+	burstSlot int64
 }
 
 // duty is one attestation, due at a time after the beginning.

@@ -10,6 +10,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// signatureItself names the contender that does only the work which no attestation can avoid.
+const signatureItself = "BLS signatures of one hashed message"
+
 // contender is a load whose highest rate is compared.
 type contender struct {
 	name string
@@ -50,7 +53,7 @@ func (s *shortEpochs) compareRates(ctx context.Context) error {
 		{"attestations", nodes, proxies, through(&s.conns)},
 		{"attestations with PostgreSQL", postgres, nil, through(direct)},
 		{"BLS signatures alone", nil, nil, alone(func(secret *validator.SecretKey, root [32]byte) { secret.Sign(root) })},
-		{"BLS signatures of one hashed message", nil, nil, alone(func(secret *validator.SecretKey, _ [32]byte) { secret.SignHashed(hashed) })},
+		{signatureItself, nil, nil, alone(func(secret *validator.SecretKey, _ [32]byte) { secret.SignHashed(hashed) })},
 	}
 	if s.dirk == "" {
 		s.leftOut = append(s.leftOut, "the comparison with Dirk, because DIRK names no program")
@@ -123,10 +126,21 @@ func (s *shortEpochs) rates(ctx context.Context, all []contender, atOnce int) ([
 	for _, other := range rates[1:] {
 		figures = append(figures, figure{Name: "ours as a multiple of " + other.Name, Unit: "times", Value: rates[0].Value / other.Value})
 	}
+	itself := slices.IndexFunc(all, func(c contender) bool { return c.name == signatureItself })
+	figures = append(figures, partsOfCost(costs[itself].Value, serverCosts[0], costs[0].Value)...)
 	for i := range figures {
 		figures[i].Name = fmt.Sprintf("%d requests at a time: %s", atOnce, figures[i].Name)
 	}
 	return figures, nil
+}
+
+// partsOfCost divides the processor time of an attestation. The arguments are milliseconds, and each includes the one before.
+func partsOfCost(signature, nodes, total float64) []figure {
+	return []figure{
+		{Name: "processor time of the signature itself", Unit: "ms", Value: signature},
+		{Name: "processor time of all else in the three nodes", Unit: "ms", Value: nodes - signature},
+		{Name: "processor time of proxy and client", Unit: "ms", Value: total - nodes},
+	}
 }
 
 // steadyRate lets all keys attest again and again, for the whole duration of a load. A wait for the next epoch does not count.
