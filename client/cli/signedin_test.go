@@ -156,7 +156,7 @@ func TestMergeRemovesOnlyHerEndedContexts(t *testing.T) {
 
 	text, err := os.ReadFile(p.env["KUBECONFIG"])
 	require.NoError(t, err)
-	ofAnotherCluster := p.shell.export()
+	ofAnotherCluster := p.export()
 	ofAnotherCluster.env["KUBECONFIG"] = writeFile(t, strings.ReplaceAll(string(text), clienttest.ClusterID, "another"))
 	p.has()
 	require.NotContains(t, ofAnotherCluster.fails(t, "kubeconfig get --merge"), "removed")

@@ -68,7 +68,7 @@ func Create(ctx context.Context, admin []byte, namespace string) (Account, error
 	if present != account.Namespace {
 		account.Former = present
 	}
-	token, err := applyAll(ctx, api, account.Namespace)
+	token, err := applyAll(ctx, api, account.Namespace, account.Former != "")
 	if err != nil {
 		return Account{}, fmt.Errorf(failed, err)
 	}
@@ -119,35 +119,45 @@ func connect(flat []byte) (*rest.RESTClient, error) {
 	return rest.UnversionedRESTClientFor(config)
 }
 
-// applyAll applies the manifests, waits until Kubernetes has put the token into the Secret, and returns the token.
-func applyAll(ctx context.Context, api *rest.RESTClient, namespace string) (string, error) {
-	const (
-		pause   = 100 * time.Millisecond
-		timeout = 30 * time.Second
-	)
+// applyAll applies the manifests, waits until Kubernetes has put the token into the Secret, and returns the token. If the
+// account moves, the former one keeps its permissions until the new one has a token.
+func applyAll(ctx context.Context, api *rest.RESTClient, namespace string, moves bool) (string, error) {
 	documents := strings.Split(strings.ReplaceAll(manifests, DefaultNamespace, strconv.Quote(namespace)), "---\n")
-	inNamespace := namespacesPath + "/" + namespace
 	var account, other metav1.PartialObjectMetadata
 	if err := requireNamespace(ctx, api, namespace); err != nil {
 		return "", err
 	}
-	if err := apply(ctx, api, inNamespace, "serviceaccounts", documents[0], &account); err != nil {
+	if err := apply(ctx, api, namespacesPath+"/"+namespace, "serviceaccounts", documents[0], &account); err != nil {
 		return "", fmt.Errorf("%w; if the cluster protects namespace %s, choose another with --account-namespace", err, namespace)
 	}
 	if err := apply(ctx, api, rbacPath, "clusterroles", documents[1], &other); err != nil {
 		return "", err
 	}
-	if err := apply(ctx, api, rbacPath, "clusterrolebindings", documents[2], &other); err != nil {
-		return "", err
+	bind := func() error { return apply(ctx, api, rbacPath, "clusterrolebindings", documents[2], &other) }
+	if !moves { // An early binding has reached the API server's authorizer when the token is first used.
+		if err := bind(); err != nil {
+			return "", err
+		}
 	}
-	var token string
+	token, err := awaitToken(ctx, api, namespace, documents[3], account.UID)
+	if err == nil && moves {
+		err = bind()
+	}
+	return token, err
+}
+
+func awaitToken(ctx context.Context, api *rest.RESTClient, namespace, manifest string, account types.UID) (token string, err error) {
+	const (
+		pause   = 100 * time.Millisecond
+		timeout = 30 * time.Second
+	)
 	// Apply the Secret again in each poll, because it may disappear. If it is left over from an earlier service account with
 	// the same name, Kubernetes deletes it.
-	err := wait.PollUntilContextTimeout(ctx, pause, timeout, true, func(ctx context.Context) (bool, error) {
+	err = wait.PollUntilContextTimeout(ctx, pause, timeout, true, func(ctx context.Context) (bool, error) {
 		var secret core.Secret
-		err := apply(ctx, api, inNamespace, "secrets", documents[3], &secret)
+		err := apply(ctx, api, namespacesPath+"/"+namespace, "secrets", manifest, &secret)
 		token = string(secret.Data[core.ServiceAccountTokenKey])
-		return token != "" && secret.Annotations[core.ServiceAccountUIDKey] == string(account.UID), err
+		return token != "" && secret.Annotations[core.ServiceAccountUIDKey] == string(account), err
 	})
 	if wait.Interrupted(err) {
 		return "", fmt.Errorf("no token in Secret %s/%s: check kube-controller-manager: %w", namespace, Name, err)

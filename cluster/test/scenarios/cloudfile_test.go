@@ -75,15 +75,19 @@ func TestCloudInThreeCommands(t *testing.T) {
 	requireAnswer(bob, "list pods", "keysteward: the access token of this kubeconfig has expired or was revoked")
 	requireAnswer(alice, "list pods", "yes")
 
-	// The account stays, and the next registration finds no signer.
+	// The account moves to another namespace and stays there. The next registration finds no signer.
 	d.must("clouds", "terminate", "shop", "web", "--wait")
 	d.must("clouds", "delete", "shop", "web")
+	register := func(flags ...string) []string {
+		return append([]string{"clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"}, flags...)
+	}
+	require.Contains(t, d.must("clouds", register("--account-namespace", "kube-keysteward", "--no-check")...),
+		"namespace kube-system has lost its permissions")
 	d.must("clouds", "clusters", "delete", "acme", "eu")
 	kube.StopSigner()
-	register := []string{"clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"}
-	require.Regexp(t, "(?s)namespace kube-system has lost its permissions.*users get tokens",
-		d.must("clouds", append(register, "--account-namespace", "kube-keysteward")...))
-	require.Contains(t, d.must("clouds", append(register, "--no-check")...), "service account kube-keysteward/", "the account does not move back")
+	_, err := d.keysteward(t, "clouds", register("--account-namespace", "kube-other", "--timeout", "1s")...)
+	require.Error(t, err, "no controller creates a token, so the account must not move")
+	require.Regexp(t, "(?s)service account kube-keysteward/.*users get tokens", d.must("clouds", register()...))
 	cloud = "api"
 	apply(": web", ": api")
 	d.must("kubeconfig", "get", "shop", "api", "--exec", "--out", alice, "--force")

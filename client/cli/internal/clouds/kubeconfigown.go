@@ -75,7 +75,9 @@ func (r received) doubt() int {
 	return 0
 }
 
-func (f *kubeconfigFlags) receiveOwn(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, r ownRequest) (received, error) {
+func (f *kubeconfigFlags) receiveOwn(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, r ownRequest,
+) (received, error) {
 	o := r.KubeconfigOptions
 	o.Exec = true
 	got, err := f.receive(ctx, cmd, a, c, o)

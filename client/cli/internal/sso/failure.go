@@ -10,8 +10,8 @@ import (
 // One kubectl command runs its plugin about five times, and programs such as k9s run it without end. Each run is a new process, so
 // a failure that has cost a browser tab or a wait is kept in a file beside the contexts, where the next runs find it.
 const (
-	signInFailure     = "failed-sign-in"
-	credentialFailure = "failed-credential"
+	signInFailure  = "failed-sign-in"
+	requestFailure = "failed-request"
 
 	// signInPause is how long no program opens a browser after a failed sign-in. The program that began it never does so again.
 	signInPause = time.Minute
@@ -49,7 +49,7 @@ func (s Saved) recall(kind string) (f failure, found bool) {
 // ForgetFailures lets the plugin try everything again. Call it after a sign-in.
 func (s Saved) ForgetFailures() {
 	_ = os.Remove(s.file(signInFailure))
-	_ = os.Remove(s.file(credentialFailure))
+	_ = os.Remove(s.file(requestFailure))
 }
 
 // failedSignIn returns an error if the plugin must not open a browser, because an earlier sign-in has failed.
@@ -64,12 +64,12 @@ func (s Saved) failedSignIn() error {
 
 // RememberFailure records why a credential is unavailable, for [Saved.RecentFailure].
 func (s Saved) RememberFailure(credential string, reason error) {
-	s.remember(credentialFailure, credential, reason)
+	s.remember(requestFailure, credential, reason)
 }
 
 // RecentFailure returns why the same program has just failed to get a credential, or "" if it has not.
 func (s Saved) RecentFailure(credential string) string {
-	f, found := s.recall(credentialFailure)
+	f, found := s.recall(requestFailure)
 	sameRequest := f.Program == s.Program && f.Subject == credential
 	if found && sameRequest && f.isWithin(credentialPause) {
 		return f.Reason
