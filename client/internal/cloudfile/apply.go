@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/internal/document"
 )
 
 // placeholderUser stands in if a rejected file leaves no user, because a cloud needs one. It has no identity and no access token,
@@ -24,10 +25,10 @@ func (p *Plan) Apply(ctx context.Context) error {
 	}
 	var failures []error
 	for _, change := range p.Changes {
-		if change.send == nil {
+		if change.Send == nil {
 			continue
 		}
-		err := change.send(ctx)
+		err := change.Send(ctx)
 		if err == nil {
 			continue
 		}
@@ -37,7 +38,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 		}
 	}
 	outcome := removalsApplied
-	if len(failures) > 0 && len(Differences(p.old.object(), p.wanted.object())) > 0 {
+	if len(failures) > 0 && len(document.Differences(p.old.object(), p.wanted.object())) > 0 {
 		var err error
 		outcome, err = p.rollBack(ctx)
 		failures = append(failures, err)
@@ -160,7 +161,7 @@ func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud, o Option
 
 func planRemoval(c *client.Client, project string, cloud wire.LogicalCloud, o Options) *Plan {
 	p := &Plan{Project: project, Cloud: cloud.Metadata.Name, client: c, keepNamespace: o.KeepNamespace}
-	p.Changes = []Change{{Operation: Remove, Kind: "cloud", Name: p.Cloud}}
+	p.Changes = []document.Change{{Operation: document.Remove, Kind: "cloud", Name: p.Cloud}}
 	state := cloud.Status.State
 	unfinished := state == wire.CloudStateTerminating || state == wire.CloudStateTerminateFailed
 	savesNamespace := unfinished && o.KeepNamespace

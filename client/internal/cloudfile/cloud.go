@@ -1,17 +1,12 @@
-// Package cloudfile reads and writes a logical cloud or a pool as one YAML document, and makes a Keysteward cluster match
-// such a document (docs/clouds/logical-clouds.md, docs/validators/pools.md). A cloud's document has all fields of [wire.LogicalCloud] under
-// the same names, for compatibility with the output of "clouds get -o yaml" in earlier versions.
+// Package cloudfile reads and writes a logical cloud as one YAML document, and makes a Keysteward cluster match such a document
+// (docs/clouds/logical-clouds.md). The document has all fields of [wire.LogicalCloud] under the same names, for compatibility
+// with the output of "clouds get -o yaml" in earlier versions.
 package cloudfile
 
 import (
 	"encoding/json"
 
 	"github.com/keysteward/keysteward/api/wire"
-)
-
-const (
-	apiVersion = "keysteward.io/v1"
-	kindCloud  = "LogicalCloud"
 )
 
 // Cloud is the document of a logical cloud.

@@ -1,67 +1,40 @@
 package cloudfile
 
 import (
-	"cmp"
-	"encoding/json"
 	"fmt"
-	"maps"
-	"reflect"
-	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/node/textfile"
+	"github.com/keysteward/keysteward/client/internal/document"
 )
 
-// maxValues limits the number of values in a file after its YAML aliases are expanded.
-const maxValues = 1_000_000
+var syntax = document.Syntax{Name: "the cloud", ShortForm: shortForm, UnsafeIfEmpty: map[string]string{
+	"spec.keepNamespace":     "a new cloud's namespace would be deleted with the cloud",
+	"spec.clusters":          "the cloud would leave all its clusters",
+	"spec.quotas":            "the cloud would have no quota",
+	"spec.defaultLimits":     "containers would get no limits",
+	"spec.podSecurity":       "no level would be enforced",
+	"spec.expiration":        "certificates would last as long as the signer allows",
+	"spec.expirationSeconds": "certificates would last as long as the signer allows",
+	"spec.identities":        "users would get lasting credentials instead of signing in",
+	"identities.suspended":   "the person would have access",
+	"permissions.namespace":  "the permission would hold in the cloud's own namespace",
+}}
 
-// decoder fills Go values from YAML nodes, using the names in the fields' JSON tags. Converting the YAML to JSON instead
-// would lose the line numbers, and would change texts such as "no" and "1.10".
-type decoder struct {
-	values int
-	// inPool is set while a pool is decoded. Numbers and booleans are parsed differently in pools than in clouds.
-	inPool bool
-	// warnings are about the document that is being decoded.
-	warnings []string
+// Decode reads a document of the kind [document.KindCloud], and fills in its defaults.
+func Decode(doc document.Document) (*Cloud, error) {
+	cloud := &Cloud{}
+	warnings, err := doc.Decode(cloud, syntax)
+	if err != nil {
+		return nil, err
+	}
+	if err := cloud.complete(); err != nil {
+		return nil, fmt.Errorf("cloud at line %d: %w", doc.Line, err)
+	}
+	cloud.warnings = warnings
+	return cloud, nil
 }
 
-func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error {
-	node = resolved(node)
-	if err := d.count(node, 0); err != nil {
-		return err
-	}
-	target := to.Addr().Interface()
-	switch raw, isRaw := target.(*json.RawMessage); {
-	case isRaw:
-		return d.raw(node, raw, field)
-	case to.Kind() == reflect.Pointer && to.Type().Elem().Kind() == reflect.Slice && !isNull(node):
-		to.Set(reflect.New(to.Type().Elem()))
-		return d.decode(node, to.Elem(), field)
-	case to.Kind() == reflect.Slice:
-		return d.list(node, to, field)
-	case to.Kind() == reflect.Interface, isNull(node), node.Kind == yaml.ScalarNode && shortForm(node.Value, target):
-		return nil
-	case to.Kind() == reflect.Struct, to.Kind() == reflect.Map:
-		return d.mapping(node, to, field)
-	case d.inPool && node.Kind == yaml.ScalarNode && to.Kind() != reflect.String:
-		if err := setPoolValue(node.Value, field, target); err != nil {
-			return fmt.Errorf("line %d: %s: %w", node.Line, field, err)
-		}
-	case node.Kind != yaml.ScalarNode || node.Decode(target) != nil:
-		expected := map[reflect.Kind]string{reflect.String: "a single value", reflect.Bool: "true or false", reflect.Int64: "a whole number"}
-		kind := to.Kind()
-		if kind == reflect.Pointer {
-			kind = to.Type().Elem().Kind()
-		}
-		return fmt.Errorf("line %d: %s: expected %s", node.Line, field, cmp.Or(expected[kind], "a single value"))
-	}
-	return nil
-}
-
-// shortForm fills target from a single word, such as PROVIDER/CLUSTER. It returns false if target's type has no such short form.
 func shortForm(text string, target any) (ok bool) {
 	switch to := target.(type) {
 	case *wire.CloudUser:
@@ -70,85 +43,10 @@ func shortForm(text string, target any) (ok bool) {
 		to.Name = text
 	case *wire.CloudIdentity:
 		to.Email = text
-	case *wire.Builder:
-		to.URL = text
 	case *cluster:
 		to.Provider, to.Cluster, _ = strings.Cut(text, "/")
 	default:
 		return false
 	}
 	return true
-}
-
-// list decodes a list. The result is never nil, so that an empty list can be distinguished from a missing one.
-func (d *decoder) list(node *yaml.Node, to reflect.Value, field string) error {
-	if node.Kind == yaml.ScalarNode && strings.ContainsAny(node.Value, ", ") {
-		return fmt.Errorf("line %d: %s: expected a list, such as [a, b]", node.Line, field)
-	}
-	entries := items(node)
-	to.Set(reflect.MakeSlice(to.Type(), len(entries), len(entries)))
-	for i, entry := range entries {
-		if err := d.decode(entry, to.Index(i), field); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (d *decoder) mapping(node *yaml.Node, to reflect.Value, field string) error {
-	if node.Kind != yaml.MappingNode {
-		return fmt.Errorf(`line %d: %s: expected fields of the form "name: value"`, node.Line, field)
-	}
-	entries, err := d.entries(node, 0)
-	if err != nil {
-		return err
-	}
-	if to.Kind() == reflect.Map {
-		return d.valuesByName(entries, to, field)
-	}
-	known := map[string][]int{}
-	for _, f := range reflect.VisibleFields(to.Type()) {
-		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
-			known[name] = f.Index
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		value := entries[name]
-		if known[name] == nil {
-			return fmt.Errorf("line %d: unknown field %s in %s: expected %s",
-				value.Line, textfile.QuoteField(name), field, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
-		}
-		if err := d.checkEmpty(field, name, value); err != nil {
-			return err
-		}
-		if err := d.decode(value, to.FieldByIndex(known[name]), name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (d *decoder) valuesByName(entries map[string]*yaml.Node, to reflect.Value, field string) error {
-	to.Set(reflect.MakeMap(to.Type()))
-	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		value := reflect.New(to.Type().Elem()).Elem()
-		if err := d.decode(entries[name], value, field); err != nil {
-			return err
-		}
-		to.SetMapIndex(reflect.ValueOf(name), value)
-	}
-	return nil
-}
-
-// raw converts a YAML mapping with arbitrary fields to JSON.
-func (d *decoder) raw(node *yaml.Node, to *json.RawMessage, field string) error {
-	object, err := d.plain(node, 0)
-	if err != nil {
-		return err
-	}
-	*to, err = json.Marshal(object)
-	if err != nil || node.Kind != yaml.MappingNode {
-		return fmt.Errorf("line %d: %s: expected objects that JSON can express", node.Line, field)
-	}
-	return nil
 }

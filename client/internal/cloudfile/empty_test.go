@@ -18,7 +18,7 @@ func TestEmptyFieldsOfACloudThatWouldGrantOrDelete(t *testing.T) {
 	} {
 		for _, empty := range []string{"", "null", "~", `""`, "[]", "{}"} {
 			line := fmt.Sprintf(form, empty)
-			_, err := Parse([]byte(head + "  " + line))
+			_, err := parse([]byte(head + "  " + line))
 			require.ErrorContains(t, err, "line 7: ", line)
 			require.ErrorContains(t, err, " is empty, so ", line)
 		}
@@ -27,10 +27,10 @@ func TestEmptyFieldsOfACloudThatWouldGrantOrDelete(t *testing.T) {
 
 func TestOtherEmptyFieldsOfACloudCountAsAbsent(t *testing.T) {
 	t.Parallel()
-	file, err := Parse([]byte(head + "  groups:\n  clusterRoles: []\n  permissions: [{name: a, apiGroups: [], resources: pods, verbs: get}]"))
+	clouds, err := parse([]byte(head + "  groups:\n  clusterRoles: []\n  permissions: [{name: a, apiGroups: [], resources: pods, verbs: get}]"))
 	require.NoError(t, err)
-	require.Len(t, file.Clouds[0].warnings, 1)
-	require.Contains(t, file.Clouds[0].warnings[0], "line 7: groups has no value")
+	require.Len(t, clouds[0].warnings, 1)
+	require.Contains(t, clouds[0].warnings[0], "line 7: groups has no value")
 }
 
 const jsonSample = `{
@@ -46,9 +46,9 @@ func TestJSONIsReadAsJSON(t *testing.T) {
 	forms["list"] = "[" + jsonSample + "]"
 	forms["with a separator"] = "---\n" + jsonSample
 	for form, text := range forms {
-		file, err := Parse([]byte(text))
+		clouds, err := parse([]byte(text))
 		require.NoError(t, err, form)
-		c := file.Clouds[0]
+		c := clouds[0]
 		require.Equal(t, "🚀", c.Metadata.Description)
 		require.Equal(t, "null", c.Spec.User.UserName)
 		require.Equal(t, "acme", c.Spec.Clusters[0].Provider)
@@ -63,7 +63,7 @@ func TestJSONIsReadAsJSON(t *testing.T) {
 		{`"kv"`, `"name"`}:       "line 4: duplicate key",
 		{`3600,`, `3600 "a": 1`}: "invalid JSON: unexpected character at line 3",
 	} {
-		_, err := Parse([]byte(strings.Replace(jsonSample, change[0], change[1], 1)))
+		_, err := parse([]byte(strings.Replace(jsonSample, change[0], change[1], 1)))
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -76,7 +76,7 @@ func TestCountsAreCheckedWithoutAServer(t *testing.T) {
 			fmt.Fprintf(&users, "u%d, ", i)
 			fmt.Fprintf(&identities, "    u%d: u%d@example.org\n", i, i)
 		}
-		_, err := Parse([]byte(head + "  users: [" + users.String() + "]\n  identities:\n" + identities.String()))
+		_, err := parse([]byte(head + "  users: [" + users.String() + "]\n  identities:\n" + identities.String()))
 		return err
 	}
 	require.NoError(t, withUsers(65))
@@ -87,7 +87,7 @@ func TestCountsAreCheckedWithoutAServer(t *testing.T) {
 func TestValuesThatContainThemselvesAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"labels: &a {<<: *a}", "keyValues: [{name: k, kv: [&a {b: *a}]}]"} {
-		_, err := Parse([]byte(head + "  " + line))
+		_, err := parse([]byte(head + "  " + line))
 		require.ErrorContains(t, err, "nested", line)
 	}
 }

@@ -5,11 +5,12 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/internal/document"
 )
 
 // Export reads the parts of a cloud and returns its document.
 func Export(ctx context.Context, c *client.Client, project string, from wire.LogicalCloud) (*Cloud, error) {
-	cloud := &Cloud{APIVersion: apiVersion, Kind: kindCloud, Spec: spec{LogicalCloudSpec: from.Spec}, Status: from.Status}
+	cloud := &Cloud{APIVersion: document.APIVersion, Kind: document.KindCloud, Spec: spec{LogicalCloudSpec: from.Spec}, Status: from.Status}
 	cloud.Metadata.Project = project
 	cloud.Metadata.ObjectMetadata = from.Metadata
 	s := &cloud.Spec

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/client/internal/document"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
@@ -18,18 +19,27 @@ const sample = "---\n" + head + `  labels: {country: no, version: 1.10, agent: 0
 ---
 `
 
+func parse(raw []byte) (clouds []*Cloud, err error) {
+	err = document.Read(raw, func(doc document.Document) error {
+		cloud, err := Decode(doc)
+		clouds = append(clouds, cloud)
+		return err
+	})
+	return clouds, err
+}
+
 func TestValuesStayAsWritten(t *testing.T) {
 	t.Parallel()
 	for form, text := range texttest.Forms(t, sample) {
-		file, err := Parse([]byte(text))
+		clouds, err := parse([]byte(text))
 		require.NoError(t, err, form)
-		require.Len(t, file.Clouds, 1)
-		s := file.Clouds[0].Spec
+		require.Len(t, clouds, 1)
+		s := clouds[0].Spec
 		require.Equal(t, []string{"zoë"}, Users(s.LogicalCloudSpec))
 		require.Equal(t, map[string]string{"country": "no", "version": "1.10", "agent": "007"}, s.Labels)
 		require.Equal(t, "eu", s.Clusters[0].Name)
 		require.Equal(t, []string{`apiGroups: [""]`, `namespace: "n"`, `resources: ["pods"]`, `verbs: ["get"]`},
-			Differences(nil, s.Permissions[1].object("n")))
+			document.Differences(nil, s.Permissions[1].object("n")))
 	}
 }
 
@@ -58,7 +68,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		rule + "resourceName: x}":                        `line 8: unknown field "resourceName"`,
 		rule + "namespace: x, clusterWide: yes}":         "exclude each other",
 	} {
-		_, err := Parse([]byte(text))
+		_, err := parse([]byte(text))
 		require.ErrorContains(t, err, want, text)
 	}
 }
@@ -67,7 +77,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(sample)
 	f.Add(head + "  keyValues: &a [{name: k, kv: *a}]")
 	f.Fuzz(func(t *testing.T, text string) {
-		file, err := Parse([]byte(text))
-		require.Equal(t, err == nil, file != nil && len(file.Clouds)+len(file.Pools) > 0)
+		clouds, err := parse([]byte(text))
+		require.True(t, err != nil || len(clouds) > 0)
 	})
 }

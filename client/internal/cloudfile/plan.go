@@ -7,35 +7,15 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/internal/document"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
 )
 
-// These are the values of Change.Operation.
-const (
-	Add    = "add"
-	Modify = "change"
-	Remove = "remove"
-	// Keep marks something that the document no longer lists, but that stays because the caller did not ask to prune.
-	Keep = "keep"
-)
-
-// Change is one difference between a document and the cluster.
-type Change struct {
-	Operation string   `json:"operation"`
-	Kind      string   `json:"kind"`
-	Name      string   `json:"name"`
-	Details   []string `json:"details,omitempty"`
-
-	// send applies the change. It is nil if there is nothing to send.
-	send func(context.Context) error
-}
-
-// Plan lists the changes that make one cloud or one pool match its document.
+// Plan lists the changes that make one cloud match its document.
 type Plan struct {
-	Project string   `json:"project,omitempty"`
-	Cloud   string   `json:"cloud,omitempty"`
-	Pool    string   `json:"pool,omitempty"`
-	Changes []Change `json:"changes"`
+	Project string            `json:"project,omitempty"`
+	Cloud   string            `json:"cloud,omitempty"`
+	Changes []document.Change `json:"changes"`
 	// Warnings are about settings that are valid, but can be mistakes.
 	Warnings []string `json:"warnings,omitempty"`
 	// Action is started after the changes are sent. It is empty if nothing has to change in the Kubernetes clusters.
@@ -59,17 +39,13 @@ type Options struct {
 	KeepNamespace bool
 }
 
-// Name returns "PROJECT/CLOUD" for a cloud, and "pool NAME" for a pool.
-func (p *Plan) Name() string {
-	if p.Pool != "" {
-		return "pool " + p.Pool
-	}
-	return p.Project + "/" + p.Cloud
-}
+// Name returns PROJECT/CLOUD.
+func (p *Plan) Name() string { return p.Project + "/" + p.Cloud }
 
 // NewPlan compares a cloud's document with what Keysteward has stored, and returns the needed changes without applying them.
 func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*Plan, error) {
-	p := &Plan{Project: wanted.Metadata.Project, Cloud: wanted.Metadata.Name, Changes: []Change{}, client: c, old: &Cloud{}, wanted: wanted}
+	p := &Plan{Project: wanted.Metadata.Project, Cloud: wanted.Metadata.Name, client: c, old: &Cloud{}, wanted: wanted}
+	p.Changes = []document.Change{}
 	p.Warnings = wanted.warnings
 	status, err := p.read(ctx)
 	if err == nil && (o.Prune || !IsLive(p.state)) {
@@ -96,13 +72,18 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 	compare(p, "quota", c.Quotas(p.Project, p.Cloud), was.Quotas, is.Quotas)
 	compare(p, "key-values", c.KeyValues(p.Project, p.Cloud), was.KeyValues, is.KeyValues)
 	p.addPending(status.PendingChanges)
+	hasChanges := slices.ContainsFunc(p.Changes, func(c document.Change) bool { return c.Operation != document.Keep })
 	switch {
 	case !IsLive(p.state):
 		p.Action = client.Instantiate
-	case p.state == wire.CloudStateInstantiateFailed, slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Operation != Keep }):
+	case p.state == wire.CloudStateInstantiateFailed, hasChanges:
 		p.Action = client.Update
 	}
 	return p, nil
+}
+
+func (p *Plan) add(operation, kind, name string, details []string, send func(context.Context) error) {
+	p.Changes = append(p.Changes, document.Change{Operation: operation, Kind: kind, Name: name, Details: details, Send: send})
 }
 
 // IsLive reports whether a cloud was instantiated, and not terminated since.
@@ -154,7 +135,7 @@ func (p *Plan) keepInRemovals(clusters []wire.CloudClusterStatus) {
 		}
 		effect := fmt.Sprintf("keeps namespace %s in %s/%s, unless its deletion has begun",
 			p.old.Spec.Namespace, c.ClusterProvider, c.Cluster)
-		p.Changes = append(p.Changes, Change{Operation: Modify, Kind: "removal from cluster", Name: c.Reference, Details: []string{effect}})
+		p.add(document.Modify, "removal from cluster", c.Reference, []string{effect}, nil)
 		p.savesNamespace = !IsLive(p.state)
 	}
 }
@@ -167,7 +148,7 @@ func (p *Plan) addPending(pending []wire.CloudChange) {
 		details = append(details, Describe(c, p.keepNamespace))
 	}
 	if len(details) > 0 {
-		p.Changes = append(p.Changes, Change{Operation: Modify, Kind: "pending changes of", Name: p.Cloud, Details: details})
+		p.add(document.Modify, "pending changes of", p.Cloud, details, nil)
 	}
 }
 
@@ -175,7 +156,7 @@ func (p *Plan) addPending(pending []wire.CloudChange) {
 // namespace is known to be kept.
 func Describe(c wire.CloudChange, kept bool) string {
 	if c.Kind == wire.CloudChangeRestore {
-		return endsDispute
+		return document.EndsDispute
 	}
 	if c.Name == "" {
 		return c.Kind + " " + c.Change
@@ -187,8 +168,6 @@ func Describe(c wire.CloudChange, kept bool) string {
 	return text
 }
 
-const endsDispute = "ends the dispute that keysteward restore status names"
-
 const howToKeep = " (not with --keep-namespace or the field keepNamespace)"
 
 func (p *Plan) compareCloud() {
@@ -198,9 +177,9 @@ func (p *Plan) compareCloud() {
 		wanted.Spec.Identities = map[string]wire.CloudIdentity{}
 	}
 	if p.state == "" {
-		p.Changes = append(p.Changes, Change{Add, "cloud", p.Cloud, Differences(nil, wanted), p.create})
-	} else if lines := Differences(p.old.object(), wanted); len(lines) > 0 {
-		p.Changes = append(p.Changes, Change{Modify, "cloud", p.Cloud, lines, sending(p.client.LogicalClouds(p.Project).Put, wanted)})
+		p.add(document.Add, "cloud", p.Cloud, document.Differences(nil, wanted), p.create)
+	} else if lines := document.Differences(p.old.object(), wanted); len(lines) > 0 {
+		p.add(document.Modify, "cloud", p.Cloud, lines, sending(p.client.LogicalClouds(p.Project).Put, wanted))
 	}
 }
 
@@ -225,8 +204,8 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 			effect = fmt.Sprintf("withdraws access in %s/%s; through rsync, namespace %s stays", was.Provider, was.Cluster, p.old.Spec.Namespace)
 		}
 		if !prune {
-			c.Operation = Keep
-			c.send = nil
+			c.Operation = document.Keep
+			c.Send = nil
 			effect = "needs --prune, which " + effect
 		}
 		c.Details = append(c.Details, effect)
@@ -237,17 +216,15 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 func compare[W any, P part[W]](p *Plan, kind string, objects client.Editable[W], old, wanted []P) {
 	for _, was := range old {
 		if _, stays := find(wanted, was.name()); !stays {
-			p.Changes = append(p.Changes, Change{
-				Remove, kind, was.name(), nil, func(ctx context.Context) error { return objects.Delete(ctx, was.name()) },
-			})
+			p.add(document.Remove, kind, was.name(), nil, func(ctx context.Context) error { return objects.Delete(ctx, was.name()) })
 		}
 	}
 	for _, is := range wanted {
 		object := is.object(p.wanted.Spec.Namespace)
 		if was, exists := find(old, is.name()); !exists {
-			p.Changes = append(p.Changes, Change{Add, kind, is.name(), Differences(nil, object), sending(objects.Create, object)})
-		} else if lines := Differences(was.object(p.old.Spec.Namespace), object); len(lines) > 0 {
-			p.Changes = append(p.Changes, Change{Modify, kind, is.name(), lines, sending(objects.Put, object)})
+			p.add(document.Add, kind, is.name(), document.Differences(nil, object), sending(objects.Create, object))
+		} else if lines := document.Differences(was.object(p.old.Spec.Namespace), object); len(lines) > 0 {
+			p.add(document.Modify, kind, is.name(), lines, sending(objects.Put, object))
 		}
 	}
 }

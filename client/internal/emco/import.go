@@ -11,7 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
-	"github.com/keysteward/keysteward/client/internal/cloudfile"
+	"github.com/keysteward/keysteward/client/internal/document"
 )
 
 // These are the values of Entry.Result.
@@ -131,7 +131,7 @@ func (e *Entry) end(result string, notes ...string) *Entry {
 
 func (e *Entry) compare(inEMCO, here any) *Entry {
 	e.Result = Unchanged
-	for _, line := range cloudfile.Differences(inEMCO, here) {
+	for _, line := range document.Differences(inEMCO, here) {
 		if strings.HasPrefix(line, "kv: ") {
 			// The values are not shown, because users keep passwords in key-values.
 			line = "kv: other pairs"

@@ -11,6 +11,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
+	"github.com/keysteward/keysteward/client/internal/document"
+	"github.com/keysteward/keysteward/client/internal/poolfile"
 )
 
 const applyHelp = `Create or change logical clouds from files, apply them to their clusters, and wait for the
@@ -93,33 +95,33 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	if err != nil {
 		return err
 	}
-	r := &applyRun{flags: f, out: cmd.OutOrStdout(), plans: []*cloudfile.Plan{}}
-	for _, pool := range files.Pools {
-		plan, err := cloudfile.NewPoolPlan(ctx, c, pool)
+	r := &applyRun{flags: f, out: cmd.OutOrStdout(), plans: []anyPlan{}}
+	for _, pool := range files.pools {
+		plan, err := poolfile.NewPlan(ctx, c, pool)
 		r.failed = errors.Join(r.failed, err)
 		if err == nil {
-			r.start(ctx, plan)
-			warnOf(cmd, plan)
+			r.start(ctx, plan, poolHeading(plan), plan.Changes)
+			warnOf(cmd, plan.Name(), plan.Warnings)
 		}
 		if endsRun(ctx, err) {
 			return errors.Join(r.failed, ctx.Err())
 		}
 	}
 	var started []*cloudfile.Plan
-	for _, cloud := range files.Clouds {
+	for _, cloud := range files.clouds {
 		plan, err := cloudfile.NewPlan(ctx, c, cloud, f.options)
 		r.failed = errors.Join(r.failed, err)
 		if err == nil {
-			warnOf(cmd, plan)
+			warnOf(cmd, plan.Name(), plan.Warnings)
 		}
-		if err == nil && r.start(ctx, plan) && f.wait {
+		if err == nil && r.start(ctx, plan, cloudHeading(plan), plan.Changes) && f.wait {
 			started = append(started, plan)
 		}
 		if endsRun(ctx, err) {
 			return errors.Join(r.failed, ctx.Err())
 		}
 	}
-	r.pruneOthers(ctx, cmd, c, files.Clouds)
+	r.pruneOthers(ctx, cmd, c, files.clouds)
 	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	for _, plan := range started {
@@ -132,37 +134,50 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	return r.end()
 }
 
-func warnOf(cmd *cobra.Command, plan *cloudfile.Plan) {
-	for _, warning := range plan.Warnings {
-		kit.Warn(cmd, plan.Name()+": "+warning)
+func warnOf(cmd *cobra.Command, name string, warnings []string) {
+	for _, warning := range warnings {
+		kit.Warn(cmd, name+": "+warning)
 	}
+}
+
+func poolHeading(plan *poolfile.Plan) string {
+	if len(plan.Changes) == 0 {
+		return plan.Name() + ": unchanged"
+	}
+	return plan.Name() + ":"
+}
+
+func cloudHeading(plan *cloudfile.Plan) string {
+	if len(plan.Changes) == 0 && plan.Action == "" {
+		return plan.Name() + ": unchanged"
+	}
+	return plan.Name() + ": " + string(plan.Action)
 }
 
 func endsRun(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || errors.Is(err, client.ErrUnavailable) || client.IsType(err, client.TypeUnauthenticated)
 }
 
+// anyPlan is the plan of a cloud or of a pool.
+type anyPlan interface {
+	Name() string
+	Apply(ctx context.Context) error
+}
+
 // applyRun is one run of "keysteward apply". If a document fails, the run records the error and continues with the others.
 type applyRun struct {
 	flags  *applyFlags
 	out    io.Writer
-	plans  []*cloudfile.Plan
+	plans  []anyPlan
 	failed error
 }
 
 // start prints a plan and applies it, unless this is a dry run. It reports whether the plan was applied successfully.
-func (r *applyRun) start(ctx context.Context, plan *cloudfile.Plan) bool {
+func (r *applyRun) start(ctx context.Context, plan anyPlan, heading string, changes []document.Change) bool {
 	r.plans = append(r.plans, plan)
-	switch {
-	case len(plan.Changes) == 0 && plan.Action == "":
-		r.say("%s: unchanged", plan.Name())
-	case plan.Pool == "":
-		r.say("%s: %s", plan.Name(), plan.Action)
-	default:
-		r.say("%s:", plan.Name())
-	}
-	signs := map[string]string{cloudfile.Add: "+", cloudfile.Modify: "~", cloudfile.Remove: "-", cloudfile.Keep: "! kept:"}
-	for _, change := range plan.Changes {
+	r.say("%s", heading)
+	signs := map[string]string{document.Add: "+", document.Modify: "~", document.Remove: "-", document.Keep: "! kept:"}
+	for _, change := range changes {
 		r.say("  %s %s %s", signs[change.Operation], change.Kind, change.Name)
 		for _, line := range change.Details {
 			r.say("      %s", line)
@@ -171,7 +186,7 @@ func (r *applyRun) start(ctx context.Context, plan *cloudfile.Plan) bool {
 	return !r.flags.dryRun && r.succeeded(plan, plan.Apply(ctx))
 }
 
-func (r *applyRun) succeeded(plan *cloudfile.Plan, err error) bool {
+func (r *applyRun) succeeded(plan anyPlan, err error) bool {
 	if err != nil {
 		r.failed = errors.Join(r.failed, fmt.Errorf("%s: %w", plan.Name(), err))
 	}
@@ -187,7 +202,7 @@ func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *clien
 	var others, started []*cloudfile.Plan
 	others, r.failed = cloudfile.PlanOthers(ctx, c, clouds, r.flags.options)
 	for _, plan := range others {
-		if r.start(ctx, plan) {
+		if r.start(ctx, plan, cloudHeading(plan), plan.Changes) {
 			started = append(started, plan)
 		}
 	}

@@ -11,10 +11,32 @@ import (
 
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
+	"github.com/keysteward/keysteward/client/internal/document"
+	"github.com/keysteward/keysteward/client/internal/poolfile"
 )
 
+// documents has what the files of "keysteward apply" contain.
+type documents struct {
+	clouds []*cloudfile.Cloud
+	pools  []*poolfile.Pool
+}
+
+func parseDocuments(text []byte) (file documents, err error) {
+	err = document.Read(text, func(doc document.Document) error {
+		if doc.Kind == document.KindPool {
+			pool, err := poolfile.Decode(doc)
+			file.pools = append(file.pools, pool)
+			return err
+		}
+		cloud, err := cloudfile.Decode(doc)
+		file.clouds = append(file.clouds, cloud)
+		return err
+	})
+	return file, err
+}
+
 // readCloudFiles reads all files before anything is sent.
-func readCloudFiles(cmd *cobra.Command, paths []string) (*cloudfile.Documents, error) {
+func readCloudFiles(cmd *cobra.Command, paths []string) (*documents, error) {
 	if err := kit.RequireFlags(cmd, "file"); err != nil {
 		return nil, err
 	}
@@ -22,28 +44,28 @@ func readCloudFiles(cmd *cobra.Command, paths []string) (*cloudfile.Documents, e
 	if err != nil {
 		return nil, kit.Usagef("--file: %w", err)
 	}
-	all := &cloudfile.Documents{}
+	all := &documents{}
 	source := map[string]string{}
 	for _, name := range names {
 		text, err := readInput(cmd, name)
 		if err != nil {
 			return nil, kit.Usagef("--file: %w", err)
 		}
-		file, err := cloudfile.Parse(text)
+		file, err := parseDocuments(text)
 		if err != nil {
 			return nil, kit.Usagef("--file %s: %w", name, err)
 		}
 		for _, object := range slices.Concat(
-			kit.Each(file.Clouds, func(c *cloudfile.Cloud) string { return "logical cloud " + c.Path() }),
-			kit.Each(file.Pools, func(p *cloudfile.Pool) string { return "pool " + p.Metadata.Name }),
+			kit.Each(file.clouds, func(c *cloudfile.Cloud) string { return "logical cloud " + c.Path() }),
+			kit.Each(file.pools, func(p *poolfile.Pool) string { return "pool " + p.Metadata.Name }),
 		) {
 			if other, found := source[object]; found {
 				return nil, kit.Usagef("duplicate %s, in %s and %s: remove one", object, other, name)
 			}
 			source[object] = name
 		}
-		all.Clouds = append(all.Clouds, file.Clouds...)
-		all.Pools = append(all.Pools, file.Pools...)
+		all.clouds = append(all.clouds, file.clouds...)
+		all.pools = append(all.pools, file.pools...)
 	}
 	return all, nil
 }

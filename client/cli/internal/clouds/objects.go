@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/client/internal/cloudfile"
+	"github.com/keysteward/keysteward/client/internal/document"
 )
 
 // kind describes one kind of object in the /v2 API. The commands for that kind are built from it.
@@ -194,7 +194,7 @@ func (k kind[T]) create(ctx context.Context, in objects[T], object T) (stored T,
 	if err != nil {
 		return stored, "", refusal
 	}
-	if lines := cloudfile.Differences(stored, object); len(lines) > 0 {
+	if lines := document.Differences(stored, object); len(lines) > 0 {
 		return stored, "", fmt.Errorf("%w, with other values (%s): change it, or choose another name", refusal, strings.Join(lines, ", "))
 	}
 	return stored, "already exists, unchanged", nil

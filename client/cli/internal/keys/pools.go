@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
-	"github.com/keysteward/keysteward/client/internal/cloudfile"
+	"github.com/keysteward/keysteward/client/internal/poolfile"
 )
 
 func PoolsCommand(a *kit.App) *cobra.Command {
@@ -28,7 +28,7 @@ func (l *listing) pools(ctx context.Context, cmd *cobra.Command, c *client.Clien
 	if err != nil {
 		return err
 	}
-	return l.Print(cmd.OutOrStdout(), kit.Each(pools, cloudfile.ExportPool), func(g *kit.Grid) {
+	return l.Print(cmd.OutOrStdout(), kit.Each(pools, poolfile.Export), func(g *kit.Grid) {
 		g.Header("NAME", "PAYER", "NAMESPACES", "WITHDRAWAL ADDRESS", "KEYS")
 		for _, p := range pools {
 			g.Row(p.Name, p.Spec.Payer, strings.Join(p.Spec.Namespaces, ","), p.Spec.WithdrawalAddress, kit.Counts(p.Keys, kit.KeyStates))
@@ -44,7 +44,7 @@ func (l *listing) pool(ctx context.Context, cmd *cobra.Command, c *client.Client
 	for _, warning := range p.Warnings {
 		kit.Warn(cmd, warning)
 	}
-	return l.Print(cmd.OutOrStdout(), cloudfile.ExportPool(p), func(g *kit.Grid) {
+	return l.Print(cmd.OutOrStdout(), poolfile.Export(p), func(g *kit.Grid) {
 		s := p.Spec
 		g.Row("name", p.Name)
 		g.Row("namespaces", strings.Join(s.Namespaces, ", "))

@@ -1,4 +1,4 @@
-package cloudfile
+package poolfile
 
 import (
 	"testing"
@@ -6,15 +6,26 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/internal/document"
 )
 
 // parsePool reads a pool whose sixth line is given.
-func parsePool(line string) (*Pool, error) {
-	file, err := Parse([]byte("apiVersion: keysteward.io/v1\nkind: KeyPool\nmetadata: {name: a}\nspec:\n  payer: cluster\n  " + line + "\n"))
-	if err != nil {
-		return nil, err
-	}
-	return file.Pools[0], nil
+func parsePool(line string) (pool *Pool, err error) {
+	text := "apiVersion: keysteward.io/v1\nkind: KeyPool\nmetadata: {name: a}\nspec:\n  payer: cluster\n  " + line + "\n"
+	err = document.Read([]byte(text), func(doc document.Document) (err error) {
+		pool, err = Decode(doc)
+		return err
+	})
+	return pool, err
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add("amountEth: 32 ETH")
+	f.Add("builders: &a [{url: a, pubkeys: *a}]")
+	f.Fuzz(func(t *testing.T, line string) {
+		pool, err := parsePool(line)
+		require.True(t, err != nil || pool.Metadata.Name != "")
+	})
 }
 
 func TestValuesOfAPoolInEveryUsualSpelling(t *testing.T) {

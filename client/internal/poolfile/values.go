@@ -1,4 +1,4 @@
-package cloudfile
+package poolfile
 
 import (
 	"errors"
@@ -24,8 +24,8 @@ var (
 // maxNumberLength limits the characters in a number, so that arithmetic on it stays cheap.
 const maxNumberLength = 60
 
-// setPoolValue parses a numeric or boolean field of a pool into target. The value may be quoted in the file.
-func setPoolValue(text, field string, target any) error {
+// setValue parses a numeric or boolean field of a pool into target. The value may be quoted in the file.
+func setValue(text, field string, target any) error {
 	text = strings.TrimSpace(text)
 	var err error
 	switch to := target.(type) {

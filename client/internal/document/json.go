@@ -1,4 +1,4 @@
-package cloudfile
+package document
 
 import (
 	"bytes"
