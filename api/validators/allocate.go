@@ -2,7 +2,6 @@ package validators
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
@@ -12,6 +11,8 @@ import (
 
 // allocate requests keys for a pod, and can keep the HTTP request open until the keys are ready. Repeating a pending request
 // adds no Raft log entry. Once the keys are ready, a single command grants them and records their disclosure.
+//
+// The loop has the checks that precede each such command, in their order. Secrets leave only in [Service.answerGranted].
 func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.Answer, error) {
 	wait, err := c.Wait()
 	if err != nil {
@@ -33,105 +34,32 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 			return httpserver.Answer{}, err
 		}
 	}
-	deadline := time.Now().Add(wait)
-	slot := c.HoldSlot()
-	defer slot.Leave()
-	view := c.Node().View()
-	fresh := false
-	held := false
-	reason := ""
-	for {
-		if !isPending(view, body) {
-			if answer, done, err := s.request(c, view, body, held); done {
-				return answer, err
-			}
-			view = c.Node().View()
-			fresh = true
+	poll := beginPoll(c, body, wait)
+	defer poll.slot.Leave()
+	for poll.waitUntilCommandIsDue() {
+		view := poll.view
+		if refusal := withheldKeystores(view, body); refusal != nil {
+			return answerWithheld(view, body, refusal)
 		}
-		left := time.Until(deadline)
-		if left <= 0 || reasonChanged(view, body, &reason) {
-			break
+		if s.signedRecently(view, body, heldAllocation(view, body)) {
+			return waitForKeystores(view, body, recentlySigned), nil
 		}
-		changed, err := slot.Hold(c.Context(), view.WatchWaiting(body.Namespace, body.Pod), left)
+		if err := poll.admitAgain(); err != nil {
+			return httpserver.Answer{}, err
+		}
+		if err := s.limitRepeats(c, view, body); err != nil {
+			return httpserver.Answer{}, err
+		}
+		got, err := s.ask(c, body)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		fresh = false
-		held = true
-		if !changed {
-			break
+		if granted(got, body) {
+			return s.answerGranted(c, body, got)
 		}
-		view = c.Node().View()
+		poll.noteCommand()
 	}
-	return stillWaiting(c, body, view, fresh || slot.Stopping())
-}
-
-// request makes one attempt to get the pod's keys. It proposes the allocation command, unless the pod must not get its
-// keystores now. done is true if there is an answer or an error, and false if the pod has to keep waiting.
-func (s *Service) request(
-	c *httpserver.Call, view *fsm.View, body allocationBody, held bool,
-) (answer httpserver.Answer, done bool, err error) {
-	if refusal := withheldKeystores(view, body); refusal != nil {
-		answer, err = answerWithheld(view, body, refusal)
-		return answer, true, err
-	}
-	if a := heldAllocation(view, body); s.signedRecently(view, body, a) {
-		return waitForKeystores(view, body, recentlySigned), true, nil
-	}
-	if err := s.checkAgain(c, view, body, held); err != nil {
-		return answer, true, err
-	}
-	got, err := s.ask(c, body)
-	if err != nil || !granted(got, body) {
-		return answer, err != nil, err
-	}
-	answer, err = s.answerGranted(c, body, got)
-	return answer, true, err
-}
-
-// checkAgain runs just before the command that can disclose keys to the caller. If the request has waited as a long poll (held
-// is true), the caller is authorized again, because it may have lost its access in the meantime. checkAgain also rate-limits
-// requests for keys that the pod already holds.
-func (s *Service) checkAgain(c *httpserver.Call, view *fsm.View, body allocationBody, held bool) error {
-	if held {
-		if err := c.AdmitAgain(); err != nil {
-			return err
-		}
-	}
-	return s.limitRepeats(c, view, body)
-}
-
-// reasonChanged reports whether the request now waits for a different reason than at the previous call. It keeps the reason
-// code in *known between calls, and ignores the reason's text. Generating keys and depositing count as the same reason.
-func reasonChanged(view *fsm.View, body allocationBody, known *string) bool {
-	now := reasonCode(view, view.Request(body.Namespace, body.Pod))
-	if now == reasonGenerating {
-		now = reasonDepositing
-	}
-	old := *known
-	*known = now
-	return old != "" && old != now
-}
-
-// stillWaiting answers 202 with the status of the pod's pending request for keys. fresh means that view is known to be up to
-// date. Otherwise stillWaiting does a linearizable read, because this node may have lost its leadership and have stale state.
-func stillWaiting(c *httpserver.Call, body allocationBody, view *fsm.View, fresh bool) (httpserver.Answer, error) {
-	if !fresh {
-		if err := c.ReadBarrier(); err != nil {
-			return httpserver.Answer{}, err
-		}
-		view = c.Node().View()
-	}
-	p := pending(view, body)
-	return httpserver.Pending(p, retryAfter(p)), nil
-}
-
-// isPending reports whether the state already contains this request, so that another command would change nothing.
-func isPending(view *fsm.View, body allocationBody) bool {
-	r := view.Request(body.Namespace, body.Pod)
-	return r.GetPod().GetUid() == body.PodUID && int64(r.GetKeys()) >= body.Keys && r.GetRemote() == body.RemoteSigner &&
-		view.PoolByID(r.GetPool()).GetName() == body.Pool && (!body.Shrink || int64(r.GetKeys()) == body.Keys) &&
-		(!r.GetBlocked() || r.GetSlashingProtection() == body.SlashingProtection)
+	return poll.answerWithoutKeys()
 }
 
 // granted reports whether the pod holds all requested keys. If it does and secrets were requested, the command has also
