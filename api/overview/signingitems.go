@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/attention"
@@ -58,15 +57,32 @@ func (s *snapshot) correctedElsewhere(r wire.SigningRefusals, refusedBy string) 
 	})
 }
 
-// refusalGraces lists the reasons for refusing a signature that raise an attention item. The value is how long the refusals
-// may go on before the item appears. Conflicts are not in this map, because they have their own items. Expected refusals are
-// not in it either. Examples are a key that has only just moved to the pod, and a client that sends its password only after
-// an HTTP challenge.
-var refusalGraces = map[string]time.Duration{
-	"malformed": 0, "invalid": 0, "clock-differs": conflictGrace, "unauthenticated": conflictGrace, "unknown-key": conflictGrace,
-	"fee-recipient": 0, "unconfirmed": 0, "no-share": conflictGrace, "not-in-share": 15 * time.Minute,
-	"late-request": conflictGrace, "too-much-at-once": conflictGrace, "too-many-decisions": conflictGrace,
-	"too-many-reports": conflictGrace, "too-many-changes": conflictGrace,
+// refusalRule says how refused signatures raise an attention item.
+type refusalRule struct {
+	// grace is how long the refusals may go on before the item appears.
+	grace time.Duration
+	// overLimit is set if the pod's credential has exceeded a limit.
+	overLimit bool
+}
+
+// refusalRules lists the reasons for refusing a signature that raise an attention item. Conflicts are not in this map, because
+// they have their own items. Expected refusals are not in it either. Examples are a key that has only just moved to the pod,
+// and a client that sends its password only after an HTTP challenge.
+var refusalRules = map[string]refusalRule{
+	"malformed":          {},
+	"invalid":            {},
+	"fee-recipient":      {},
+	"unconfirmed":        {},
+	"clock-differs":      {grace: conflictGrace},
+	"unauthenticated":    {grace: conflictGrace},
+	"unknown-key":        {grace: conflictGrace},
+	"no-share":           {grace: conflictGrace},
+	"late-request":       {grace: conflictGrace},
+	"not-in-share":       {grace: 15 * time.Minute},
+	"too-much-at-once":   {grace: conflictGrace, overLimit: true},
+	"too-many-decisions": {grace: conflictGrace, overLimit: true},
+	"too-many-reports":   {grace: conflictGrace, overLimit: true},
+	"too-many-changes":   {grace: conflictGrace, overLimit: true},
 }
 
 // isOver reports whether the refused signing requests in r no longer need an attention item. That is so if their cause has
@@ -98,7 +114,8 @@ func (s *snapshot) followsRecipientChange(view *fsm.View, r wire.SigningRefusals
 
 func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []item) {
 	for _, r := range s.refusals() {
-		if grace, needs := refusalGraces[r.Reason]; !needs || r.Last.Sub(r.First) < grace || s.isOver(view, r, epoch) {
+		rule, raisesItem := refusalRules[r.Reason]
+		if !raisesItem || r.Last.Sub(r.First) < rule.grace || s.isOver(view, r, epoch) {
 			continue
 		}
 		it := podItem(attention.SigningFailed, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod}, r.First)
@@ -108,7 +125,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		it.title = it.object + " gets no signatures: " + r.Reason
 		it.text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
 		it.action = "Check the validator client's network, clock and credentials. These duties are missed, unless another pod does them."
-		if strings.HasPrefix(r.Reason, "too-") {
+		if rule.overLimit {
 			it.action = "Its credential exceeds a limit. Check that the validator client works, and that nobody else has the credential."
 		}
 		if r.Reason == "fee-recipient" && view.PoolPod(&fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}) != nil {
