@@ -59,6 +59,7 @@ linters:
             - "${config-path}/client/**.go"
             - "!${config-path}/client/clienttest/*.go"
             - "!${config-path}/client/signerproxy/sim*_test.go" # runs the proxy against the leader's real code
+            - "!${config-path}/client/cli/poolfields_test.go" # continues the server's round trip of a pool
             - "${config-path}/api/{attention,wire}/*.go"
             - "${config-path}/node/{atomicfile,format,logqueue,outside,redial,reload,sleep,textfile}/**.go"
             - "${config-path}/node/backup/*.go"

@@ -1,51 +1,17 @@
 package servertest
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/access"
-	"github.com/keysteward/keysteward/api/apitest"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
 )
-
-// unsetFields names the fields that are zero. Of a list, it examines the first element.
-func unsetFields(v reflect.Value, name string) (unset []string) {
-	switch {
-	case v.IsZero(), v.Kind() == reflect.Slice && v.Len() == 0:
-		return []string{name}
-	case v.Kind() == reflect.Pointer && v.Elem().Kind() == reflect.Slice:
-		return unsetFields(v.Elem(), name)
-	case v.Kind() == reflect.Slice:
-		return unsetFields(v.Index(0), name)
-	case v.Kind() == reflect.Struct:
-		for field, value := range v.Fields() {
-			unset = append(unset, unsetFields(value, name+"."+field.Name)...)
-		}
-	}
-	return unset
-}
-
-func TestFullPoolSetsEveryFieldAndIsStoredWhole(t *testing.T) {
-	t.Parallel()
-	spec := apitest.FullPool(poolOwner, "0x1111111111111111111111111111111111111111")
-	require.Empty(t, unsetFields(reflect.ValueOf(spec), "spec"), "set these in apitest.FullPool, so that real clients run with them")
-	body, err := json.Marshal(spec)
-	require.NoError(t, err)
-	h := withPools(t)
-	h.admin(http.MethodPut, "/v1/pools/full", string(body), http.StatusOK)
-	require.Equal(t, spec, read[wire.Pool](t, h.get("/v1/pools/full")).Spec)
-	require.Contains(t, h.pageText("/ui/pools", bearing(h.tokens[access.RoleOperator])), "bids from http://127.0.0.1:1/a, http://localhost:1")
-	audit := h.admin(http.MethodGet, "/v1/audit", "", http.StatusOK).Body.String()
-	require.Contains(t, audit, "builders: 2; boost: 90; minimum bid: 1000 gwei; http://127.0.0.1:1/a may promise 7")
-}
 
 func TestEmptyListOfBuildersDiffersFromNone(t *testing.T) {
 	t.Parallel()
