@@ -1,0 +1,71 @@
+package keys
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+func AssignmentsCommand(a *kit.App) *cobra.Command {
+	l := &kit.Listing{}
+	consistency := string(wire.ConsistencyStale)
+	cmd := l.List(a, "assignments [POD]", "List the public keys that each pod serves", kit.OptionalArgument("pod"),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+			if !wire.Consistency(consistency).Valid() {
+				return kit.Usagef("--consistency %q: choose one of stale, linearizable", consistency)
+			}
+			list, err := c.Pool(l.OnlyPool).Assignments(ctx, wire.Consistency(consistency))
+			if err != nil {
+				return err
+			}
+			list.Assignments, err = kit.Named(list.Assignments, args, "pod", podNames)
+			if err != nil {
+				return err
+			}
+			list.Assignments = slices.DeleteFunc(list.Assignments, func(a wire.Allocation) bool {
+				return !l.HasPod(a.Namespace, a.Pod) || !l.HasState(assignmentState(a))
+			})
+			return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) { assignmentsTable(g, list) })
+		})
+	cmd.Flags().StringVar(&consistency, "consistency", consistency, "stale (any node, the age is shown) or linearizable (leader)")
+	kit.Complete(cmd, "consistency", string(wire.ConsistencyStale), string(wire.ConsistencyLinearizable))
+	return l.ByState(l.ByPod(l.ByPool(cmd)), assignmentStates)
+}
+
+func podNames(a wire.Allocation) []string { return []string{a.Pod, a.Namespace + "/" + a.Pod} }
+
+var assignmentStates = []string{string(wire.KeyStateHeld), string(wire.KeyStateShared), string(wire.KeyStateResting)}
+
+// assignmentState returns the state of a pod's keys, under the name that the command "keys list" shows for it.
+func assignmentState(a wire.Allocation) string {
+	if a.Shared {
+		return string(wire.KeyStateShared)
+	}
+	return string(a.State)
+}
+
+// assignmentsTable prints one row for each key and pod. The column SIGNER appears only if a pod uses the remote signer.
+func assignmentsTable(g *kit.Grid, list wire.Assignments) {
+	g.HeaderWithPool("NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY", "SIGNER")
+	g.OmitIfAll("SIGNER", "keystore")
+	g.NameCells = 2
+	keys := map[string]bool{}
+	for _, a := range list.Assignments {
+		signer := "keystore"
+		if a.RemoteSigner {
+			signer = "remote"
+		}
+		for _, key := range a.Keys {
+			g.Row(a.Namespace, a.Pod, a.PodUID, assignmentState(a), number(a.Fence), key, signer, kit.PoolName(a.Pool))
+			keys[key] = true
+		}
+	}
+	g.Note("%s of %s, at index %d, %d ms old",
+		format.Plural(len(keys), "key"), format.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
+}

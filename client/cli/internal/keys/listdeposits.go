@@ -1,0 +1,115 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+func DepositsCommand(a *kit.App) *cobra.Command {
+	list := &listing{}
+	show := &listing{}
+	return kit.Group("deposits", "List and verify deposits",
+		list.ByState(list.ByPod(list.ByPool(
+			list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits))), kit.DepositStates),
+		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show the deposit for a key", nil, show.deposit), shownKey),
+		exportCommand(a), verifyCommand(a), resumeCommand(a),
+		topUpCommand(a), withdrawCommand(a), consolidateCommand(a), compoundCommand(a), stakeChangesCommand(a))
+}
+
+func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	all := wire.DepositPage{Deposits: []wire.Deposit{}}
+	err := pages(func(cursor string) (string, error) {
+		page, err := c.Pool(l.OnlyPool).DepositPage(ctx, wire.DepositState(l.State), cursor)
+		all.Deposits = append(all.Deposits, page.Deposits...)
+		all.Counts = page.Counts
+		all.Waiting = page.Waiting
+		all.Funds = page.Funds
+		all.Pace = page.Pace
+		all.Spares = page.Spares
+		return page.NextCursor, err
+	})
+	if err != nil {
+		return err
+	}
+	all.Deposits, err = l.depositsOfPods(ctx, c, all.Deposits)
+	if err != nil {
+		return err
+	}
+	kit.WatchFor(cmd.OutOrStdout(), all.Waiting.Code)
+	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
+		g.HeaderWithPool("PUBLIC KEY", "STATE", "GWEI", "NONCE", "BLOCK", "TRANSACTION")
+		for _, d := range all.Deposits {
+			g.Row(d.Pubkey, d.State, number(d.AmountGwei), nonce(d), number(d.BlockNumber), d.TxHash, kit.PoolName(d.Pool))
+		}
+		g.Note("%s; total: %s", format.Plural(len(all.Deposits), "deposit"), kit.Counts(all.Counts, kit.DepositStates))
+		if all.Waiting.Code != "" {
+			g.Note("waiting: %s (%s)", all.Waiting.Detail, all.Waiting.Code)
+		}
+		funds(g, all.Funds)
+		pace(g, all.Pace)
+		spares(g, all.Spares)
+	})
+}
+
+// depositsOfPods returns the deposits whose keys belong to the pods that --namespace and --pod select.
+func (l *listing) depositsOfPods(ctx context.Context, c *client.Client, all []wire.Deposit) ([]wire.Deposit, error) {
+	if l.OnlyNamespace == "" && l.OnlyPod == "" {
+		return all, nil
+	}
+	selected := make(map[string]bool)
+	for key, err := range c.Keys(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		selected[key.Pubkey] = l.HasKey(key)
+	}
+	return slices.DeleteFunc(all, func(d wire.Deposit) bool { return !selected[d.Pubkey] }), nil
+}
+
+func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	pubkey, err := validator.ParsePublicKey(args[0])
+	if err != nil {
+		return err
+	}
+	d, err := c.Deposit(ctx, pubkey)
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), d, func(g *kit.Grid) {
+		g.Row("public key", d.Pubkey)
+		g.Row("state", d.State)
+		g.Row("amount in gwei", number(d.AmountGwei))
+		g.Row("withdrawal credentials", d.WithdrawalCredentials)
+		g.Row("chain", number(d.ChainID))
+		g.Row("account", d.Account)
+		g.Row("block", strings.TrimSpace(number(d.BlockNumber)+" "+d.BlockHash))
+		for _, attempt := range d.Attempts {
+			g.Row("attempt", fmt.Sprintf("nonce %d, %s, fee cap %d wei, tip %d wei",
+				attempt.Nonce, attempt.TxHash, attempt.FeeCapWei, attempt.TipWei))
+		}
+		for _, loss := range d.Losses {
+			g.Row("lost", fmt.Sprintf("nonce %d, %s: %s", loss.Nonce, loss.TxHash, loss.Reason))
+		}
+	})
+}
+
+// nonce returns the nonce of a deposit as text. It is empty if the deposit has no transaction yet.
+func nonce(d wire.Deposit) string {
+	if len(d.Attempts) == 0 && d.TxHash == "" {
+		return ""
+	}
+	return strconv.FormatInt(d.Nonce, 10)
+}
+
+// number formats n. It returns an empty text for 0, which means unknown.

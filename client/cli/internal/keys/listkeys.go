@@ -1,0 +1,225 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client"
+	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+type keyListing struct {
+	kit.Listing
+
+	credentials credentialFilter
+}
+
+func KeysCommand(a *kit.App) *cobra.Command {
+	list := &keyListing{}
+	show := &listing{}
+	listCommand := list.ByState(list.ByPod(list.ByPool(list.List(a, "list", "List keys", kit.NoArguments, list.keys))), kit.KeyStates)
+	return kit.Group("keys", "Manage validator keys",
+		list.credentials.addTo(listCommand),
+		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its pods; its first digits are enough", nil, show.key), shownKey),
+		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
+		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
+}
+
+func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	hasCredentials, err := l.credentials.selection(cmd)
+	if err != nil {
+		return err
+	}
+	all := wire.KeyPage{Keys: []wire.Key{}}
+	err = pages(func(cursor string) (string, error) {
+		page, err := c.Pool(l.OnlyPool).KeyPage(ctx, wire.KeyState(l.State), cursor)
+		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !l.HasKey(key) || !hasCredentials(key) })
+		all.Keys = append(all.Keys, page.Keys...)
+		all.Counts = page.Counts
+		return page.NextCursor, err
+	})
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
+		g.HeaderWithPool("PUBLIC KEY", "STATE", "INDEX", "FENCE", "PODS", "VALIDATOR")
+		for _, key := range all.Keys {
+			g.Row(key.Pubkey, stateOf(key), index(key), key.Fence, podsOf(key), cmp.Or(key.ValidatorStatus, queueCell(key)), kit.PoolName(key.Pool))
+		}
+		g.Note("%s; total: %s", format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates))
+	})
+}
+
+func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	pubkey, err := validator.ParsePublicKey(args[0])
+	if err != nil {
+		return err
+	}
+	key, err := c.Key(ctx, pubkey)
+	if err != nil {
+		return err
+	}
+	return l.Print(cmd.OutOrStdout(), key, func(g *kit.Grid) {
+		g.Row("public key", key.Pubkey)
+		g.Row("state", key.State)
+		g.Row("path", key.Path)
+		g.Row("fence", key.Fence)
+		if key.State == wire.KeyStateShared {
+			g.Row("pods", podsOf(key))
+		} else {
+			g.Row("holder", podsOf(key))
+		}
+		g.Row("reserved by", key.ReservedBy)
+		poolRows(g, key)
+		foundDepositRows(g, key)
+		if key.NoDeposit {
+			g.Row("deposit", "none found on the chain")
+		}
+		importedAgain := key.Returned && !hasFoundDeposit(key)
+		if key.Imported || importedAgain {
+			g.Row("imported", "yes")
+			g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
+		}
+		if key.RetiredReason != "" {
+			g.Row("retired", retirement(key.RetiredReason, key.RetiredDetail))
+		}
+		if key.ValidatorIndex != nil {
+			g.Row("validator", fmt.Sprintf("%s, index %d", key.ValidatorStatus, *key.ValidatorIndex))
+			g.Row("effective balance in gwei", key.EffectiveBalanceGwei)
+		}
+		stakeRows(g, key)
+		if q := key.DepositQueue; q.Place > 0 {
+			g.Row("deposit queue", fmt.Sprintf("place %d of %d", q.Place, q.Length))
+		}
+		if expected := key.DepositQueue.Expected; !expected.IsZero() {
+			g.Row("validator expected", expected.Local().Format("2006-01-02 15:04"))
+		}
+		if key.Duties.Epoch > 0 {
+			g.Row("duties", dutiesText(key.Duties))
+		}
+		if key.Pause.Scope != "" {
+			g.Row("paused", pauseText(key.Pause))
+		}
+		useRows(g, key.Uses)
+	})
+}
+
+// stakeRows adds the validator's submitted exit, and its credentials unless another row has them.
+func stakeRows(g *kit.Grid, key wire.Key) {
+	shown := cmp.Or(key.Adopted.WithdrawalCredentials, key.WithdrawalCredentials)
+	if key.CurrentCredentials != "" && key.CurrentCredentials != shown {
+		g.Row("current credentials", key.CurrentCredentials)
+	}
+	if exit := key.Exit; exit.State != "" {
+		g.Row("exit", fmt.Sprintf("%s; first sent %s", cmp.Or(exitStates[exit.State], exit.State), minute(exit.SubmittedAt)))
+	}
+	hasExited := strings.HasPrefix(key.ValidatorStatus, "exited_") || strings.HasPrefix(key.ValidatorStatus, "withdrawal_")
+	if hasExited && key.State != wire.KeyStateRetired {
+		g.Row("exit", "done: keep the validator running until its key is retired, because a sync committee can still need it")
+	}
+}
+
+var exitStates = map[string]string{
+	"submitted": "submitted, and sent again until the chain shows it",
+	"overdue":   "overdue: the chain does not show it, and it is sent again",
+	"included":  "included in the chain: keep the validator running until its key is retired",
+}
+
+// queueCell describes a key's place in the queue of deposits, without spaces. It is empty if the key does not wait there.
+func queueCell(key wire.Key) string {
+	q := key.DepositQueue
+	switch {
+	case q.Place == 0:
+		return ""
+	case q.Expected.IsZero():
+		return fmt.Sprintf("queued(%d)", q.Place)
+	}
+	return fmt.Sprintf("queued(%d,~%s)", q.Place, q.Expected.Local().Format(time.DateOnly))
+}
+
+func useRows(g *kit.Grid, uses wire.KeyUses) {
+	row := func(name string, use wire.KeyUse) {
+		switch {
+		case use.Allowed:
+			g.Row(name, "allowed")
+		case use.Detail != "": // Older servers give no answer.
+			g.Row(name, "refused: "+use.Detail)
+		}
+	}
+	row("remote signing", uses.Signer)
+	row("keystore", uses.Keystore)
+	row("export", uses.Export)
+	if !uses.WaitEndsAt.IsZero() {
+		g.Row("wait ends", "about "+uses.WaitEndsAt.UTC().Format(time.RFC3339))
+	}
+}
+
+// hasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not make.
+func hasFoundDeposit(key wire.Key) bool { return key.Adopted != wire.Stake{} }
+
+// isAdopted reports whether the key was derived from the seed and turned out to have a deposit on the chain already. Keys that
+// were generated for an external payer do not count.
+func isAdopted(key wire.Key) bool { return hasFoundDeposit(key) && !key.External }
+
+func foundDepositRows(g *kit.Grid, key wire.Key) {
+	if !hasFoundDeposit(key) {
+		return
+	}
+	s := key.Adopted
+	where := "transaction " + s.TxHash
+	if strings.Trim(s.TxHash, "0x") == "" {
+		where = "the beacon state"
+	}
+	deposit := fmt.Sprintf("%d gwei in %s, block %d", s.AmountGwei, where, s.BlockNumber)
+	if isAdopted(key) {
+		g.Row("adopted", deposit+", before this cluster had the seed")
+	} else {
+		g.Row("deposit", deposit)
+	}
+	g.Row("withdrawal credentials", s.WithdrawalCredentials)
+	if key.RestsUntil != "" {
+		g.Row("quarantined until", strings.TrimPrefix(key.RestsUntil, "until "))
+	}
+}
+
+// stateOf returns the key's state, and its origin unless it was generated from the seed.
+func stateOf(key wire.Key) string {
+	switch {
+	case key.NoDeposit:
+		return string(key.State) + " (imported, no deposit)"
+	case key.Imported, key.Returned:
+		return string(key.State) + " (imported)"
+	case isAdopted(key):
+		return string(key.State) + " (adopted)"
+	}
+	return string(key.State)
+}
+
+// index returns the key's derivation index as text. It is empty for an imported key.
+func index(key wire.Key) string {
+	if key.Imported {
+		return ""
+	}
+	return strconv.FormatInt(key.Index, 10)
+}
+
+func podsOf(key wire.Key) string {
+	return strings.Join(kit.Each(kit.PodsOf(key), func(p wire.Pod) string { return p.Namespace + "/" + p.Pod }), ",")
+}
+
+func holder(key wire.Key) string {
+	if key.Holder.Pod == "" {
+		return ""
+	}
+	return key.Holder.Namespace + "/" + key.Holder.Pod
+}
