@@ -207,15 +207,6 @@ func certificatesOn(txn *memdb.Txn, index, provider, cluster string) iter.Seq[*f
 	return rows[*fsmpb.Certificate](txn, tableCertificates, index, path(provider, cluster)...)
 }
 
-// gather collects all rows into a slice. Callers use it when they will modify the table while they loop over the rows.
-func gather[T any](seq iter.Seq[T]) []T {
-	var list []T
-	for row := range seq {
-		list = append(list, row)
-	}
-	return list
-}
-
 var kindTexts = map[byte]string{
 	kindProject: "project", kindProvider: "cluster provider", kindCluster: "Kubernetes cluster", kindCloud: "logical cloud",
 	kindReference: "cluster reference", kindPermission: "user permission", kindQuota: "cluster quota", kindKeyValues: "key-values",

@@ -32,22 +32,6 @@ func (w *entryTxn) stopAccount(c *fsmpb.StopAccount) Result {
 	return Result{}
 }
 
-// recordStop stops deposits from an account. If the account is already stopped, it only updates the stop when nonce is
-// higher than the recorded one.
-func (w *entryTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
-	since := w.cmd.GetWallMs()
-	if old := a.GetStop(); old != nil {
-		if nonce <= old.GetNonce() {
-			return
-		}
-		since = old.GetSinceWallMs()
-	}
-	a = proto.CloneOf(a)
-	a.Stop = &fsmpb.Stop{Reason: truncate(reason), Nonce: nonce, SinceWallMs: since}
-	mustInsert(w.txn, tableAccounts, a)
-	w.record("account.stop", hexName(a.GetAddress()), a.GetStop().GetReason())
-}
-
 // resumeDeposits re-enables a funding account that was stopped because another party sent transactions from it. The cluster
 // may then skip the nonces of those transactions. The operator confirms them up to c.Nonce, and the command is refused if the
 // other party is known to have used more. The command also ends the hold of a restore, and is idempotent.

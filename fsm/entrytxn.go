@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -270,4 +271,27 @@ func countWith(txn *memdb.Txn, table, index string, prefix []byte) int {
 	n, err := txn.Count(table, index, prefix, prefix)
 	must(err)
 	return n
+}
+
+// gather collects all rows into a slice. Callers use it when they will modify the table while they loop over the rows.
+func gather[T any](seq iter.Seq[T]) []T {
+	var list []T
+	for row := range seq {
+		list = append(list, row)
+	}
+	return list
+}
+
+// hasRows reports whether a table has at least one row.
+func (w *entryTxn) hasRows(table string) bool {
+	row, err := w.txn.Lowest(table, indexID)
+	return err != nil || row != nil
+}
+
+// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 before [proofsAreDated].
+func (w *entryTxn) clusterSecond() uint32 {
+	if !w.follows(proofsAreDated) {
+		return 0
+	}
+	return uint32(min(w.meta.GetClusterTimeMs()/1000+1, math.MaxUint32))
 }

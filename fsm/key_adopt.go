@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -245,15 +244,4 @@ func (w *entryTxn) giveUpNonces(d *fsmpb.Deposit) {
 	if len(d.GetAttempts()) > 0 {
 		give(d.GetChainId(), d.GetAccount(), d.GetAttempts()[0].GetNonce())
 	}
-}
-
-// leaveRequest removes a key from the request that reserves it, if there is one. It does not lower the request's count of
-// ready keys; [entryTxn.takeFromRequest] does. The caller stores the key.
-func (w *entryTxn) leaveRequest(k *fsmpb.Key) {
-	if r := w.requestOf(k); r != nil {
-		r = copyRequest(r)
-		r.Reserved = slices.DeleteFunc(r.GetReserved(), func(b []byte) bool { return bytes.Equal(b, k.GetPubkey()) })
-		mustInsert(w.txn, tableRequests, r)
-	}
-	k.ReservedBy = ""
 }

@@ -351,3 +351,24 @@ func (w *entryTxn) dropPlanned(d *fsmpb.Deposit) {
 	w.leaveRequest(k)
 	w.unreserve(k)
 }
+
+// leaveRequest removes a key from the request that reserves it, if there is one. It does not lower the request's count of
+// ready keys; [entryTxn.takeFromRequest] does. The caller stores the key.
+func (w *entryTxn) leaveRequest(k *fsmpb.Key) {
+	if r := w.requestOf(k); r != nil {
+		r = copyRequest(r)
+		r.Reserved = slices.DeleteFunc(r.GetReserved(), func(b []byte) bool { return bytes.Equal(b, k.GetPubkey()) })
+		mustInsert(w.txn, tableRequests, r)
+	}
+	k.ReservedBy = ""
+}
+
+// takeFromRequest ends the reservation of a free key, if it has one. The caller stores the key.
+func (w *entryTxn) takeFromRequest(k *fsmpb.Key) {
+	if r := w.requestOf(k); r != nil {
+		r = copyRequest(r)
+		r.Ready--
+		mustInsert(w.txn, tableRequests, r)
+	}
+	w.leaveRequest(k)
+}

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"math"
-
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -157,14 +155,6 @@ func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	}
 	getsKeystoresSafely := r.GetSlashingProtection() && !w.anyPaused(a.GetKeys())
 	return r.GetRemote() || getsKeystoresSafely
-}
-
-// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 before [proofsAreDated].
-func (w *entryTxn) clusterSecond() uint32 {
-	if !w.follows(proofsAreDated) {
-		return 0
-	}
-	return uint32(min(w.meta.GetClusterTimeMs()/1000+1, math.MaxUint32))
 }
 
 // maxWaitMS caps waiting periods, so that adding one to the cluster time cannot overflow.

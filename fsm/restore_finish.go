@@ -270,12 +270,6 @@ func (w *entryTxn) hasDeposited() bool {
 		w.hasRows(tableAccounts) || w.hasRows(tableDeposits)
 }
 
-// hasRows reports whether a table has at least one row.
-func (w *entryTxn) hasRows(table string) bool {
-	row, err := w.txn.Lowest(table, indexID)
-	return err != nil || row != nil
-}
-
 // checkRestore checks that nothing can be assigned, signed or applied while a restore is unconfirmed, and that each key's
 // Restored flag is consistent with the key's state.
 func (c *checker) checkRestore() {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -56,24 +55,6 @@ func (w *entryTxn) keepAccounts(old *entryTxn) {
 			w.addStop(a, stop.GetReason(), stop.GetNonce())
 		}
 	}
-}
-
-// addStop stops an account for one more reason. The operator ends all of them with one command, and so must see all. A
-// front-run deposit comes first, because the reason's beginning decides what the operator is advised to do.
-func (w *entryTxn) addStop(a *fsmpb.Account, reason string, nonce uint64) {
-	switch earlier := a.GetStop().GetReason(); {
-	case strings.Contains(earlier, reason):
-		reason = earlier
-	case strings.Contains(reason, earlier):
-	case strings.HasPrefix(reason, FrontRun):
-		reason += "; also: " + earlier
-	default:
-		reason = earlier + "; also: " + reason
-	}
-	nonce = max(nonce, a.GetStop().GetNonce())
-	a = proto.CloneOf(a)
-	a.Stop = nil
-	w.recordStop(a, reason, nonce)
 }
 
 // prepareSearch records what the search for paid keys needs to know: which seed indexes it can leave out, and how many nonces

@@ -231,16 +231,6 @@ func (w *entryTxn) markPausedKeys() {
 	}
 }
 
-// takeFromRequest ends the reservation of a free key, if it has one. The caller stores the key.
-func (w *entryTxn) takeFromRequest(k *fsmpb.Key) {
-	if r := w.requestOf(k); r != nil {
-		r = copyRequest(r)
-		r.Ready--
-		mustInsert(w.txn, tableRequests, r)
-	}
-	w.leaveRequest(k)
-}
-
 // pauseOnSlashing pauses the key's pool if the key has changed from active to slashed and the pool's settings ask for that.
 // A key that was already slashed when the cluster first saw it pauses nothing.
 func (w *entryTxn) pauseOnSlashing(old, k *fsmpb.Key) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -66,21 +65,21 @@ func (c *census) stopItem(a *fsmpb.Account, stop *fsmpb.Stop) item {
 		kind: attention.DepositsStopped, object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped",
 		since: httpserver.Time(stop.GetSinceWallMs()), concerns: c.podsWait, command: "keysteward deposits resume",
 	}
-	switch reason := stop.GetReason(); {
-	case strings.HasPrefix(reason, fsm.FrontRun):
+	switch reason := stop.GetReason(); fsm.StopKindOf(reason) {
+	case fsm.StoppedByFrontRun:
 		it.text = withReason("A deposit went to another owner", reason)
 		it.action = frontRunAction
-	case strings.HasPrefix(reason, fsm.UnexplainedStop):
+	case fsm.StoppedByUnexplainedNonces:
 		it.text = withReason("The cluster may lack keys that it paid for", reason)
 		it.action = "Top-ups are harmless. For missing keys, restore a newer backup or restart the nodes with --seed-start-indexes."
-	case strings.HasPrefix(reason, fsm.ForkStop):
+	case fsm.StoppedByFork:
 		it.text = withReason("A deposit could be lost", reason)
 		it.action = "Upgrade Keysteward, or make sure that the fork leaves deposits as they are. Then resume."
-	case strings.HasPrefix(reason, fsm.HeldStop):
+	case fsm.StoppedByHold:
 		it.text = "Payments are held after a restore, because the backup can have orders that were withdrawn or corrected since."
 		it.action = "Check what would be paid, correct it, and then resume deposits."
 		it.command = "keysteward restore status"
-	default:
+	case fsm.StoppedByOtherSender:
 		it.text = withReason("Another program used the funding account", reason)
 		it.action = "Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice."
 	}

@@ -31,7 +31,7 @@ func resume(r Request) (*Dialog, error) {
 			},
 			run: func(url.Values) error { return r.Invoke(http.MethodPost, "/v1/deposits/resume", seen, nil) },
 		}
-		if strings.HasPrefix(stop.GetReason(), fsm.ForkStop) {
+		if fsm.StopKindOf(stop.GetReason()) == fsm.StoppedByFork {
 			d.Danger.Title = "A deposit cannot be taken back"
 			d.Danger.Text = "You confirm that deposits still work as before the fork."
 		}

@@ -9,7 +9,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -154,7 +153,7 @@ func (x *restoreRound) resumePayments(ctx context.Context) error {
 		return err
 	}
 	for _, account := range page.Accounts {
-		if strings.HasPrefix(account.Stop.Reason, fsm.HeldStop) {
+		if fsm.StopKindOf(account.Stop.Reason) == fsm.StoppedByHold {
 			return x.operator.ResumeDeposits(ctx, account)
 		}
 	}
