@@ -82,7 +82,7 @@ func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: c}, CreatedWith: o.GetCreatedWith(), CreatedWallMs: o.GetCreatedWallMs()}, c
 }
 
-func (w *entryTxn) nextGeneration() uint64 {
+func (w cloudTxn) nextGeneration() uint64 {
 	w.meta.Generation++
 	return w.meta.GetGeneration()
 }
@@ -96,7 +96,7 @@ func NextGeneration(m *fsmpb.Meta) uint64 { return m.GetGeneration() + perGenera
 const perGeneration = 2
 
 // actOnCloud starts an operator's action on a cloud. The result is the resulting [*fsmpb.LogicalCloud].
-func (w *entryTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
+func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	o := w.cloud(a.GetProject(), a.GetCloud())
 	if refusal := cmp.Or(w.requireLevel(fieldsLevel(w.cmd)), checkAction(a, o)); refusal != nil {
 		return Result{Refusal: refusal}
@@ -173,7 +173,7 @@ func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 
 // stop marks a logical cloud's unfinished instantiation or termination as failed. This allows the cloud to be deleted even if
 // one of its Kubernetes clusters is unreachable. The leader keeps retrying the action until the cloud is deleted.
-func (w *entryTxn) stop(c *fsmpb.LogicalCloud) *Refusal {
+func (w cloudTxn) stop(c *fsmpb.LogicalCloud) *Refusal {
 	switch past := c.GetActions(); {
 	case len(past) > 0 && past[len(past)-1].GetAction() == actionTexts[fsmpb.ActOnCloud_ACTION_STOP]:
 		return refuseCloudStopped(c.GetProject(), c.GetMetadata().GetName())
@@ -185,7 +185,7 @@ func (w *entryTxn) stop(c *fsmpb.LogicalCloud) *Refusal {
 	return nil
 }
 
-func (w *entryTxn) appendAction(c *fsmpb.LogicalCloud, action string) {
+func (w cloudTxn) appendAction(c *fsmpb.LogicalCloud, action string) {
 	past := c.GetActions()
 	c.Actions = append(slices.Clone(past[max(0, len(past)-maxActions+1):]), &fsmpb.CloudAction{
 		Action: action, Revision: c.GetPlan().GetRevision(), Generation: c.GetGeneration(),
@@ -193,14 +193,14 @@ func (w *entryTxn) appendAction(c *fsmpb.LogicalCloud, action string) {
 	})
 }
 
-func (w *entryTxn) setCloudState(c *fsmpb.LogicalCloud, s fsmpb.CloudState) {
+func (w cloudTxn) setCloudState(c *fsmpb.LogicalCloud, s fsmpb.CloudState) {
 	c.State = s
 	c.SinceMs = w.meta.GetClusterTimeMs()
 }
 
 // updateCloudState recomputes a logical cloud's state from its progress in each Kubernetes cluster, and stores the state if it
 // has changed.
-func (w *entryTxn) updateCloudState(project, name string) {
+func (w cloudTxn) updateCloudState(project, name string) {
 	o := w.cloud(project, name)
 	state := w.cloudState(o.GetCloud())
 	if o == nil || state == o.GetCloud().GetState() {
@@ -214,7 +214,7 @@ func (w *entryTxn) updateCloudState(project, name string) {
 
 // cloudState derives a logical cloud's overall state from its [fsmpb.Certificate] rows, which track the cloud's progress in
 // each Kubernetes cluster.
-func (w *entryTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
+func (w cloudTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 	done := true
 	refused := false
 	stuck := false
@@ -257,7 +257,7 @@ func isStuck(row *fsmpb.Certificate) bool {
 
 // plan returns what the cloud's Kubernetes clusters should contain from now on. The plan of an admin cloud (a "level 0"
 // cloud in EMCO) is empty.
-func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
+func (w cloudTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 	project := c.GetProject()
 	name := c.GetMetadata().GetName()
 	p := &fsmpb.CloudPlan{}
@@ -297,7 +297,7 @@ func (w *entryTxn) plan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 
 // checkNamespace refuses a namespace if a cloud of another project uses it in the same Kubernetes cluster, or still has
 // objects in it. The users of both clouds would otherwise have each other's rights.
-func (w *entryTxn) checkNamespace(c *fsmpb.LogicalCloud, r location) *Refusal {
+func (w cloudTxn) checkNamespace(c *fsmpb.LogicalCloud, r location) *Refusal {
 	for _, k := range w.sameKubernetes(r.GetProvider(), r.GetCluster()) {
 		for other := range certificatesOn(w.txn, indexOn, k.GetProvider(), k.GetMetadata().GetName()) {
 			if other.GetProject() == c.GetProject() || other.GetRemoved() {

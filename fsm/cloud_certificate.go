@@ -31,7 +31,7 @@ func isRefusedCertificate(c *fsmpb.Certificate) bool {
 // installCloudKey stores the key pair of a logical cloud's user, and records the first certificate requests for that key.
 // Each key of each user has a unique number, its generation, so the command names the generation instead of the user. The
 // command is refused if a key is already stored for that generation.
-func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
+func (w cloudTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	switch cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
 	case o == nil:
@@ -44,7 +44,7 @@ func (w *entryTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	if refusal := checkCloudKey(c.GetKey()); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if refusal := w.checkCiphertext(c.GetKey().GetSealed()); refusal != nil {
+	if refusal := w.seal().checkCiphertext(c.GetKey().GetSealed()); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	if n := len(c.GetRequests()); n > maxObserve {
@@ -75,7 +75,7 @@ type Requested int
 
 // requestCertificates records certificate requests before they are created in Kubernetes. It skips outdated requests, and is
 // refused if all of them are outdated.
-func (w *entryTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
+func (w cloudTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 	if n := len(c.GetRequests()); n == 0 || n > maxObserve {
 		return Result{Refusal: refuseCertificateRequestCountInvalid(n, maxObserve)}
 	}
@@ -93,7 +93,7 @@ func (w *entryTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 
 // recordRequest records a certificate request, and reports whether it did. It skips a request that is outdated or invalid.
 // The certificate must be in the state "wanted", or in the state "issued" if the request is a renewal.
-func (w *entryTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
+func (w cloudTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
 	old := w.certificateFor(r.GetProject(), r.GetCloud(), r.GetReference(), r.GetGeneration())
 	cloud := w.cloudFor(r.GetProject(), r.GetCloud(), r.GetGeneration())
 	switch {
@@ -120,7 +120,7 @@ func certificatePath(c *fsmpb.Certificate) string {
 }
 
 // setWaitReason records why work on a certificate is not making progress.
-func (w *entryTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
+func (w cloudTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
 	code = truncate(code)
 	detail = truncate(detail)
 	if code != row.GetCode() || row.GetSinceWallMs() == 0 {
@@ -132,7 +132,7 @@ func (w *entryTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
 
 // discloseKubeconfig writes the audit record before the caller gets a kubeconfig with the credentials of a cloud's user. It
 // is refused if those credentials are outdated or not ready.
-func (w *entryTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
+func (w cloudTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	cloud := w.cloudFor(c.GetProject(), c.GetCloud(), c.GetGeneration())
 	switch {
@@ -162,7 +162,7 @@ type Observed int
 
 // observeCertificates records what the leader did and saw in the Kubernetes clusters. It skips observations about an earlier
 // generation or an earlier certificate request. The command is refused if all observations are skipped.
-func (w *entryTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
+func (w cloudTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 	if n := len(c.GetObservations()); n == 0 || n > maxObserve {
 		return Result{Refusal: refuseObservationCountInvalid(n, maxObserve)}
 	}
@@ -180,7 +180,7 @@ func (w *entryTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 	return Result{Value: Observed(done)}
 }
 
-func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
+func (w cloudTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
 	old := w.certificateFor(o.GetProject(), o.GetCloud(), o.GetReference(), o.GetGeneration())
 	if old == nil || old.GetGeneration() != o.GetGeneration() {
 		return refuseCertificateOutdated(o.GetProject(), o.GetCloud(), truncate(o.GetReference()), o.GetGeneration(), old.GetGeneration())
@@ -219,7 +219,7 @@ func (w *entryTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal 
 	return nil
 }
 
-func (w *entryTxn) observeRemoval(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
+func (w cloudTxn) observeRemoval(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	switch {
 	case o.GetKind() == fsmpb.CertificateObservation_KIND_REMOVED:
 		if !row.GetRemoved() {
@@ -237,7 +237,7 @@ func (w *entryTxn) observeRemoval(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 	return nil
 }
 
-func (w *entryTxn) observeApplied(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
+func (w cloudTxn) observeApplied(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	if o.GetRevision() > row.GetWanted() {
 		return refuseRevisionInvalid(o.GetRevision(), row.GetWanted())
 	}
@@ -259,7 +259,7 @@ func remarksOf(o *fsmpb.CertificateObservation) (list []string) {
 }
 
 // observeRequest records the progress of a CertificateSigningRequest.
-func (w *entryTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
+func (w cloudTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	waits := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED ||
 		row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
 	uid := row.GetRequestUid()
@@ -302,7 +302,7 @@ func (w *entryTxn) observeRequest(row *fsmpb.Certificate, o *fsmpb.CertificateOb
 }
 
 // observeIssued stores a new certificate in place of the previous one.
-func (w *entryTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObservation, detail string) *Refusal {
+func (w cloudTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObservation, detail string) *Refusal {
 	from := o.GetNotBeforeWallMs()
 	to := o.GetNotAfterWallMs()
 	if n := len(o.GetPem()); n == 0 || n > maxCertificate || from < 0 || to <= from || o.GetSerial() == "" || len(o.GetSerial()) > maxName {
@@ -319,7 +319,7 @@ func (w *entryTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObs
 }
 
 // observeRejected discards a certificate that Kubernetes no longer accepts, so that the leader requests a new one.
-func (w *entryTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
+func (w cloudTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	if row.GetPem() == "" || row.GetSerial() != o.GetSerial() {
 		return refuseCertificateRequestsOutdated()
 	}

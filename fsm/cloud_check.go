@@ -19,11 +19,11 @@ func (c *checker) checkObjects() {
 		if refusal := checkObject(o); refusal != nil {
 			c.failf("%s: %w", objectText(o), refusal)
 		}
-		if refusal := cmp.Or(w.checkParents(o), w.checkIdentitiesGetTokens(o)); refusal != nil {
+		if refusal := cmp.Or(w.clouds().checkParents(o), w.clouds().checkIdentitiesGetTokens(o)); refusal != nil {
 			c.failf("%s: %w", objectText(o), refusal)
 		}
 		if k := o.GetUserKey(); k != nil {
-			if of := w.cloudFor(k.GetProject(), k.GetCloud(), k.GetGeneration()); !IsUp(of) || of.GetKey() != k.GetKey() {
+			if of := w.clouds().cloudFor(k.GetProject(), k.GetCloud(), k.GetGeneration()); !IsUp(of) || of.GetKey() != k.GetKey() {
 				c.failf("%s belongs to no user", objectText(o))
 			}
 		}
@@ -53,7 +53,7 @@ func (c *checker) checkCloud(o *fsmpb.Object, cloud *fsmpb.LogicalCloud, generat
 		c.failf("%s has a key that is none", objectText(o))
 	}
 	w := &entryTxn{txn: c.view.txn, meta: c.meta}
-	if s := w.cloudState(cloud); s != cloud.GetState() {
+	if s := w.clouds().cloudState(cloud); s != cloud.GetState() {
 		c.failf("%s is %s, by its certificates it is %s", objectText(o), stateText(cloud), StateText(s))
 	}
 	if IsUp(cloud) {
@@ -81,7 +81,7 @@ func (c *checker) checkUsers(o *fsmpb.Object, cloud *fsmpb.LogicalCloud) {
 }
 
 func (c *checker) checkCertificate(w *entryTxn, row *fsmpb.Certificate) {
-	cloud := w.cloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
+	cloud := w.clouds().cloudFor(row.GetProject(), row.GetCloud(), row.GetGeneration())
 	name := certificatePath(row)
 	switch {
 	case cloud == nil:
@@ -89,7 +89,7 @@ func (c *checker) checkCertificate(w *entryTxn, row *fsmpb.Certificate) {
 		return
 	case row.GetGeneration() != cloud.GetGeneration():
 		c.failf("certificate %s is of generation %d, the cloud of %d", name, row.GetGeneration(), cloud.GetGeneration())
-	case row.GetRemoving() == (IsUp(cloud) && !w.isLeaving(row)):
+	case row.GetRemoving() == (IsUp(cloud) && !w.clouds().isLeaving(row)):
 		c.failf("certificate %s is being removed: %t, the cloud is %s", name, row.GetRemoving(), stateText(cloud))
 	case row.GetPem() != "" && (cloud.GetKey() == nil || row.GetRemoving()):
 		c.failf("certificate %s is there without its key", name)
@@ -122,7 +122,7 @@ func (c *checker) checkCertificateState(row *fsmpb.Certificate, cloud *fsmpb.Log
 // numberUsers gives each user in the cloud's plan a generation number, which identifies that user's key and certificates.
 // Users in the argument known keep their number unless their identity has changed, and all others get a new one. Keys whose
 // number no longer belongs to a user are deleted.
-func (w *entryTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) {
+func (w cloudTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) {
 	if c.GetPlan().GetSettings() == nil {
 		return
 	}
@@ -165,7 +165,7 @@ func hasInvalidUser(c *fsmpb.LogicalCloud) bool {
 
 func generationName(generation uint64) string { return strconv.FormatUint(generation, 10) }
 
-func (w *entryTxn) userKeys(c *fsmpb.LogicalCloud) []*fsmpb.Object {
+func (w cloudTxn) userKeys(c *fsmpb.LogicalCloud) []*fsmpb.Object {
 	return gather(objectsUnder(w.txn, kindUserKey, c.GetProject(), c.GetMetadata().GetName()))
 }
 
@@ -176,10 +176,10 @@ func (w *entryTxn) userKeys(c *fsmpb.LogicalCloud) []*fsmpb.Object {
 // If no user has that number, the result has no user and keeps the cloud's own generation. CloudFor returns nil if the cloud
 // does not exist.
 func (v *View) CloudFor(project, name string, generation uint64) *fsmpb.LogicalCloud {
-	return (&entryTxn{txn: v.txn}).cloudFor(project, name, generation)
+	return (&entryTxn{txn: v.txn}).clouds().cloudFor(project, name, generation)
 }
 
-func (w *entryTxn) cloudFor(project, name string, generation uint64) *fsmpb.LogicalCloud {
+func (w cloudTxn) cloudFor(project, name string, generation uint64) *fsmpb.LogicalCloud {
 	o := w.cloud(project, name)
 	settings := o.GetCloud().GetPlan().GetSettings()
 	if settings == nil {
@@ -200,10 +200,10 @@ func (w *entryTxn) cloudFor(project, name string, generation uint64) *fsmpb.Logi
 // reference selects the cluster, and generation is the user's unique number. If the user has no separate row, the result is
 // the cloud's main row for that cluster (see [View.Certificate]).
 func (v *View) CertificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
-	return (&entryTxn{txn: v.txn}).certificateFor(project, cloud, reference, generation)
+	return (&entryTxn{txn: v.txn}).clouds().certificateFor(project, cloud, reference, generation)
 }
 
-func (w *entryTxn) certificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
+func (w cloudTxn) certificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
 	if row := first[*fsmpb.Certificate](w.txn, tableCertificates, path(project, cloud, reference, generationName(generation))); row != nil {
 		return row
 	}
@@ -211,7 +211,7 @@ func (w *entryTxn) certificateFor(project, cloud, reference string, generation u
 }
 
 // storeKey stores the key of a user of a cloud.
-func (w *entryTxn) storeKey(o *fsmpb.Object, generation uint64, key *fsmpb.CloudKey) {
+func (w cloudTxn) storeKey(o *fsmpb.Object, generation uint64, key *fsmpb.CloudKey) {
 	next, c := copyCloud(o)
 	c.Key = key
 	if generation != c.GetGeneration() {

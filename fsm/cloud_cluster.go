@@ -10,7 +10,7 @@ import (
 
 // identifyCluster records the UID of a registered Kubernetes cluster. The UID cannot change while logical clouds are applied
 // to that cluster, unless the command moves them.
-func (w *entryTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
+func (w cloudTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	switch was := o.GetCluster().GetUid(); {
 	case o == nil:
@@ -32,7 +32,7 @@ func (w *entryTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 }
 
 // hasClouds reports whether a Kubernetes cluster has, or may have, objects of a logical cloud.
-func (w *entryTxn) hasClouds(provider, cluster string) bool {
+func (w cloudTxn) hasClouds(provider, cluster string) bool {
 	for row := range certificatesOn(w.txn, indexOn, provider, cluster) {
 		if !row.GetRemoved() {
 			return true
@@ -42,7 +42,7 @@ func (w *entryTxn) hasClouds(provider, cluster string) bool {
 }
 
 // sameKubernetes returns all registrations of the same Kubernetes cluster, starting with the given one.
-func (w *entryTxn) sameKubernetes(provider, cluster string) []*fsmpb.KubernetesCluster {
+func (w cloudTxn) sameKubernetes(provider, cluster string) []*fsmpb.KubernetesCluster {
 	mine := w.object(kindCluster, provider, cluster).GetCluster()
 	list := []*fsmpb.KubernetesCluster{mine}
 	for o := range objectsUnder(w.txn, kindCluster) {
@@ -54,7 +54,7 @@ func (w *entryTxn) sameKubernetes(provider, cluster string) []*fsmpb.KubernetesC
 }
 
 // observeCluster records the health of a registered Kubernetes cluster, or how its users log in.
-func (w *entryTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
+func (w cloudTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	if o == nil {
 		return Result{Refusal: refuseClusterUnknown(c.GetProvider(), c.GetCluster())}
@@ -100,7 +100,7 @@ func UserEndpoint(k *fsmpb.KubernetesCluster) string {
 
 // keepClusterFields copies the fields that stay valid from a Kubernetes cluster's old registration (was) to its replacement
 // (k). It does not copy the health, because the new kubeconfig has not been tried yet.
-func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
+func (w cloudTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	k.Uid = was.GetUid()
 	k.UserCredential = was.GetUserCredential()
 	k.MovedWallMs = was.GetMovedWallMs()
@@ -113,7 +113,7 @@ func (w *entryTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 
 // checkRsync validates the fields that configure EMCO's rsync and monitor services. A provider cannot switch to rsync while
 // it has clusters. Objects that were applied directly to those clusters would otherwise never be removed.
-func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
+func (w cloudTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	o := c.GetObject()
 	via := o.GetProvider().GetRsync()
 	if via == nil && !o.GetCluster().GetMonitor() {
@@ -128,7 +128,7 @@ func (w *entryTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 			return refuseProviderHasClusters(name)
 		}
 	}
-	return w.checkCiphertext(via.GetSealed())
+	return w.seal().checkCiphertext(via.GetSealed())
 }
 
 // keepRsync carries a provider's rsync connection over from the old object if the new object has none. Clients cannot read
@@ -140,7 +140,7 @@ func keepRsync(old, asked *fsmpb.Object) {
 }
 
 // resealProvider replaces the ciphertext of a provider's connection to rsync.
-func (w *entryTxn) resealProvider(r *fsmpb.Resealed, same func([]byte) bool) bool {
+func (w cloudTxn) resealProvider(r *fsmpb.Resealed, same func([]byte) bool) bool {
 	o := proto.CloneOf(w.object(kindProvider, r.GetProvider()))
 	if !same(sealedIn(o)) {
 		return false

@@ -116,7 +116,7 @@ func checkIdentities(o *fsmpb.Object) *Refusal {
 
 // checkIdentitiesGetTokens refuses a cloud or a reference that would bring an identity into a Kubernetes cluster behind rsync,
 // which cannot request tokens.
-func (w *entryTxn) checkIdentitiesGetTokens(o *fsmpb.Object) *Refusal {
+func (w cloudTxn) checkIdentitiesGetTokens(o *fsmpb.Object) *Refusal {
 	cloud := o
 	references := objectsUnder(w.txn, kindReference, o.GetCloud().GetProject(), o.GetCloud().GetMetadata().GetName())
 	if r := o.GetReference(); r != nil {
@@ -135,7 +135,7 @@ func (w *entryTxn) checkIdentitiesGetTokens(o *fsmpb.Object) *Refusal {
 }
 
 // recordIdentities writes an audit record for each user whose identity differs between two versions of a cloud.
-func (w *entryTxn) recordIdentities(old, now *fsmpb.Object) {
+func (w cloudTxn) recordIdentities(old, now *fsmpb.Object) {
 	users := slices.Concat(usersWithIdentity(old.GetCloud()), usersWithIdentity(now.GetCloud()))
 	slices.Sort(users)
 	for _, user := range slices.Compact(users) {
@@ -146,7 +146,7 @@ func (w *entryTxn) recordIdentities(old, now *fsmpb.Object) {
 }
 
 // suspendIdentities runs during a restore. A backup can name people who were removed since, just as it can have revoked tokens.
-func (w *entryTxn) suspendIdentities() {
+func (w cloudTxn) suspendIdentities() {
 	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
 		if o.GetCloud().GetIdentities() == nil {
 			continue

@@ -13,7 +13,7 @@ const maxKeptNamespaces = 1024
 
 // keepNamespace protects a cloud's namespace in every Kubernetes cluster that the cloud is leaving. The fact is stored with the
 // Kubernetes cluster, because the cloud can be deleted before the leader has reached that cluster.
-func (w *entryTxn) keepNamespace(c *fsmpb.LogicalCloud) {
+func (w cloudTxn) keepNamespace(c *fsmpb.LogicalCloud) {
 	for _, row := range w.rowsOf(c) {
 		if !row.GetRemoving() || row.GetRemoved() {
 			continue
@@ -33,7 +33,7 @@ func (w *entryTxn) keepNamespace(c *fsmpb.LogicalCloud) {
 }
 
 // forgetUnusedKeptNamespaces drops the names that no cloud uses. [View.MayHaveKept] protects these namespaces from then on.
-func (w *entryTxn) forgetUnusedKeptNamespaces(k *fsmpb.KubernetesCluster) {
+func (w cloudTxn) forgetUnusedKeptNamespaces(k *fsmpb.KubernetesCluster) {
 	used := make(map[string]bool)
 	for row := range certificatesOn(w.txn, indexOn, k.GetProvider(), k.GetMetadata().GetName()) {
 		if !row.GetRemoved() {

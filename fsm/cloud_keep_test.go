@@ -30,7 +30,7 @@ func TestFullListOfKeptNamespacesStillProtectsAll(t *testing.T) {
 	}
 	require.False(t, r.View().MayHaveKept(k, 1))
 	w := &entryTxn{txn: r.View().txn, meta: r.View().Meta()}
-	w.forgetUnusedKeptNamespaces(k)
+	w.clouds().forgetUnusedKeptNamespaces(k)
 	require.Equal(t, map[string]uint64{"ns": 2}, k.GetKeptNamespaces())
 	require.True(t, r.View().MayHaveKept(k, 1))
 }

@@ -13,7 +13,7 @@ type MovedClouds []string
 
 // moveClouds accepts that the registration o now leads to another Kubernetes cluster. Its clouds begin there from nothing. They
 // keep their plans and keys, so pending changes stay pending, and their other clusters notice nothing.
-func (w *entryTxn) moveClouds(o *fsmpb.Object, c *fsmpb.IdentifyCluster) Result {
+func (w cloudTxn) moveClouds(o *fsmpb.Object, c *fsmpb.IdentifyCluster) Result {
 	rows := gather(certificatesOn(w.txn, indexOn, c.GetProvider(), c.GetCluster()))
 	rows = slices.DeleteFunc(rows, (*fsmpb.Certificate).GetRemoving)
 	if refusal := w.checkNamespacesIn(c.GetUid(), rows); refusal != nil {
@@ -49,7 +49,7 @@ func (w *entryTxn) moveClouds(o *fsmpb.Object, c *fsmpb.IdentifyCluster) Result 
 }
 
 // checkNamespacesIn runs checkNamespace for the clouds of the rows, if the Kubernetes cluster with the UID is already registered.
-func (w *entryTxn) checkNamespacesIn(uid string, rows []*fsmpb.Certificate) *Refusal {
+func (w cloudTxn) checkNamespacesIn(uid string, rows []*fsmpb.Certificate) *Refusal {
 	for o := range objectsUnder(w.txn, kindCluster) {
 		k := o.GetCluster()
 		if k.GetUid() != uid {

@@ -25,7 +25,7 @@ const (
 
 // createOrReplace creates an object, or replaces the fields that an operator sets. The result is the stored [*fsmpb.Object].
 // Repeating a creation with the same Idempotency-Key and content changes nothing.
-func (w *entryTxn) createOrReplace(c *fsmpb.PutObject) Result {
+func (w cloudTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	asked := operatorFields(c.GetObject())
 	if refusal := cmp.Or(w.requireLevel(fieldsLevel(w.cmd)), w.checkRsync(c), checkObject(asked)); refusal != nil {
 		return Result{Refusal: refusal}
@@ -110,7 +110,7 @@ func sameOperatorFields(a, b *fsmpb.Object) bool {
 	return proto.Equal(a, b)
 }
 
-func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
+func (w cloudTxn) replaceObject(old, asked *fsmpb.Object) Result {
 	keepRsync(old, asked)
 	if sameOperatorFields(old, asked) && (asked.GetCloud() != nil || bytes.Equal(sealedIn(old), sealedIn(asked))) {
 		return Result{Value: old}
@@ -150,7 +150,7 @@ func (w *entryTxn) replaceObject(old, asked *fsmpb.Object) Result {
 
 // checkReplace refuses to change settings that are fixed. For example, a cloud's namespace and key algorithm cannot change
 // while the cloud exists in Kubernetes.
-func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
+func (w cloudTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 	if asked.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
 		return refuseCloudLevelFixed(objectText(old))
 	}
@@ -180,7 +180,7 @@ func (w *entryTxn) checkReplace(old, asked *fsmpb.Object) *Refusal {
 // checkNotLive returns a refusal if a logical cloud's references to Kubernetes clusters cannot be changed now. They cannot
 // change while the cloud is being terminated. Until the feature level reaches [ExportLevel], they also cannot change while the
 // cloud is applied or being applied.
-func (w *entryTxn) checkNotLive(project, cloud, done string) *Refusal {
+func (w cloudTxn) checkNotLive(project, cloud, done string) *Refusal {
 	if c := w.cloud(project, cloud).GetCloud(); isLive(c) && (!IsUp(c) || !LiveChanges(w.meta)) {
 		return refuseReferencesInUse(project, cloud, stateText(c), done)
 	}
@@ -188,7 +188,7 @@ func (w *entryTxn) checkNotLive(project, cloud, done string) *Refusal {
 }
 
 // checkParents refuses an object whose parents, or whose Kubernetes cluster, do not exist.
-func (w *entryTxn) checkParents(o *fsmpb.Object) *Refusal {
+func (w cloudTxn) checkParents(o *fsmpb.Object) *Refusal {
 	kind, names := objectNames(o)
 	switch kind {
 	case kindCluster:
@@ -214,7 +214,7 @@ func (w *entryTxn) checkParents(o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-func (w *entryTxn) requireObject(kind byte, names ...string) *Refusal {
+func (w cloudTxn) requireObject(kind byte, names ...string) *Refusal {
 	if w.object(kind, names...) != nil {
 		return nil
 	}
@@ -223,7 +223,7 @@ func (w *entryTxn) requireObject(kind byte, names ...string) *Refusal {
 
 // checkPartCount limits the number of EMCO controllers, and the number of objects of one kind that belong to a cloud or a
 // Kubernetes cluster.
-func (w *entryTxn) checkPartCount(o *fsmpb.Object) *Refusal {
+func (w cloudTxn) checkPartCount(o *fsmpb.Object) *Refusal {
 	kind, names := objectNames(o)
 	if kind < kindReference {
 		return nil
@@ -238,14 +238,14 @@ func (w *entryTxn) checkPartCount(o *fsmpb.Object) *Refusal {
 	}
 }
 
-func (w *entryTxn) checkObjectCiphertext(o *fsmpb.Object) *Refusal {
+func (w cloudTxn) checkObjectCiphertext(o *fsmpb.Object) *Refusal {
 	if o.GetCluster() == nil {
 		return nil
 	}
 	if len(o.GetCluster().GetSealed()) == 0 {
 		return refuseKubeconfigMissing()
 	}
-	return w.checkCiphertext(o.GetCluster().GetSealed())
+	return w.seal().checkCiphertext(o.GetCluster().GetSealed())
 }
 
 // checkObject refuses names that would be ambiguous, and objects that are too long.
@@ -288,7 +288,7 @@ func fitsLevel(c *fsmpb.LogicalCloud) bool {
 
 // deleteObject deletes an object, unless something else uses it. Deleting a cloud or a Kubernetes cluster also deletes the
 // objects that belong to it.
-func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
+func (w cloudTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 	kind, names := objectNames(c.GetObject())
 	if kind == 0 || kind == kindUserKey {
 		return Result{Refusal: refuseObjectKindMissing()}
@@ -313,14 +313,14 @@ func (w *entryTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 }
 
 // dropParts deletes the objects and certificate rows that belong to a cloud.
-func (w *entryTxn) dropParts(project, cloud string) {
+func (w cloudTxn) dropParts(project, cloud string) {
 	w.dropBelow(cloudKinds, project, cloud)
 	for _, c := range gather(certificatesOf(w.txn, project, cloud)) {
 		mustDelete(w.txn, tableCertificates, c)
 	}
 }
 
-func (w *entryTxn) dropBelow(kinds []byte, parent ...string) {
+func (w cloudTxn) dropBelow(kinds []byte, parent ...string) {
 	for _, kind := range kinds {
 		for _, o := range gather(objectsUnder(w.txn, kind, parent...)) {
 			w.dropObject(o)
@@ -330,14 +330,14 @@ func (w *entryTxn) dropBelow(kinds []byte, parent ...string) {
 
 // dropLeaving cancels the pending removals of clouds from a Kubernetes cluster, because that cluster's registration is being
 // deleted.
-func (w *entryTxn) dropLeaving(provider, cluster string) {
+func (w cloudTxn) dropLeaving(provider, cluster string) {
 	for _, row := range gather(certificatesOn(w.txn, indexOpen, provider, cluster)) {
 		mustDelete(w.txn, tableCertificates, row)
 		w.updateCloudState(row.GetProject(), row.GetCloud())
 	}
 }
 
-func (w *entryTxn) checkDelete(o *fsmpb.Object) *Refusal {
+func (w cloudTxn) checkDelete(o *fsmpb.Object) *Refusal {
 	switch k := o.GetKind().(type) {
 	case *fsmpb.Object_Project:
 		return w.requireNoChildren(o, kindCloud, k.Project.GetMetadata().GetName())
@@ -368,7 +368,7 @@ func (w *entryTxn) checkDelete(o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-func (w *entryTxn) requireNoChildren(o *fsmpb.Object, kind byte, name string) *Refusal {
+func (w cloudTxn) requireNoChildren(o *fsmpb.Object, kind byte, name string) *Refusal {
 	for child := range objectsUnder(w.txn, kind, name) {
 		return refuseObjectNotEmpty(objectText(o), objectText(child))
 	}

@@ -20,17 +20,17 @@ const (
 	certificateNotNeeded = fsmpb.CertificateState_CERTIFICATE_STATE_NOT_NEEDED
 )
 
-func (w *entryTxn) rowsOf(c *fsmpb.LogicalCloud) []*fsmpb.Certificate {
+func (w cloudTxn) rowsOf(c *fsmpb.LogicalCloud) []*fsmpb.Certificate {
 	return gather(certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName()))
 }
 
-func (w *entryTxn) referenceOf(c *fsmpb.LogicalCloud, name string) *fsmpb.ClusterReference {
+func (w cloudTxn) referenceOf(c *fsmpb.LogicalCloud, name string) *fsmpb.ClusterReference {
 	return w.object(kindReference, c.GetProject(), c.GetMetadata().GetName(), name).GetReference()
 }
 
 // dropRowsKeptForRemarks deletes the certificate rows for Kubernetes clusters from which the cloud has been removed. Such a
 // row outlives the removal only so that its Remarks field can tell users which Kubernetes objects were left behind.
-func (w *entryTxn) dropRowsKeptForRemarks(c *fsmpb.LogicalCloud) {
+func (w cloudTxn) dropRowsKeptForRemarks(c *fsmpb.LogicalCloud) {
 	for _, row := range w.rowsOf(c) {
 		if row.GetRemoved() && len(row.GetRemarks()) > 0 && w.isLeaving(row) {
 			mustDelete(w.txn, tableCertificates, row)
@@ -49,7 +49,7 @@ func sameLocation(a, b location) bool {
 }
 
 // beginGeneration discards the cloud's keys and certificates and requests new ones.
-func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
+func (w cloudTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 	c.Generation = w.nextGeneration()
 	c.Key = nil
 	defaultUser := proto.CloneOf(PlannedSettings(c).GetUsers()[0])
@@ -83,7 +83,7 @@ func (w *entryTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 // applyPlan updates the cloud's certificate rows after its plan has changed, so that the leader applies the new plan. Issued
 // certificates are kept, and denied or failed ones are requested again. If the lifetime of certificates has changed, all are
 // renewed.
-func (w *entryTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings) {
+func (w cloudTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings) {
 	w.numberUsers(c, before.GetUsers())
 	for _, row := range w.rowsOf(c) {
 		switch {
@@ -104,7 +104,7 @@ func (w *entryTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings)
 
 // planRows creates or updates a cloud's certificate rows for one Kubernetes cluster, so that they match the cloud's plan.
 // These are the cloud's main row and one row for each additional user.
-func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location, renew bool) {
+func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location, renew bool) {
 	generations := []uint64{c.GetGeneration()}
 	for _, u := range PlannedSettings(c).GetUsers() {
 		if u.GetGeneration() != c.GetGeneration() {
@@ -138,7 +138,7 @@ func (w *entryTxn) planRows(c *fsmpb.LogicalCloud, reference string, at location
 //
 // If the cluster reference now points to a different cluster, the cloud must be removed from the old one. The old row is
 // therefore marked for removal, and renamed to REFERENCE@PROVIDER+CLUSTER, which cannot collide with a real reference.
-func (w *entryTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at location, generation uint64) *fsmpb.Certificate {
+func (w cloudTxn) continueRow(c *fsmpb.LogicalCloud, reference string, at location, generation uint64) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
 		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
 		Generation: generation, UserOnly: generation != c.GetGeneration(), State: certificateWanted,
@@ -170,7 +170,7 @@ func forgetCertificate(row *fsmpb.Certificate, next fsmpb.CertificateState) {
 }
 
 // terminate deletes the cloud's keys and certificates, and marks the cloud for removal from its Kubernetes clusters.
-func (w *entryTxn) terminate(c *fsmpb.LogicalCloud) {
+func (w cloudTxn) terminate(c *fsmpb.LogicalCloud) {
 	c.Key = nil
 	c.Plan = planWithRevision(c.GetPlan(), w.nextGeneration())
 	for _, row := range w.rowsOf(c) {
@@ -183,7 +183,7 @@ func (w *entryTxn) terminate(c *fsmpb.LogicalCloud) {
 }
 
 // removeRow deletes a row's certificate, and marks the cloud's objects in that Kubernetes cluster for removal.
-func (w *entryTxn) removeRow(old *fsmpb.Certificate) {
+func (w cloudTxn) removeRow(old *fsmpb.Certificate) {
 	if old.GetUserOnly() {
 		mustDelete(w.txn, tableCertificates, old)
 		return
@@ -201,6 +201,6 @@ func (w *entryTxn) removeRow(old *fsmpb.Certificate) {
 
 // isLeaving reports whether the cloud is leaving the row's Kubernetes cluster, because the cloud's plan no longer lists the
 // row's cluster reference.
-func (w *entryTxn) isLeaving(row *fsmpb.Certificate) bool {
+func (w cloudTxn) isLeaving(row *fsmpb.Certificate) bool {
 	return !slices.Contains(w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetPlan().GetReferences(), row.GetReference())
 }

@@ -174,23 +174,23 @@ func isRenewable(c *fsmpb.Certificate) bool {
 	return !c.GetRemoving() && c.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED
 }
 
-func (w *entryTxn) object(kind byte, names ...string) *fsmpb.Object {
+func (w cloudTxn) object(kind byte, names ...string) *fsmpb.Object {
 	return first[*fsmpb.Object](w.txn, tableObjects, kindPath(kind, names...))
 }
 
-func (w *entryTxn) cloud(project, name string) *fsmpb.Object {
+func (w cloudTxn) cloud(project, name string) *fsmpb.Object {
 	return w.object(kindCloud, project, name)
 }
 
 // putObject stores an object, and updates the count of ciphertexts per data key version.
-func (w *entryTxn) putObject(o *fsmpb.Object) {
+func (w cloudTxn) putObject(o *fsmpb.Object) {
 	old := first[*fsmpb.Object](w.txn, tableObjects, objectKey(o))
-	w.countCiphertext(sealedIn(old), sealedIn(o))
+	w.seal().countCiphertext(sealedIn(old), sealedIn(o))
 	mustInsert(w.txn, tableObjects, o)
 }
 
-func (w *entryTxn) dropObject(o *fsmpb.Object) {
-	w.countCiphertext(sealedIn(o), nil)
+func (w cloudTxn) dropObject(o *fsmpb.Object) {
+	w.seal().countCiphertext(sealedIn(o), nil)
 	mustDelete(w.txn, tableObjects, o)
 }
 
@@ -231,7 +231,7 @@ func objectPath(o *fsmpb.Object) string {
 	return strings.Join(names, "/")
 }
 
-func (w *entryTxn) recordObject(o *fsmpb.Object, done string) {
+func (w cloudTxn) recordObject(o *fsmpb.Object, done string) {
 	kind, _ := objectNames(o)
 	detail := ""
 	switch k := o.GetKind().(type) {

@@ -21,124 +21,124 @@ const (
 // is refused. docs/contribute/development.md explains how to add a command.
 var commands = commandTable(
 	// The cluster
-	row((*entryTxn).beginSession, baseLevel, duringRestore, nil),
-	row((*entryTxn).tick, baseLevel, duringRestore, nil),
-	row((*entryTxn).setMember, baseLevel, duringRestore, nil),
-	row((*entryTxn).removeMember, baseLevel, duringRestore, nil),
-	row((*entryTxn).raiseFeatureLevel, baseLevel, duringRestore, nil),
-	row((*entryTxn).checkpoint, RestoreLevel, duringRestore, nil),
-	row((*entryTxn).recordAct, RestoreLevel, duringRestore, nil),
-	row((*entryTxn).setNetwork, RevocationLevel, duringRestore, func(*fsmpb.SetNetwork) subject { return subject{"network.set", ""} }),
+	row(clusterTxn.beginSession, baseLevel, duringRestore, nil),
+	row(clusterTxn.tick, baseLevel, duringRestore, nil),
+	row(clusterTxn.setMember, baseLevel, duringRestore, nil),
+	row(clusterTxn.removeMember, baseLevel, duringRestore, nil),
+	row(clusterTxn.raiseFeatureLevel, baseLevel, duringRestore, nil),
+	row(clusterTxn.checkpoint, RestoreLevel, duringRestore, nil),
+	row(clusterTxn.recordAct, RestoreLevel, duringRestore, nil),
+	row(clusterTxn.setNetwork, RevocationLevel, duringRestore, func(*fsmpb.SetNetwork) subject { return subject{"network.set", ""} }),
 
 	// Encryption and access
-	row((*entryTxn).installKeyring, baseLevel, duringRestore, nil),
-	row((*entryTxn).updateKeyring, baseLevel, duringRestore, nil),
-	row((*entryTxn).reseal, baseLevel, duringRestore, nil),
-	row((*entryTxn).installSeed, baseLevel, duringRestore, func(*fsmpb.InstallSeed) subject { return subject{"seed.install", SecretSeed} }),
-	row((*entryTxn).createToken, baseLevel, duringRestore, func(c *fsmpb.CreateToken) subject {
+	row(sealTxn.installKeyring, baseLevel, duringRestore, nil),
+	row(sealTxn.updateKeyring, baseLevel, duringRestore, nil),
+	row(sealTxn.reseal, baseLevel, duringRestore, nil),
+	row(sealTxn.installSeed, baseLevel, duringRestore, func(*fsmpb.InstallSeed) subject { return subject{"seed.install", SecretSeed} }),
+	row(tokenTxn.createToken, baseLevel, duringRestore, func(c *fsmpb.CreateToken) subject {
 		return subject{"token.create", tokenID(c.GetToken())}
 	}),
-	row((*entryTxn).revokeToken, baseLevel, duringRestore, func(c *fsmpb.RevokeToken) subject { return subject{"token.revoke", c.GetId()} }),
-	row((*entryTxn).extendTokens, SafeguardLevel, duringRestore, func(c *fsmpb.ExtendTokens) subject {
+	row(tokenTxn.revokeToken, baseLevel, duringRestore, func(c *fsmpb.RevokeToken) subject { return subject{"token.revoke", c.GetId()} }),
+	row(tokenTxn.extendTokens, SafeguardLevel, duringRestore, func(c *fsmpb.ExtendTokens) subject {
 		return subject{"token.extend", truncateList(c.GetIds())}
 	}),
-	row((*entryTxn).setSuspension, RevocationLevel, duringRestore, suspensionSubject),
+	row(tokenTxn.setSuspension, RevocationLevel, duringRestore, suspensionSubject),
 
 	// Restores
-	row((*entryTxn).stageRestore, RestoreLevel, duringRestore, nil),
-	row((*entryTxn).abandonRestore, RestoreLevel, duringRestore, nil),
-	row((*entryTxn).finishRestore, RestoreLevel, duringRestore, func(c *fsmpb.FinishRestore) subject {
+	row(restoreTxn.stageRestore, RestoreLevel, duringRestore, nil),
+	row(restoreTxn.abandonRestore, RestoreLevel, duringRestore, nil),
+	row(restoreTxn.finishRestore, RestoreLevel, duringRestore, func(c *fsmpb.FinishRestore) subject {
 		return subject{"restore.finish", c.GetClusterId()}
 	}),
-	row((*entryTxn).settleAccount, RestoreLevel, duringRestore, nil),
-	row((*entryTxn).allowReplacements, GateLevel, duringRestore, nil),
-	row((*entryTxn).confirmRestore, RestoreLevel, duringRestore, func(*fsmpb.ConfirmRestore) subject {
+	row(restoreTxn.settleAccount, RestoreLevel, duringRestore, nil),
+	row(restoreTxn.allowReplacements, GateLevel, duringRestore, nil),
+	row(restoreTxn.confirmRestore, RestoreLevel, duringRestore, func(*fsmpb.ConfirmRestore) subject {
 		return subject{"restore.confirm", ""}
 	}),
-	row((*entryTxn).confirmToken, RestoreLevel, duringRestore, func(c *fsmpb.ConfirmToken) subject {
+	row(restoreTxn.confirmToken, RestoreLevel, duringRestore, func(c *fsmpb.ConfirmToken) subject {
 		return subject{"token.confirm", c.GetId()}
 	}),
 
 	// Allocations
-	row((*entryTxn).allocate, baseLevel, afterRestore, requestSubject[*fsmpb.Allocate]),
-	row((*entryTxn).allocateToSigner, SignerLevel, afterRestore, requestSubject[*fsmpb.AllocateToSigner]),
-	row((*entryTxn).release, baseLevel, duringRestore, func(c *fsmpb.Release) subject {
+	row(keyTxn.allocate, baseLevel, afterRestore, requestSubject[*fsmpb.Allocate]),
+	row(signingTxn.allocateToSigner, SignerLevel, afterRestore, requestSubject[*fsmpb.AllocateToSigner]),
+	row(keyTxn.release, baseLevel, duringRestore, func(c *fsmpb.Release) subject {
 		return subject{"allocation.release", c.GetNamespace() + "/" + c.GetPod()}
 	}),
-	row((*entryTxn).observePods, baseLevel, duringRestore, nil),
-	row((*entryTxn).renewLease, baseLevel, afterRestore, nil),
+	row(keyTxn.observePods, baseLevel, duringRestore, nil),
+	row(keyTxn.renewLease, baseLevel, afterRestore, nil),
 
 	// Keys
-	row((*entryTxn).generateKeys, baseLevel, afterRestore, nil),
-	row((*entryTxn).setSpareKeys, baseLevel, duringRestore, nil),
-	row((*entryTxn).adoptKeys, baseLevel, duringRestore, nil),
-	row((*entryTxn).adoptMoreKeys, ExportLevel, duringRestore, nil),
-	row((*entryTxn).importKeys, baseLevel, duringRestore, func(*fsmpb.ImportKeys) subject { return subject{"key.import", ""} }),
-	row((*entryTxn).observeImports, ExportLevel, duringRestore, nil),
-	row((*entryTxn).waiveDeposit, ExportLevel, duringRestore, keySubject[*fsmpb.WaiveDeposit]("key.waive-deposit")),
-	row((*entryTxn).confirmStopped, baseLevel, duringRestore, keySubject[*fsmpb.ConfirmStopped]("key.proof")),
-	row((*entryTxn).observeValidators, baseLevel, duringRestore, nil),
-	row((*entryTxn).retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
-	row((*entryTxn).exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
+	row(depositTxn.generateKeys, baseLevel, afterRestore, nil),
+	row(keyTxn.setSpareKeys, baseLevel, duringRestore, nil),
+	row(keyTxn.adoptKeys, baseLevel, duringRestore, nil),
+	row(keyTxn.adoptMoreKeys, ExportLevel, duringRestore, nil),
+	row(keyTxn.importKeys, baseLevel, duringRestore, func(*fsmpb.ImportKeys) subject { return subject{"key.import", ""} }),
+	row(keyTxn.observeImports, ExportLevel, duringRestore, nil),
+	row(keyTxn.waiveDeposit, ExportLevel, duringRestore, keySubject[*fsmpb.WaiveDeposit]("key.waive-deposit")),
+	row(keyTxn.confirmStopped, baseLevel, duringRestore, keySubject[*fsmpb.ConfirmStopped]("key.proof")),
+	row(keyTxn.observeValidators, baseLevel, duringRestore, nil),
+	row(keyTxn.retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys]("key.retire")),
+	row(keyTxn.exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys]("key.export")),
 
 	// Pools
-	row((*entryTxn).putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject { return subject{"pool.put", c.GetName()} }),
-	row((*entryTxn).deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) subject { return subject{"pool.delete", c.GetName()} }),
-	row((*entryTxn).moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys]("key.move")),
-	row((*entryTxn).offerKeys, PoolLevel, afterRestore, func(c *fsmpb.OfferKeys) subject { return subject{"keys.offer", c.GetPool()} }),
-	row((*entryTxn).registerOffers, PoolLevel, duringRestore, func(*fsmpb.RegisterOffers) subject { return subject{"key.register", ""} }),
-	row((*entryTxn).observeOffers, PoolLevel, duringRestore, nil),
-	row((*entryTxn).approveDeposit, PoolLevel, afterRestore, keySubject[*fsmpb.ApproveDeposit]("key.sign-deposit")),
-	row((*entryTxn).setPoolPod, PoolLevel, afterRestore, func(c *fsmpb.SetPoolPod) subject {
+	row(poolTxn.putPool, PoolLevel, duringRestore, func(c *fsmpb.PutPool) subject { return subject{"pool.put", c.GetName()} }),
+	row(poolTxn.deletePool, PoolLevel, afterRestore, func(c *fsmpb.DeletePool) subject { return subject{"pool.delete", c.GetName()} }),
+	row(poolTxn.moveKeys, PoolLevel, duringRestore, keysSubject[*fsmpb.MoveKeys]("key.move")),
+	row(poolTxn.offerKeys, PoolLevel, afterRestore, func(c *fsmpb.OfferKeys) subject { return subject{"keys.offer", c.GetPool()} }),
+	row(poolTxn.registerOffers, PoolLevel, duringRestore, func(*fsmpb.RegisterOffers) subject { return subject{"key.register", ""} }),
+	row(poolTxn.observeOffers, PoolLevel, duringRestore, nil),
+	row(poolTxn.approveDeposit, PoolLevel, afterRestore, keySubject[*fsmpb.ApproveDeposit]("key.sign-deposit")),
+	row(poolTxn.setPoolPod, PoolLevel, afterRestore, func(c *fsmpb.SetPoolPod) subject {
 		return subject{"pool.pod", podName(c.GetPod().GetPod())}
 	}),
 
 	// The remote signer
-	row((*entryTxn).decideSignatures, SignerLevel, afterRestore, nil),
-	row((*entryTxn).importHistory, SignerLevel, duringRestore, nil),
-	row((*entryTxn).pauseSigning, PoolLevel, duringRestore, func(*fsmpb.PauseSigning) subject { return subject{"signing.pause", ""} }),
-	row((*entryTxn).resumeSigning, PoolLevel, duringRestore, func(*fsmpb.ResumeSigning) subject { return subject{"signing.resume", ""} }),
-	row((*entryTxn).observeActivity, PoolLevel, afterRestore, nil),
+	row(signingTxn.decideSignatures, SignerLevel, afterRestore, nil),
+	row(signingTxn.importHistory, SignerLevel, duringRestore, nil),
+	row(signingTxn.pauseSigning, PoolLevel, duringRestore, func(*fsmpb.PauseSigning) subject { return subject{"signing.pause", ""} }),
+	row(signingTxn.resumeSigning, PoolLevel, duringRestore, func(*fsmpb.ResumeSigning) subject { return subject{"signing.resume", ""} }),
+	row(keyTxn.observeActivity, PoolLevel, afterRestore, nil),
 
 	// Deposits and stakes
-	row((*entryTxn).openAccount, baseLevel, duringRestore, nil),
-	row((*entryTxn).stopAccount, baseLevel, duringRestore, nil),
-	row((*entryTxn).resumeDeposits, baseLevel, duringRestore, func(c *fsmpb.ResumeDeposits) subject {
+	row(depositTxn.openAccount, baseLevel, duringRestore, nil),
+	row(depositTxn.stopAccount, baseLevel, duringRestore, nil),
+	row(depositTxn.resumeDeposits, baseLevel, duringRestore, func(c *fsmpb.ResumeDeposits) subject {
 		return subject{"deposits.resume", hexName(c.GetAccount())}
 	}),
-	row((*entryTxn).advanceNonce, baseLevel, duringRestore, nil),
-	row((*entryTxn).seeFinal, baseLevel, duringRestore, nil),
-	row((*entryTxn).setDepositStatus, baseLevel, duringRestore, nil),
-	row((*entryTxn).signDeposits, baseLevel, afterRestore, nil),
-	row((*entryTxn).replaceDeposit, baseLevel, duringRestore, nil),
-	row((*entryTxn).observeDeposits, baseLevel, duringRestore, nil),
-	row((*entryTxn).allowExits, SafeguardLevel, afterRestore, exitsSubject),
-	row((*entryTxn).dropRejectedExit, RevocationLevel, duringRestore, nil),
-	row((*entryTxn).planStakeChange, ExportLevel, afterRestore, func(c *fsmpb.PlanStakeChange) subject {
+	row(depositTxn.advanceNonce, baseLevel, duringRestore, nil),
+	row(depositTxn.seeFinal, baseLevel, duringRestore, nil),
+	row(depositTxn.setDepositStatus, baseLevel, duringRestore, nil),
+	row(depositTxn.signDeposits, baseLevel, afterRestore, nil),
+	row(depositTxn.replaceDeposit, baseLevel, duringRestore, nil),
+	row(depositTxn.observeDeposits, baseLevel, duringRestore, nil),
+	row(keyTxn.allowExits, SafeguardLevel, afterRestore, exitsSubject),
+	row(keyTxn.dropRejectedExit, RevocationLevel, duringRestore, nil),
+	row(depositTxn.planStakeChange, ExportLevel, afterRestore, func(c *fsmpb.PlanStakeChange) subject {
 		return subject{"stake.plan", hexName(c.GetOperation().GetPubkey())}
 	}),
-	row((*entryTxn).signStakeChange, ExportLevel, duringRestore, nil),
-	row((*entryTxn).finishStakeChange, ExportLevel, duringRestore, nil),
+	row(depositTxn.signStakeChange, ExportLevel, duringRestore, nil),
+	row(depositTxn.finishStakeChange, ExportLevel, duringRestore, nil),
 
 	// Logical clouds
-	row(revokingFormerUsers((*entryTxn).createOrReplace), baseLevel, duringRestore, func(c *fsmpb.PutObject) subject {
+	row(revokingFormerUsers(cloudTxn.createOrReplace), baseLevel, duringRestore, func(c *fsmpb.PutObject) subject {
 		if c.GetReplace() {
 			return objectSubject(c.GetObject(), "change")
 		}
 		return objectSubject(c.GetObject(), "create")
 	}),
-	row(revokingFormerUsers((*entryTxn).deleteObject), baseLevel, duringRestore, func(c *fsmpb.DeleteObject) subject {
+	row(revokingFormerUsers(cloudTxn.deleteObject), baseLevel, duringRestore, func(c *fsmpb.DeleteObject) subject {
 		return objectSubject(c.GetObject(), "delete")
 	}),
-	row((*entryTxn).actOnCloud, baseLevel, afterRestore, func(c *fsmpb.ActOnCloud) subject {
+	row(cloudTxn.actOnCloud, baseLevel, afterRestore, func(c *fsmpb.ActOnCloud) subject {
 		return subject{"cloud." + actionTexts[c.GetAction()], c.GetProject() + "/" + c.GetCloud()}
 	}),
-	row((*entryTxn).installCloudKey, baseLevel, afterRestore, nil),
-	row((*entryTxn).requestCertificates, baseLevel, afterRestore, nil),
-	row((*entryTxn).observeCertificates, baseLevel, duringRestore, nil),
-	row((*entryTxn).identifyCluster, baseLevel, duringRestore, nil),
-	row((*entryTxn).observeCluster, ExportLevel, duringRestore, nil),
-	row((*entryTxn).discloseKubeconfig, baseLevel, afterRestore, func(c *fsmpb.DiscloseKubeconfig) subject {
+	row(cloudTxn.installCloudKey, baseLevel, afterRestore, nil),
+	row(cloudTxn.requestCertificates, baseLevel, afterRestore, nil),
+	row(cloudTxn.observeCertificates, baseLevel, duringRestore, nil),
+	row(cloudTxn.identifyCluster, baseLevel, duringRestore, nil),
+	row(cloudTxn.observeCluster, ExportLevel, duringRestore, nil),
+	row(cloudTxn.discloseKubeconfig, baseLevel, afterRestore, func(c *fsmpb.DiscloseKubeconfig) subject {
 		return subject{"kubeconfig.disclose", c.GetProject() + "/" + c.GetCloud()}
 	}),
 )
@@ -158,10 +158,10 @@ type commandRow struct {
 // must be the same on all members, whichever version they run.
 type subject struct{ action, object string }
 
-func row[T proto.Message](handle func(*entryTxn, T) Result, level uint32, duringRestore bool, subjectOf func(T) subject) commandRow {
+func row[W subjectTxn, T proto.Message](handle func(W, T) Result, level uint32, duringRestore bool, subjectOf func(T) subject) commandRow {
 	r := commandRow{
 		body: reflect.TypeFor[T](), level: level, duringRestore: duringRestore,
-		handle: func(w *entryTxn, body proto.Message) Result { return handle(w, body.(T)) },
+		handle: func(w *entryTxn, body proto.Message) Result { return handle(W{w}, body.(T)) },
 	}
 	if subjectOf != nil {
 		r.subject = func(body proto.Message) subject { return subjectOf(body.(T)) }

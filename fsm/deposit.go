@@ -14,8 +14,8 @@ const PubkeyLength = 48
 // generateKeys adds keys that were derived from the seed at its next unused indexes. The command states the first index, so
 // a delayed duplicate is refused. If a key was already imported, its index is skipped, because the cluster must not pay for
 // that key.
-func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
-	if w.secret(SecretSeed) == nil {
+func (w depositTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
+	if w.seal().secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
 	}
 	if c.GetFirstIndex() != w.meta.GetNextIndex() {
@@ -51,16 +51,16 @@ func (w *entryTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 	if n := len(c.GetPubkeys()); n > 0 {
 		w.recordIfAudited("keys.generate", SecretSeed, "%s from index %d", plural(n, "key"), c.GetFirstIndex())
 	}
-	w.assignKeys()
+	w.keys().assignKeys()
 	return Result{}
 }
 
 // planDeposit assigns a generated key to a pool and plans its deposit. The deposit will use the pool's current withdrawal
 // credentials and amount. The caller stores the key.
-func (w *entryTxn) planDeposit(k *fsmpb.Key, pool uint32) *fsmpb.Key {
+func (w depositTxn) planDeposit(k *fsmpb.Key, pool uint32) *fsmpb.Key {
 	k.Origin = originIn(poolByID(w.txn, pool))
 	k.State = fsmpb.KeyState_KEY_STATE_DEPOSITING
-	w.addToPoolCount(pool, 1)
+	w.pools().addToPoolCount(pool, 1)
 	w.meta.NextDeposit++
 	w.putDeposit(&fsmpb.Deposit{
 		Pubkey: k.GetPubkey(), Seq: w.meta.GetNextDeposit(), State: fsmpb.DepositState_DEPOSIT_STATE_PLANNED, Pool: pool,
@@ -79,7 +79,7 @@ func isUnpaid(d *fsmpb.Deposit) bool { return isPlanned(d) && len(d.GetLosses())
 // isWanted reports whether a deposit may be signed. The deposit must be planned, and its key must not be blocked by a
 // restore. A deposit whose earlier transactions can no longer be included is signed again only if a request or a shared pool
 // still needs its key.
-func (w *entryTxn) isWanted(d *fsmpb.Deposit) bool {
+func (w depositTxn) isWanted(d *fsmpb.Deposit) bool {
 	k := w.key(d.GetPubkey())
 	if !isPlanned(d) || k.GetRestored() {
 		return false
@@ -91,7 +91,7 @@ func (w *entryTxn) isWanted(d *fsmpb.Deposit) bool {
 
 // firstUnpaidDeposit returns the pool's oldest deposit that was never signed and whose key is reserved by a request. It
 // returns nil if there is none.
-func (w *entryTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
+func (w depositTxn) firstUnpaidDeposit(pool uint32) *fsmpb.Deposit {
 	// A shared pool can have any number of deposits that no request reserves.
 	if countWith(w.txn, tableKeys, indexReservedDepositing, poolKey(pool)) == 0 {
 		return nil
@@ -113,7 +113,7 @@ const (
 
 // openAccount records a funding account with its next nonce. Repeating it changes nothing. All accounts of a chain ID must
 // have the same genesis hash.
-func (w *entryTxn) openAccount(c *fsmpb.OpenAccount) Result {
+func (w depositTxn) openAccount(c *fsmpb.OpenAccount) Result {
 	a := c.GetAccount()
 	if a.GetChainId() == 0 || len(a.GetAddress()) != 20 || len(a.GetGenesisHash()) != 32 || a.GetNextNonce() > maxNonce {
 		return Result{Refusal: refuseAccountIncomplete()}
@@ -131,13 +131,13 @@ func (w *entryTxn) openAccount(c *fsmpb.OpenAccount) Result {
 	return Result{}
 }
 
-func (w *entryTxn) account(chainID uint64, address []byte) *fsmpb.Account {
+func (w depositTxn) account(chainID uint64, address []byte) *fsmpb.Account {
 	return first[*fsmpb.Account](w.txn, tableAccounts, accountKey(chainID, address))
 }
 
 // signDeposits records signed deposit transactions, either all of them or none. Every deposit must be in the planned state.
 // The transactions must use the funding account's next nonces, in order.
-func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
+func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	account, refusal := w.signingAccount(c.GetChainId(), c.GetAccount())
 	if refusal != nil {
 		return Result{Refusal: refusal}
@@ -164,7 +164,7 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	}
 	for _, s := range c.GetDeposits() {
 		d := copyDeposit(w.deposit(s.GetPubkey()))
-		w.markPoolChanged(d.GetPool())
+		w.keys().markPoolChanged(d.GetPool())
 		d.State = fsmpb.DepositState_DEPOSIT_STATE_SIGNED
 		d.Pool = 0
 		d.AmountGwei = s.GetAmountGwei()
@@ -180,13 +180,13 @@ func (w *entryTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 	w.moveNonce(account, account.GetNextNonce()+uint64(len(c.GetDeposits())))
 	// Assign keys again, because a spare key may just have had its deposit signed. A pod that waits for a key with an unsigned
 	// deposit can get the spare key instead. The unsigned deposit is then dropped.
-	w.assignKeys()
+	w.keys().assignKeys()
 	return Result{}
 }
 
 // signingAccount returns the account if its next nonce may be used. It refuses an account that is unknown or stopped, or
 // whose next nonce is unknown because of a restore.
-func (w *entryTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Account, *Refusal) {
+func (w depositTxn) signingAccount(chainID uint64, address []byte) (*fsmpb.Account, *Refusal) {
 	account := w.account(chainID, address)
 	if account == nil {
 		return nil, refuseAccountUnknown(address, chainID)
@@ -219,7 +219,7 @@ const MaxAttempts = 64
 
 // replaceDeposit records a replacement transaction before it is sent. All transactions of a deposit have the same nonce, so
 // the chain includes only one of them. All of them are kept, because any of them may be the one that is included.
-func (w *entryTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
+func (w depositTxn) replaceDeposit(c *fsmpb.ReplaceDeposit) Result {
 	d := w.deposit(c.GetPubkey())
 	a := c.GetAttempt()
 	if d == nil || !isPending(d) {
@@ -286,7 +286,7 @@ func lastDay[T any](v *View, table, index string) iter.Seq[T] {
 
 // recordStepTime stores in d the time at which the deposit reached its current state. If the deposit has gone back to an
 // earlier state, as after a reorg, the times of the undone steps are cleared. The argument old is nil for a new deposit.
-func (w *entryTxn) recordStepTime(old, d *fsmpb.Deposit) {
+func (w depositTxn) recordStepTime(old, d *fsmpb.Deposit) {
 	if !w.follows(depositStepsAreTimed) {
 		return
 	}

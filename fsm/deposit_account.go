@@ -12,7 +12,7 @@ import (
 // the nonce that the account has reached on the chain. It is refused if that nonce is already accounted for, either by the
 // cluster's own next nonce or by an operator who resumed deposits. So a delayed duplicate of the command does not stop the
 // account again.
-func (w *entryTxn) stopAccount(c *fsmpb.StopAccount) Result {
+func (w depositTxn) stopAccount(c *fsmpb.StopAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
 		return Result{Refusal: refuseAccountUnknown(c.GetAccount(), c.GetChainId())}
@@ -35,7 +35,7 @@ func (w *entryTxn) stopAccount(c *fsmpb.StopAccount) Result {
 // resumeDeposits re-enables a funding account that was stopped because another party sent transactions from it. The cluster
 // may then skip the nonces of those transactions. The operator confirms them up to c.Nonce, and the command is refused if the
 // other party is known to have used more. The command also ends the hold of a restore, and is idempotent.
-func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
+func (w depositTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
 		return Result{Refusal: refuseAccountUnknown(c.GetAccount(), c.GetChainId())}
@@ -52,7 +52,7 @@ func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 		a.ResumedNonce = max(a.GetResumedNonce(), n)
 	}
 	if paymentsHeld(w.meta) {
-		w.changeRestore().HoldReasons = nil
+		w.restores().changeRestore().HoldReasons = nil
 	}
 	a.Stop = nil
 	mustInsert(w.txn, tableAccounts, a)
@@ -62,7 +62,7 @@ func (w *entryTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 
 // advanceNonce skips nonces that third-party transactions have used. An operator must have confirmed these nonces with a
 // [fsmpb.ResumeDeposits].
-func (w *entryTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
+func (w depositTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	switch {
 	case a == nil:
@@ -86,7 +86,7 @@ func (w *entryTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 
 // moveNonce sets the next nonce of an account. It also clears ResumedNonce, the limit up to which an operator has allowed
 // skipping nonces, once the account has reached that limit.
-func (w *entryTxn) moveNonce(a *fsmpb.Account, next uint64) {
+func (w depositTxn) moveNonce(a *fsmpb.Account, next uint64) {
 	a = proto.CloneOf(a)
 	a.NextNonce = next
 	if next >= a.GetResumedNonce() {
@@ -97,7 +97,7 @@ func (w *entryTxn) moveNonce(a *fsmpb.Account, next uint64) {
 
 // depositWithNonce returns an unfinished deposit of the account that was signed with this nonce or a later one. When nonce
 // is the account's next nonce, no such deposit should exist.
-func (w *entryTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Deposit {
+func (w depositTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Deposit {
 	for _, state := range []fsmpb.DepositState{
 		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED,
 	} {
@@ -113,7 +113,7 @@ func (w *entryTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Depos
 
 // stopAfterLoss stops the account if a third-party transaction took the nonce of a deposit. The same command records the
 // lost deposit and stops the account, so that nothing can be signed in between.
-func (w *entryTxn) stopAfterLoss(lost *fsmpb.Deposit, o *fsmpb.Observation) {
+func (w depositTxn) stopAfterLoss(lost *fsmpb.Deposit, o *fsmpb.Observation) {
 	a := w.account(lost.GetChainId(), lost.GetAccount())
 	if !o.GetForeignTransaction() || a == nil {
 		return

@@ -21,7 +21,7 @@ func WasSignedOtherwise(d *fsmpb.Deposit, credentials []byte, amountGwei uint64)
 }
 
 // retireCanceledDeposits retires the keys of named pools whose deposits are lost, and no longer have their pool's terms.
-func (w *entryTxn) retireCanceledDeposits() {
+func (w depositTxn) retireCanceledDeposits() {
 	if !w.follows(newNoncesPayPresentTerms) {
 		return
 	}
@@ -31,10 +31,10 @@ func (w *entryTxn) retireCanceledDeposits() {
 		pool := w.view().PoolByID(PoolID(k))
 		// A restored key may have been paid for after the backup. The confirmation retires it if it was not.
 		if isLost(d) && pool != nil && k.GetOrigin() != originIn(pool) && !k.GetRestored() {
-			w.retire(retired, k, RetiredCanceled, canceledDetail)
+			w.keys().retire(retired, k, RetiredCanceled, canceledDetail)
 		}
 	}
-	w.dropRetired(retired)
+	w.keys().dropRetired(retired)
 }
 
 // RetireCanceled returns the command that retires a key whose lost deposit differs from the leader's settings. A cluster that is

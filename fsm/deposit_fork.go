@@ -20,7 +20,7 @@ func HasStoppedAtFork(a *fsmpb.Account, fork string) bool {
 }
 
 // stopAtFork stops an account until an operator resumes deposits, because a fork can change what a deposit does.
-func (w *entryTxn) stopAtFork(a *fsmpb.Account, fork string) {
+func (w depositTxn) stopAtFork(a *fsmpb.Account, fork string) {
 	if HasStoppedAtFork(a, fork) {
 		return
 	}

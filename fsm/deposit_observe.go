@@ -11,7 +11,7 @@ import (
 
 // observeDeposits records what the leader saw on the chain. It skips observations that are outdated or that refer to unknown
 // transactions, so repeating it is safe.
-func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
+func (w depositTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 	var freed []*fsmpb.Key
 	var sent, mined []string
 	retired := newRetirement()
@@ -26,11 +26,11 @@ func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 			continue
 		}
 		if o.GetKind() == fsmpb.Observation_KIND_FOREIGN {
-			w.retire(retired, w.key(old.GetPubkey()), RetiredForeign, o.GetReason())
+			w.keys().retire(retired, w.key(old.GetPubkey()), RetiredForeign, o.GetReason())
 			continue
 		}
 		w.putDeposit(d)
-		w.markPoolChanged(PoolID(w.key(d.GetPubkey())))
+		w.keys().markPoolChanged(PoolID(w.key(d.GetPubkey())))
 		switch o.GetKind() {
 		case fsmpb.Observation_KIND_FINAL:
 			w.record("deposit.final", hexName(d.GetPubkey()), hexName(d.GetTxHash()))
@@ -42,7 +42,7 @@ func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 			w.stopAfterLoss(d, o)
 			anyLost = true
 			if k := w.key(d.GetPubkey()); k.GetRestored() {
-				w.retire(retired, k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
+				w.keys().retire(retired, k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
 			}
 		case fsmpb.Observation_KIND_UNMINED:
 			w.record("deposit.unmined", hexName(d.GetPubkey()), truncate(o.GetReason()))
@@ -55,24 +55,24 @@ func (w *entryTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 	}
 	w.recordSeen("deposits.sent", sent)
 	w.recordSeen("deposits.mined", mined)
-	w.dropRetired(retired)
+	w.keys().dropRetired(retired)
 	if anyLost {
 		w.retireCanceledDeposits()
 	}
-	w.free(freed)
+	w.keys().free(freed)
 	return Result{}
 }
 
 // mayBeFromLostHistory reports whether the observation may be wrong because of an unconfirmed restore. The restored state
 // lacks the transactions that the cluster signed after the backup. Such a transaction can make a deposit appear to be lost,
 // or to be paid by a third party.
-func (w *entryTxn) mayBeFromLostHistory(o *fsmpb.Observation) bool {
+func (w depositTxn) mayBeFromLostHistory(o *fsmpb.Observation) bool {
 	return isRestoreOpen(w.meta) && (o.GetKind() == fsmpb.Observation_KIND_LOST || o.GetKind() == fsmpb.Observation_KIND_FOREIGN)
 }
 
 // recordSeen writes one audit record for a batch of deposits that reached the same state, such as "sent". They share a record
 // because there may be hundreds at a time.
-func (w *entryTxn) recordSeen(action string, pubkeys []string) {
+func (w depositTxn) recordSeen(action string, pubkeys []string) {
 	if len(pubkeys) > 0 {
 		w.recordIfAudited(action, "", "%s: %s", plural(len(pubkeys), "deposit"), truncateList(pubkeys))
 	}
@@ -164,7 +164,7 @@ func recordLoss(d *fsmpb.Deposit, reason string) {
 
 // seeFinal records the newest finalized block. Later leaders use it to recognize a chain that was reset. A block from a
 // different chain always replaces the recorded block, whatever its number.
-func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
+func (w depositTxn) seeFinal(c *fsmpb.SeeFinal) Result {
 	b := c.GetBlock()
 	if b.GetChainId() == 0 || len(b.GetGenesisHash()) != blockHashLength || len(b.GetHash()) != blockHashLength {
 		return Result{Refusal: refuseFinalBlockIncomplete()}
@@ -182,7 +182,7 @@ func (w *entryTxn) seeFinal(c *fsmpb.SeeFinal) Result {
 }
 
 // checkGenesis refuses a chain ID that is already recorded with a different genesis hash.
-func (w *entryTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
+func (w depositTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
 	// All accounts of a chain have the same genesis hash, so checking the first one is enough.
 	for known := range rows[*fsmpb.Account](w.txn, tableAccounts, indexID, orderKey(chainID)...) {
 		if !bytes.Equal(known.GetGenesisHash(), genesis) {
@@ -194,7 +194,7 @@ func (w *entryTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
 }
 
 // setDepositStatus records why deposits are waiting and since when, together with the balance of the funding account.
-func (w *entryTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
+func (w depositTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 	if refusal := checkFunds(c.GetFunds()); refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -221,7 +221,7 @@ func (w *entryTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 	return Result{}
 }
 
-func (w *entryTxn) depositStatus() *fsmpb.DepositStatus {
+func (w depositTxn) depositStatus() *fsmpb.DepositStatus {
 	return first[*fsmpb.DepositStatus](w.txn, tableStatus, []byte{0})
 }
 

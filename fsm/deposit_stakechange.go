@@ -15,7 +15,7 @@ import (
 
 // planStakeChange adds a top-up, withdrawal, exit or consolidation. The command's ID is an idempotency key: at most one
 // transaction nonce is ever used for it, so repeating the command is safe. The result is the [*fsmpb.StakeChange].
-func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
+func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	old := w.stakeChange(c.GetId())
 	op := c.GetOperation()
 	switch {
@@ -41,7 +41,7 @@ func (w *entryTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		return Result{Refusal: refusal}
 	}
 	if w.follows(exitsAreLimited) && EndsValidator(op) {
-		if refusal := w.countExits([][]byte{op.GetPubkey()}, c.GetMaxExitsPerDay()); refusal != nil {
+		if refusal := w.keys().countExits([][]byte{op.GetPubkey()}, c.GetMaxExitsPerDay()); refusal != nil {
 			return Result{Refusal: refusal}
 		}
 	}
@@ -83,7 +83,7 @@ func isValidOperation(op *fsmpb.StakeOperation) bool {
 
 // signStakeChange records a transaction before it is sent. The first transaction takes the account's next nonce, and
 // replacements keep that nonce.
-func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
+func (w depositTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	s := w.stakeChange(c.GetId())
 	a := c.GetAttempt()
 	var refusal *Refusal
@@ -105,7 +105,7 @@ func (w *entryTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	return Result{}
 }
 
-func (w *entryTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
+func (w depositTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
 	account, refusal := w.signingAccount(s.GetChainId(), s.GetAccount())
 	switch {
 	case refusal != nil:
@@ -121,7 +121,7 @@ func (w *entryTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
 
 // finishStakeChange records the outcome of a stake change. An unknown outcome also stops all deposits from the funding
 // account, because another party may have sent a transaction with the change's nonce.
-func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
+func (w depositTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	s := w.stakeChange(c.GetId())
 	if awaitsVerdict(s) && c.GetFrom() == fsmpb.StakeChange_STATE_FINAL {
 		return w.recordVerdict(s, c)
@@ -153,7 +153,7 @@ func (w *entryTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 // recordVerdict records whether the beacon chain accepted or ignored a stake change after its transaction was finalized. An
 // ignored change is marked as failed. Its transaction stays on record, which prevents a second transaction for the same ID
 // (see [CanPlanAgain]).
-func (w *entryTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) Result {
+func (w depositTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) Result {
 	s = proto.CloneOf(s)
 	s.Reason = truncate(c.GetReason())
 	s.Verdict = c.GetVerdict()
@@ -192,9 +192,9 @@ func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
 // goes through the changes in the backup and in old, the state that the restore replaces.
 //
 // A change that was already signed in the backup continues, because its nonce can be used only once. Every other change is
-// stored as finished and without a nonce, so that its ID cannot be used again. [entryTxn.settleAccount] later records the
+// stored as finished and without a nonce, so that its ID cannot be used again. [restoreTxn.settleAccount] later records the
 // dropped nonces as skipped.
-func (w *entryTxn) rewindStakeChanges(old *entryTxn) {
+func (w depositTxn) rewindStakeChanges(old *entryTxn) {
 	changes := gather(lowerBound[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
 	for _, s := range append(changes, gather(lowerBound[*fsmpb.StakeChange](old.txn, tableStakeChanges, nil))...) {
 		if len(w.stakeChange(s.GetId()).GetAttempts()) > 0 {
@@ -213,11 +213,11 @@ func (w *entryTxn) rewindStakeChanges(old *entryTxn) {
 	}
 }
 
-func (w *entryTxn) stakeChange(id string) *fsmpb.StakeChange {
+func (w depositTxn) stakeChange(id string) *fsmpb.StakeChange {
 	return first[*fsmpb.StakeChange](w.txn, tableStakeChanges, []byte(id))
 }
 
-func (w *entryTxn) putStakeChange(s *fsmpb.StakeChange, action, detail string) {
+func (w depositTxn) putStakeChange(s *fsmpb.StakeChange, action, detail string) {
 	mustInsert(w.txn, tableStakeChanges, s)
 	w.record(action, hexName(s.GetOperation().GetPubkey()), detail)
 }

@@ -42,7 +42,7 @@ func StopKindOf(reason string) StopKind {
 
 // recordStop stops deposits from an account. If the account is already stopped, it only updates the stop when nonce is
 // higher than the recorded one.
-func (w *entryTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
+func (w depositTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 	since := w.cmd.GetWallMs()
 	if old := a.GetStop(); old != nil {
 		if nonce <= old.GetNonce() {
@@ -58,7 +58,7 @@ func (w *entryTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 
 // addStop stops an account for one more reason. The operator ends all of them with one command, and so must see all. A
 // front-run deposit comes first, because the reason's beginning decides what the operator is advised to do.
-func (w *entryTxn) addStop(a *fsmpb.Account, reason string, nonce uint64) {
+func (w depositTxn) addStop(a *fsmpb.Account, reason string, nonce uint64) {
 	switch earlier := a.GetStop().GetReason(); {
 	case strings.Contains(earlier, reason):
 		reason = earlier

@@ -8,7 +8,8 @@
 // [StateMachine.Apply] means that this node cannot continue, because the entry is damaged or unknown to this version, or
 // because the node has diverged from the others.
 //
-// Start reading at commands.go, which lists all commands. Four files cover the hard parts, and each begins with an overview:
+// Start reading at commands.go, which lists all commands, and at subjects.go, which says how the subjects call each other. Four
+// files cover the hard parts, and each begins with an overview:
 //
 //   - key_assign.go has the states of a key, and how requests get keys.
 //   - key_gate.go decides whether a key may sign, become a keystore or be exported.

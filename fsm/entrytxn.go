@@ -11,7 +11,8 @@ import (
 )
 
 // entryTxn is the transaction that applies one log entry. It consists of a write transaction on the tables, a copy of the
-// counters, and the command that is being applied.
+// counters, and the command that is being applied. Its own methods are those that all subjects use: rows, counters, rules
+// and the audit log. The decisions are methods of the types in subjects.go.
 type entryTxn struct {
 	txn   *memdb.Txn
 	meta  *fsmpb.Meta
@@ -67,22 +68,22 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	if old != nil {
 		w.meta.KeyCounts[old.GetState()]--
 	}
-	k.Paused = w.hasOwnPause(k)
-	w.countCiphertext(old.GetSealed(), k.GetSealed())
+	k.Paused = w.signing().hasOwnPause(k)
+	w.seal().countCiphertext(old.GetSealed(), k.GetSealed())
 	// Grow KeyCounts on demand, instead of sizing it for all key states that this version knows. The slice is part of the hash
 	// that members compare, so its length must be the same in every version of the program.
 	for int(k.GetState()) >= len(w.meta.GetKeyCounts()) {
 		w.meta.KeyCounts = append(w.meta.KeyCounts, 0)
 	}
 	w.meta.KeyCounts[k.GetState()]++
-	w.markKeyChanged(old, k)
+	w.keys().markKeyChanged(old, k)
 	mustInsert(w.txn, tableKeys, k)
 }
 
 // putDeposit stores a deposit and updates the counters.
 func (w *entryTxn) putDeposit(d *fsmpb.Deposit) {
 	old := w.deposit(d.GetPubkey())
-	w.recordStepTime(old, d)
+	w.deposits().recordStepTime(old, d)
 	if old != nil {
 		w.meta.DepositCounts[old.GetState()]--
 	}
@@ -93,7 +94,7 @@ func (w *entryTxn) putDeposit(d *fsmpb.Deposit) {
 func (w *entryTxn) deleteDeposit(d *fsmpb.Deposit) {
 	w.meta.DepositCounts[d.GetState()]--
 	mustDelete(w.txn, tableDeposits, d)
-	w.addToPoolCount(d.GetPool(), -1)
+	w.pools().addToPoolCount(d.GetPool(), -1)
 }
 
 func (w *entryTxn) key(pubkey []byte) *fsmpb.Key {

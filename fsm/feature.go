@@ -58,7 +58,7 @@ func checkFeatureLevel(level uint32) error {
 }
 
 // raiseFeatureLevel raises the cluster's feature level. A command with a lower or equal level changes nothing.
-func (w *entryTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
+func (w clusterTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	if b.GetLevel() <= w.meta.GetFeatureLevel() {
 		return Result{}
 	}
@@ -69,11 +69,11 @@ func (w *entryTxn) raiseFeatureLevel(b *fsmpb.RaiseFeatureLevel) Result {
 	w.meta.FeatureLevel = b.GetLevel()
 	w.resetRunningHash()
 	w.supply.due = true
-	w.markPausedKeys()
+	w.signing().markPausedKeys()
 	w.record("feature-level.raise", strconv.FormatUint(uint64(b.GetLevel()), 10), "")
 	if holdsBegin && isRestoreOpen(w.meta) {
-		w.holdAfterUpgrade()
+		w.restores().holdAfterUpgrade()
 	}
-	w.retireCanceledDeposits()
+	w.deposits().retireCanceledDeposits()
 	return Result{}
 }

@@ -105,13 +105,13 @@ func (c *checker) checkRequests() {
 	for _, pool := range poolsNeedingKeys(w.txn) {
 		var k *fsmpb.Key
 		if lackingKeys(w.txn, pool) > 0 {
-			k = w.firstPaidKey(pool)
+			k = w.keys().firstPaidKey(pool)
 		}
 		if k == nil && c.view.shortfallOf(pool) > 0 {
 			k = lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 		}
 		if k == nil && lackingKeys(w.txn, pool) > dueKeys(w.txn, c.meta, pool) {
-			k = w.firstAvailable(pool)
+			k = w.keys().firstAvailable(pool)
 		}
 		if k != nil {
 			c.failf("requests lack keys while key %x is to be had", k.GetPubkey())
@@ -271,8 +271,8 @@ func (c *checker) checkNeedlessDeposits() {
 		pools = append(pools, p.GetId())
 	}
 	for _, pool := range pools {
-		d := w.firstUnpaidDeposit(pool)
-		k := w.firstPaidKey(pool)
+		d := w.deposits().firstUnpaidDeposit(pool)
+		k := w.keys().firstPaidKey(pool)
 		if d != nil && k != nil {
 			c.failf("a deposit for %x is planned while key %x needs none and is reserved by nobody", d.GetPubkey(), k.GetPubkey())
 		} else if n := dueKeys(c.view.txn, c.meta, pool) - lackingKeys(c.view.txn, pool); d != nil && n > 0 {

@@ -68,7 +68,7 @@ func (v *View) SignedElsewhere(k *fsmpb.Key, epoch, blockSlot uint64) bool {
 // observeActivity records which keys the beacon chain shows as active or inactive. If a quarantined key is waiting for this
 // check, inactivity ends the wait, and activity marks the operator's confirmation as contradicted. Any other key that signed
 // outside the cluster is paused. A report is ignored if the key has received a newer proof of termination in the meantime.
-func (w *entryTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
+func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	current := func(f *fsmpb.ObserveActivity_Finding) *fsmpb.Key {
 		if k := w.key(f.GetPubkey()); k.GetProvenWallMs() == f.GetProvenWallMs() {
 			return k
@@ -85,7 +85,7 @@ func (w *entryTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 			w.setCheck(k, fsmpb.Proof_CHECK_CONTRADICTED, c.GetEpoch())
 			w.record("key.active", hexName(k.GetPubkey()), detail)
 		case w.view().SignedElsewhere(k, c.GetEpoch(), f.GetBlockSlot()):
-			w.pause(KeyTarget(k.GetPubkey()), fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, detail+" without a signature of this cluster")
+			w.signing().pause(KeyTarget(k.GetPubkey()), fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, detail+" without a signature of this cluster")
 		}
 	}
 	for _, f := range c.GetQuiet() {
@@ -98,7 +98,7 @@ func (w *entryTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	return Result{}
 }
 
-func (w *entryTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch uint64) {
+func (w keyTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch uint64) {
 	k := copyKey(old)
 	k.Proof = withCheck(k.GetProof(), check, activeEpoch)
 	w.putKey(k)
@@ -110,7 +110,7 @@ func (w *entryTxn) setCheck(old *fsmpb.Key, check fsmpb.Proof_Check, activeEpoch
 // The remote signer can use the key at once: the key's signing history is marked unknown, so the signer refuses anything that
 // could conflict. A pod that signs with its own keystore has no such protection. Pods therefore get
 // the keystore only after the usual quarantine period.
-func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
+func (w keyTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
 	k.ProvenSecond = w.clusterSecond()
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 	w.markHistoryUnknown(k.GetPubkey())
@@ -143,7 +143,7 @@ func (w *entryTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning)
 }
 
 // quarantineAfterOtherSigner starts the quarantine of a key that no pod holds. The caller stores the key.
-func (w *entryTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, checkChain bool) {
+func (w keyTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, checkChain bool) {
 	// A key that is still in the quarantine of a restore keeps its fence. With a newer one it would no longer count for
 	// [View.AwaitedSinceRestore], and the cluster would pay for another key.
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
@@ -162,7 +162,7 @@ func (w *entryTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, chec
 
 // prolongWait withholds an allocation's keystores until the cluster time untilMS. That applies both to the current holder and
 // to the next pod that gets the keys. A pod of the remote signer is not affected, but its successor may ask for keystores.
-func (w *entryTxn) prolongWait(a *fsmpb.Allocation, untilMS uint64) {
+func (w keyTxn) prolongWait(a *fsmpb.Allocation, untilMS uint64) {
 	a.WithheldUntilMs = max(a.GetWithheldUntilMs(), untilMS)
 	if a.GetProof() != nil {
 		a.FreeAtMs = max(a.GetFreeAtMs(), untilMS)

@@ -19,8 +19,8 @@ const (
 // adds the keys for which a deposit was found. Another validator client may be signing with these keys, so they are
 // quarantined like imported keys. The cluster never generates keys at indexes below the highest one found, because the party
 // that made the deposits may have keystores for those indexes.
-func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
-	if w.secret(SecretSeed) == nil {
+func (w keyTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
+	if w.seal().secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
 	}
 	if refusal := w.checkSearch(c); refusal != nil {
@@ -57,9 +57,9 @@ func (w *entryTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 
 // adoptMoreKeys adds keys of the seed that have a deposit on the chain, but that the seed search did not find. Repeating it
 // changes nothing.
-func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
+func (w keyTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	found := c.GetFound()
-	if w.secret(SecretSeed) == nil {
+	if w.seal().secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
 	}
 	if refusal := w.checkAllFound(&fsmpb.AdoptKeys{Found: found, Search: &fsmpb.SeedSearch{NextIndex: maxIndex}}); refusal != nil {
@@ -69,7 +69,7 @@ func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 		if w.follows(offersHaveOwnIndexes) && f.GetIndex() >= FirstOfferedIndex {
 			// Keys that other parties pay for have their own range of high seed indexes. Do not advance NextIndex for such a
 			// key, or the cluster would generate its own keys in that range.
-			w.adoptOffered(f)
+			w.pools().adoptOffered(f)
 		} else if w.adopt(f) {
 			w.meta.NextIndex = max(w.meta.GetNextIndex(), f.GetIndex()+1)
 		}
@@ -78,7 +78,7 @@ func (w *entryTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	return Result{}
 }
 
-func (w *entryTxn) checkAllFound(c *fsmpb.AdoptKeys) *Refusal {
+func (w keyTxn) checkAllFound(c *fsmpb.AdoptKeys) *Refusal {
 	for i, f := range c.GetFound() {
 		if refusal := w.checkFound(c, i, f); refusal != nil {
 			return refusal
@@ -89,13 +89,13 @@ func (w *entryTxn) checkAllFound(c *fsmpb.AdoptKeys) *Refusal {
 
 // checkSearch validates a progress report of the seed search. Each report must start at the seed index at which the previous
 // report ended.
-func (w *entryTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
+func (w keyTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	s := c.GetSearch()
 	old := w.meta.GetSeedSearch()
 	if s.GetChainId() == 0 || len(s.GetGenesisHash()) != blockHashLength || len(s.GetContract()) != addressLength {
 		return refuseSearchIncomplete()
 	}
-	if refusal := w.checkGenesis(s.GetChainId(), s.GetGenesisHash()); refusal != nil {
+	if refusal := w.deposits().checkGenesis(s.GetChainId(), s.GetGenesisHash()); refusal != nil {
 		return refusal
 	}
 	if s.GetNextIndex() < c.GetFirstIndex() || s.GetNextIndex() > maxIndex {
@@ -122,7 +122,7 @@ func SameSearch(one, other *fsmpb.SeedSearch) bool {
 		bytes.Equal(one.GetContract(), other.GetContract()) && one.GetStartBlock() >= other.GetStartBlock()
 }
 
-func (w *entryTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Refusal {
+func (w keyTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Refusal {
 	index := f.GetIndex()
 	lowestIndex := c.GetFirstIndex()
 	if i > 0 {
@@ -146,7 +146,7 @@ func (w *entryTxn) checkFound(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Ref
 // checkIndexes refuses a key that was found on the chain if the state has a different key at the same seed index. The check
 // needs a full scan of the keys, so it runs only if an unknown key has an index below NextIndex. That is rare: it happens
 // only when the search for the seed's deposits is repeated.
-func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
+func (w keyTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	unknown := make(map[uint64][]byte)
 	for _, f := range found {
 		if f.GetIndex() < w.meta.GetNextIndex() && w.key(f.GetPubkey()) == nil {
@@ -168,8 +168,8 @@ func (w *entryTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 // whether it did so.
 //
 // If the cluster has signed a deposit transaction for the key, adopt leaves the key alone, because the deposit on the chain
-// may be the cluster's own. The one exception follows a restore: see [entryTxn.wasPaidAfterBackup].
-func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
+// may be the cluster's own. The one exception follows a restore: see [keyTxn.wasPaidAfterBackup].
+func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 	k := w.key(f.GetPubkey())
 	d := w.deposit(f.GetPubkey())
 	signed := false
@@ -204,15 +204,15 @@ func (w *entryTxn) adopt(f *fsmpb.FoundKey) bool {
 	w.putKey(k)
 	w.record("key.adopt", hexName(k.GetPubkey()), fmt.Sprintf("index %d of the seed was paid for in transaction %s, block %d",
 		k.GetIndex(), hexName(f.GetStake().GetTxHash()), f.GetStake().GetBlockNumber()))
-	w.explainNonce(f, d)
-	w.blockAdopted(k)
+	w.restores().explainNonce(f, d)
+	w.restores().blockAdopted(k)
 	return true
 }
 
 // adoptRetired replaces the unfinished deposit of a retired key by the one on the chain. The key stays retired, but can now be
 // imported again.
-func (w *entryTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKey) {
-	w.explainNonce(f, d)
+func (w keyTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKey) {
+	w.restores().explainNonce(f, d)
 	w.giveUpNonces(d)
 	w.deleteDeposit(d)
 	k = copyKey(k)
@@ -224,15 +224,15 @@ func (w *entryTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKe
 // wasPaidAfterBackup reports whether the deposit found on the chain (f) may be a payment of the cluster's own that a restore
 // has erased from the state. This happens if d was unfinished when the backup was made, and the cluster later paid it with a
 // replacement transaction. It is assumed if the restore is still unconfirmed and d does not list f's transaction.
-func (w *entryTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
+func (w keyTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
 	return isRestoreOpen(w.meta) && (isPending(d) || isPlanned(d)) && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
 }
 
 // giveUpNonces marks the nonces of a deposit's transactions as skipped in their funding account. It is called before the
 // deposit is deleted, so that the state still accounts for every used nonce.
-func (w *entryTxn) giveUpNonces(d *fsmpb.Deposit) {
+func (w keyTxn) giveUpNonces(d *fsmpb.Deposit) {
 	give := func(chainID uint64, address []byte, nonce uint64) {
-		a := proto.CloneOf(w.account(chainID, address))
+		a := proto.CloneOf(w.deposits().account(chainID, address))
 		giveUp(a, nonce, nonce)
 		mustInsert(w.txn, tableAccounts, a)
 	}

@@ -24,11 +24,11 @@ type Allocated struct {
 
 // allocate gives the pod at least as many keys as it asks for, or stores a request for the missing ones. Repeating the
 // command reuses that request and plans no further deposits. The result is [Allocated].
-func (w *entryTxn) allocate(c *fsmpb.Allocate) Result {
+func (w keyTxn) allocate(c *fsmpb.Allocate) Result {
 	return w.allocateKeys(keyRequest{Allocate: c})
 }
 
-func (w *entryTxn) allocateKeys(c keyRequest) Result {
+func (w keyTxn) allocateKeys(c keyRequest) Result {
 	p := c.GetPod()
 	n := c.GetKeys()
 	if refusal := checkPod(p); refusal != nil {
@@ -37,11 +37,11 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 	if n == 0 || n > MaxKeysPerPod {
 		return Result{Refusal: refuseKeyCountInvalid(n, MaxKeysPerPod)}
 	}
-	pool, refusal := w.requirePool(c.GetPool())
+	pool, refusal := w.pools().requirePool(c.GetPool())
 	c.pool = pool.GetId()
-	refusal = cmp.Or(refusal, w.checkCustody(c), w.checkPoolOfRequest(c, pool), w.checkFreeKeys(c))
+	refusal = cmp.Or(refusal, w.signing().checkCustody(c), w.pools().checkPoolOfRequest(c, pool), w.checkFreeKeys(c))
 	if refusal == nil && c.shrink {
-		refusal = w.shrink(c)
+		refusal = w.pools().shrink(c)
 	}
 	if refusal != nil {
 		return Result{Refusal: refusal}
@@ -81,7 +81,7 @@ func (w *entryTxn) allocateKeys(c keyRequest) Result {
 
 // requestKeys creates the pod's request, or extends the pending one. If an earlier pod with the same name left a request,
 // this pod takes over that request and its reserved keys, so that nothing is paid for twice.
-func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
+func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	p := c.GetPod()
 	keys := c.GetKeys()
 	old := w.request(p)
@@ -121,7 +121,7 @@ func (w *entryTxn) requestKeys(c keyRequest, want uint32) {
 
 // grantFreeKeys is the fast path for a new request when the pool has enough free keys. It gives the pod the keys at once, with
 // the same result as storing the request, reserving the keys and then granting them.
-func (w *entryTxn) grantFreeKeys(r *fsmpb.Request) {
+func (w keyTxn) grantFreeKeys(r *fsmpb.Request) {
 	a := w.extendedAllocation(r)
 	for range r.GetWant() {
 		w.grantKey(copyKey(w.firstKey(indexFree, r.GetPool())), a, r.GetPod())
@@ -131,7 +131,7 @@ func (w *entryTxn) grantFreeKeys(r *fsmpb.Request) {
 
 // extendedAllocation returns a copy of the pod's allocation, or a new allocation if the pod has none. The result has a new
 // fencing token.
-func (w *entryTxn) extendedAllocation(r *fsmpb.Request) *fsmpb.Allocation {
+func (w keyTxn) extendedAllocation(r *fsmpb.Request) *fsmpb.Allocation {
 	a := &fsmpb.Allocation{Pod: r.GetPod(), State: fsmpb.AllocationState_ALLOCATION_STATE_HELD, Remote: r.GetRemote(), Pool: r.GetPool()}
 	if old := w.allocation(r.GetPod()); old != nil {
 		a = copyAllocation(old)
@@ -142,8 +142,8 @@ func (w *entryTxn) extendedAllocation(r *fsmpb.Request) *fsmpb.Allocation {
 }
 
 // grantKey gives a key to a pod and adds it to the allocation.
-func (w *entryTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
-	w.beginCustody(k, a.GetRemote())
+func (w keyTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
+	w.signing().beginCustody(k, a.GetRemote())
 	k.State = fsmpb.KeyState_KEY_STATE_HELD
 	k.Holder = p
 	k.Fence = a.GetFence()
@@ -152,16 +152,16 @@ func (w *entryTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
 	a.Keys = append(a.Keys, k.GetPubkey())
 }
 
-func (w *entryTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
+func (w keyTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
-	w.rememberRemote(a)
+	w.signing().rememberRemote(a)
 	w.record("allocation.grant", podName(r.GetPod()), plural(int(r.GetWant()), "key")+w.holderText(a))
 }
 
 // requestFromPredecessor stores the request of a pod while an earlier pod with the same name still has an allocation. The
 // request is marked as blocked, and reserves the keys of that allocation. Deposits for further keys are planned only after
 // that allocation has ended.
-func (w *entryTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
+func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 	p := c.GetPod()
 	n := c.GetKeys()
 	r := w.request(p)
@@ -203,14 +203,14 @@ func (w *entryTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) 
 	}
 }
 
-func (w *entryTxn) newRequest(p *fsmpb.Pod, keys uint32) *fsmpb.Request {
+func (w keyTxn) newRequest(p *fsmpb.Pod, keys uint32) *fsmpb.Request {
 	w.meta.NextRequest++
 	return &fsmpb.Request{Pod: p, Keys: keys, Seq: w.meta.GetNextRequest(), SinceWallMs: w.cmd.GetWallMs()}
 }
 
 // resumeHolding returns quarantined keys to the pod that had them. No other pod has had the keys in between, so no proof of
 // termination is needed. Only a restore can hide another holder, and its barrier covers that.
-func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
+func (w keyTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return a
 	}
@@ -238,7 +238,7 @@ func (w *entryTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 // grantIfReady completes a pending request by giving the pod the keys that are reserved for it. It does nothing until all
 // requested keys are reserved and in the state "free". It also does nothing while an earlier pod with the same name blocks the
 // request.
-func (w *entryTxn) grantIfReady(r *fsmpb.Request) {
+func (w keyTxn) grantIfReady(r *fsmpb.Request) {
 	if r == nil || r.GetBlocked() || r.GetReady() < r.GetWant() {
 		return
 	}
@@ -251,7 +251,7 @@ func (w *entryTxn) grantIfReady(r *fsmpb.Request) {
 }
 
 // holderText formats an allocation's pod UID and fencing token for the detail of an audit record.
-func (w *entryTxn) holderText(a *fsmpb.Allocation) string {
+func (w keyTxn) holderText(a *fsmpb.Allocation) string {
 	if !w.audited() {
 		return ""
 	}
@@ -265,7 +265,7 @@ func (w *entryTxn) holderText(a *fsmpb.Allocation) string {
 // checkFreeKeys refuses a request that forbids new deposits (PoolOnly) if the pool's existing keys cannot satisfy it. It
 // counts the keys that are free, that are expected to become free (see [dueKeys]), and that the pod already holds or has
 // reserved.
-func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
+func (w keyTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if !c.GetPoolOnly() {
 		return nil
 	}
@@ -293,7 +293,7 @@ func (w *entryTxn) checkFreeKeys(c keyRequest) *Refusal {
 
 // missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that are held by this pod or by an
 // earlier pod with the same name, and the keys that the pod's request reserves.
-func (w *entryTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmpb.Request) int {
+func (w keyTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmpb.Request) int {
 	switch {
 	case r.GetPod().GetUid() == p.GetUid() && int(r.GetKeys()) >= n:
 		// The pod's pending request already asks for enough keys.

@@ -44,7 +44,7 @@ import (
 //	any                    retired          key_retire.go lists the reasons.              retire
 //	retired                resting          The key is imported again, or paid for late.  returnKey, acceptDeposit
 //
-// A restore has further transitions, which [entryTxn.rewindKey] makes. Until it is confirmed, every key that would become free
+// A restore has further transitions, which [restoreTxn.rewindKey] makes. Until it is confirmed, every key that would become free
 // enters quarantine instead.
 //
 // # Requests
@@ -85,7 +85,7 @@ import (
 //
 // Pools affect each other only through generated keys, which any pool can take. Dropping a deposit returns its key to the
 // "generated" state. Another pool may need that key, so the loop then runs again.
-func (w *entryTxn) assignKeys() {
+func (w keyTxn) assignKeys() {
 	for again := true; again; again = w.supply.generated {
 		w.fillRequests(0)
 		w.planSpareKeys()
@@ -93,8 +93,8 @@ func (w *entryTxn) assignKeys() {
 		for _, pool := range w.poolsToVisit() {
 			w.dropExcess(pool)
 			w.fillRequests(pool)
-			w.updateSharedKeys(pool)
-			w.planShared(pool)
+			w.pools().updateSharedKeys(pool)
+			w.pools().planShared(pool)
 			// Fill the requests a second time. If the pool is no longer shared, updateSharedKeys has just freed its keys, and
 			// waiting requests can now take them.
 			w.fillRequests(pool)
@@ -104,7 +104,7 @@ func (w *entryTxn) assignKeys() {
 }
 
 // dropExcess drops planned deposits, newest first, until the pool is within its limit.
-func (w *entryTxn) dropExcess(pool uint32) {
+func (w keyTxn) dropExcess(pool uint32) {
 	if remainingDeposits(w.txn, pool) >= 0 {
 		return
 	}
@@ -119,11 +119,11 @@ func firstUnfilled(txn *memdb.Txn, pool uint32) *fsmpb.Request {
 	return firstWith[*fsmpb.Request](txn, tableRequests, indexUnfilled, poolKey(pool))
 }
 
-func (w *entryTxn) firstKey(index string, pool uint32) *fsmpb.Key {
+func (w keyTxn) firstKey(index string, pool uint32) *fsmpb.Key {
 	return firstWith[*fsmpb.Key](w.txn, tableKeys, index, poolKey(pool))
 }
 
-func (w *entryTxn) fillRequests(pool uint32) {
+func (w keyTxn) fillRequests(pool uint32) {
 	if firstUnfilled(w.txn, pool) != nil {
 		w.reserveForAll(pool)
 	}
@@ -134,7 +134,7 @@ func (w *entryTxn) fillRequests(pool uint32) {
 // reservePausedKeys uses paused keys to fill the incomplete requests of pods that use the remote signer. A request is granted
 // only as a whole, so waiting for one paused key would make all of the pod's keys miss their duties. The pause still holds:
 // the signer refuses to sign with the paused key, and the pod signs with its other keys.
-func (w *entryTxn) reservePausedKeys(pool uint32) {
+func (w keyTxn) reservePausedKeys(pool uint32) {
 	nextPaused := func(pool uint32) *fsmpb.Key { return w.firstKey(indexPaused, pool) }
 	if nextPaused(pool) == nil {
 		return
@@ -148,8 +148,8 @@ func (w *entryTxn) reservePausedKeys(pool uint32) {
 
 // replacePlannedDeposits avoids needless payments. It drops a request's unsigned deposit whenever the request can instead use
 // a key that is already paid for or is expected to become free. Each swap drops one deposit and plans none, so the loop ends.
-func (w *entryTxn) replacePlannedDeposits(pool uint32) {
-	for d := w.firstUnpaidDeposit(pool); d != nil; d = w.firstUnpaidDeposit(pool) {
+func (w keyTxn) replacePlannedDeposits(pool uint32) {
+	for d := w.deposits().firstUnpaidDeposit(pool); d != nil; d = w.deposits().firstUnpaidDeposit(pool) {
 		k := w.firstPaidKey(pool)
 		if k == nil {
 			w.dropCoveredDeposits(pool)
@@ -161,7 +161,7 @@ func (w *entryTxn) replacePlannedDeposits(pool uint32) {
 
 // reserveForAll reserves keys for the pool's requests that still lack some, oldest request first. It plans deposits only if
 // the keys that are expected to become free (see [dueKeys]) will not be enough.
-func (w *entryTxn) reserveForAll(pool uint32) {
+func (w keyTxn) reserveForAll(pool uint32) {
 	from := func(next func(pool uint32) *fsmpb.Key) {
 		for {
 			r := firstUnfilled(w.txn, pool)
@@ -188,7 +188,7 @@ func (w *entryTxn) reserveForAll(pool uint32) {
 
 // firstPaidKey returns an unreserved key that needs no further payment, or nil if there is none. It prefers a free key to
 // one with a signed deposit. A key whose deposit was lost does not qualify, because it would have to be paid for again.
-func (w *entryTxn) firstPaidKey(pool uint32) *fsmpb.Key {
+func (w keyTxn) firstPaidKey(pool uint32) *fsmpb.Key {
 	if k := w.firstKey(indexFree, pool); k != nil {
 		return k
 	}
@@ -202,7 +202,7 @@ func (w *entryTxn) firstPaidKey(pool uint32) *fsmpb.Key {
 
 // reserveKeys calls next repeatedly and reserves each key that it returns, until the request has enough keys or next returns
 // nil. It reports whether the request has enough keys.
-func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key) bool {
+func (w keyTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key) bool {
 	for len(r.GetReserved()) < int(r.GetWant()) {
 		k := next(r.GetPool())
 		if k == nil {
@@ -214,7 +214,7 @@ func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.K
 		case fsmpb.KeyState_KEY_STATE_FREE:
 			r.Ready++
 		case fsmpb.KeyState_KEY_STATE_GENERATED:
-			w.planDeposit(k, r.GetPool())
+			w.deposits().planDeposit(k, r.GetPool())
 		default:
 			// The key already has a deposit, which is not final yet.
 		}
@@ -229,7 +229,7 @@ func (w *entryTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.K
 
 // firstAvailable returns the best unreserved key for a request, or nil if there is none. It prefers a free key, then a
 // depositing key, and takes a generated key only if the pool may plan another deposit.
-func (w *entryTxn) firstAvailable(pool uint32) *fsmpb.Key {
+func (w keyTxn) firstAvailable(pool uint32) *fsmpb.Key {
 	if k := cmp.Or(w.firstKey(indexFree, pool), w.firstKey(indexDepositing, pool)); k != nil || remainingDeposits(w.txn, pool) <= 0 {
 		return k
 	}
@@ -237,7 +237,7 @@ func (w *entryTxn) firstAvailable(pool uint32) *fsmpb.Key {
 }
 
 // swap drops the unsigned deposit d. The request that was waiting for d reserves an already paid key instead.
-func (w *entryTxn) swap(d *fsmpb.Deposit, paid *fsmpb.Key) {
+func (w keyTxn) swap(d *fsmpb.Deposit, paid *fsmpb.Key) {
 	unpaid := copyKey(w.key(d.GetPubkey()))
 	r := copyRequest(w.requestOf(unpaid))
 	at := slices.IndexFunc(r.GetReserved(), func(b []byte) bool { return bytes.Equal(b, unpaid.GetPubkey()) })
@@ -255,7 +255,7 @@ func (w *entryTxn) swap(d *fsmpb.Deposit, paid *fsmpb.Key) {
 
 // unreserve ends the reservation of a key. If the key's deposit was never signed, the deposit is dropped and the key returns
 // to the "generated" state. Any other key keeps its state and becomes available to other requests.
-func (w *entryTxn) unreserve(k *fsmpb.Key) {
+func (w keyTxn) unreserve(k *fsmpb.Key) {
 	k.ReservedBy = ""
 	if d := w.deposit(k.GetPubkey()); d != nil && isUnpaid(d) {
 		w.deleteDeposit(d)
@@ -266,7 +266,7 @@ func (w *entryTxn) unreserve(k *fsmpb.Key) {
 }
 
 // trim releases the surplus reservations of a request that has reserved more keys than it wants.
-func (w *entryTxn) trim(r *fsmpb.Request) {
+func (w keyTxn) trim(r *fsmpb.Request) {
 	if size(r.GetReserved()) <= r.GetWant() {
 		return
 	}
@@ -283,12 +283,12 @@ func (w *entryTxn) trim(r *fsmpb.Request) {
 }
 
 // withdraw deletes a request and assigns its reserved keys to others.
-func (w *entryTxn) withdraw(r *fsmpb.Request) {
+func (w keyTxn) withdraw(r *fsmpb.Request) {
 	w.deleteRequest(r)
 	w.assignKeys()
 }
 
-func (w *entryTxn) deleteRequest(r *fsmpb.Request) {
+func (w keyTxn) deleteRequest(r *fsmpb.Request) {
 	mustDelete(w.txn, tableRequests, r)
 	w.markPoolChanged(r.GetPool())
 	for _, pubkey := range r.GetReserved() {
@@ -299,10 +299,10 @@ func (w *entryTxn) deleteRequest(r *fsmpb.Request) {
 
 // free marks keys as available, and grants the requests that waited for them. While a restore is unconfirmed it quarantines
 // the keys instead, because they may have been assigned after the backup was made.
-func (w *entryTxn) free(keys []*fsmpb.Key) {
+func (w keyTxn) free(keys []*fsmpb.Key) {
 	if isRestoreOpen(w.meta) {
 		for _, k := range keys {
-			w.quarantineWithoutPod(k)
+			w.restores().quarantineWithoutPod(k)
 		}
 		return
 	}
@@ -334,10 +334,10 @@ func (w *entryTxn) free(keys []*fsmpb.Key) {
 
 // dropCoveredDeposits makes requests wait for keys that are expected to become free, instead of paying for new keys. It drops
 // one unsigned deposit for each such key that no other request needs.
-func (w *entryTxn) dropCoveredDeposits(pool uint32) {
+func (w keyTxn) dropCoveredDeposits(pool uint32) {
 	unpaid := countWith(w.txn, tableDeposits, indexUnpaid, poolKey(pool))
 	for range unclaimedDueKeys(w.txn, w.meta, pool, unpaid) {
-		d := w.firstUnpaidDeposit(pool)
+		d := w.deposits().firstUnpaidDeposit(pool)
 		if d == nil {
 			return
 		}
@@ -346,15 +346,15 @@ func (w *entryTxn) dropCoveredDeposits(pool uint32) {
 }
 
 // dropPlanned drops a deposit that was never signed. If a request reserved its key, that request lacks a key again.
-func (w *entryTxn) dropPlanned(d *fsmpb.Deposit) {
+func (w keyTxn) dropPlanned(d *fsmpb.Deposit) {
 	k := copyKey(w.key(d.GetPubkey()))
 	w.leaveRequest(k)
 	w.unreserve(k)
 }
 
 // leaveRequest removes a key from the request that reserves it, if there is one. It does not lower the request's count of
-// ready keys; [entryTxn.takeFromRequest] does. The caller stores the key.
-func (w *entryTxn) leaveRequest(k *fsmpb.Key) {
+// ready keys; [keyTxn.takeFromRequest] does. The caller stores the key.
+func (w keyTxn) leaveRequest(k *fsmpb.Key) {
 	if r := w.requestOf(k); r != nil {
 		r = copyRequest(r)
 		r.Reserved = slices.DeleteFunc(r.GetReserved(), func(b []byte) bool { return bytes.Equal(b, k.GetPubkey()) })
@@ -364,7 +364,7 @@ func (w *entryTxn) leaveRequest(k *fsmpb.Key) {
 }
 
 // takeFromRequest ends the reservation of a free key, if it has one. The caller stores the key.
-func (w *entryTxn) takeFromRequest(k *fsmpb.Key) {
+func (w keyTxn) takeFromRequest(k *fsmpb.Key) {
 	if r := w.requestOf(k); r != nil {
 		r = copyRequest(r)
 		r.Ready--

@@ -46,7 +46,7 @@ func (v *View) wasMadeCompounding(k *fsmpb.Key) bool {
 	return false
 }
 
-func (w *entryTxn) observeCredentials(k *fsmpb.Key, credentials []byte) {
+func (w keyTxn) observeCredentials(k *fsmpb.Key, credentials []byte) {
 	if len(credentials) == credentialsLength {
 		mustInsert(w.txn, tableCredentials, &fsmpb.ObservedCredentials{Pubkey: k.GetPubkey(), Credentials: credentials})
 	}

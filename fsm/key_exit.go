@@ -47,7 +47,7 @@ func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 
 // allowExits counts voluntary exits toward the daily limit and writes their audit records, before the caller receives or
 // submits the exits.
-func (w *entryTxn) allowExits(c *fsmpb.AllowExits) Result {
+func (w keyTxn) allowExits(c *fsmpb.AllowExits) Result {
 	if n := len(c.GetExits()); n == 0 || n > MaxExits {
 		return Result{Refusal: refuseExitsInvalid(n, MaxExits)}
 	}
@@ -82,7 +82,7 @@ func EndsValidator(op *fsmpb.StakeOperation) bool {
 
 // countExits adds the validators to the daily count of their pools, unless they are already counted. If that would exceed
 // the limit of any pool, it refuses and writes nothing.
-func (w *entryTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
+func (w keyTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 	var uncounted []*fsmpb.Key
 	seen := make(map[string]bool)
 	added := make(map[uint32]int)
@@ -117,7 +117,7 @@ func (w *entryTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 }
 
 // expireCountedExits deletes the exits that are a day old.
-func (w *entryTxn) expireCountedExits() {
+func (w keyTxn) expireCountedExits() {
 	for {
 		oldest := lowest[*fsmpb.CountedExit](w.txn, tableCountedExits, indexOrder)
 		if oldest == nil || oldest.GetUntilMs() > w.meta.GetClusterTimeMs() {
@@ -129,9 +129,9 @@ func (w *entryTxn) expireCountedExits() {
 
 // keepCountedExits runs during a restore. It copies the exits that count toward the daily limit from the discarded state, so
 // that the restore does not reset the limit. Each exit keeps the remainder of its 24 hours.
-func (w *entryTxn) keepCountedExits(old *entryTxn) {
+func (w keyTxn) keepCountedExits(old *entryTxn) {
 	for exit := range lowerBound[*fsmpb.CountedExit](old.txn, tableCountedExits, nil) {
-		pool, exists := w.samePool(old, exit.GetPool())
+		pool, exists := w.restores().samePool(old, exit.GetPool())
 		if !exists {
 			continue
 		}

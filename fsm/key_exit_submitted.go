@@ -48,7 +48,7 @@ func HasExited(k *fsmpb.Key) bool {
 }
 
 // addSubmittedExit keeps the time of the first request, so that repeating a request cannot postpone the alarm.
-func (w *entryTxn) addSubmittedExit(exit *fsmpb.AllowExits_Exit) {
+func (w keyTxn) addSubmittedExit(exit *fsmpb.AllowExits_Exit) {
 	if HasExited(w.key(exit.GetPubkey())) {
 		return
 	}
@@ -61,14 +61,14 @@ func (w *entryTxn) addSubmittedExit(exit *fsmpb.AllowExits_Exit) {
 }
 
 // dropRejectedExit keeps an exit from being sent later, when its caller was told that it had failed.
-func (w *entryTxn) dropRejectedExit(c *fsmpb.DropRejectedExit) Result {
+func (w keyTxn) dropRejectedExit(c *fsmpb.DropRejectedExit) Result {
 	if exit := w.view().SubmittedExit(c.GetPubkey()); exit != nil && !exit.GetRequestedAgain() {
 		mustDelete(w.txn, tableSubmittedExits, exit)
 	}
 	return Result{}
 }
 
-func (w *entryTxn) endSubmittedExit(k *fsmpb.Key) {
+func (w keyTxn) endSubmittedExit(k *fsmpb.Key) {
 	if !HasExited(k) {
 		return
 	}
@@ -79,7 +79,7 @@ func (w *entryTxn) endSubmittedExit(k *fsmpb.Key) {
 
 // keepSubmittedExits adds the exits of the discarded state to those of the backup. An exit whose key the backup lacks is kept
 // too, and is sent again if the key returns.
-func (w *entryTxn) keepSubmittedExits(old *entryTxn) {
+func (w keyTxn) keepSubmittedExits(old *entryTxn) {
 	for exit := range lowerBound[*fsmpb.SubmittedExit](old.txn, tableSubmittedExits, nil) {
 		if !HasExited(w.key(exit.GetPubkey())) {
 			mustInsert(w.txn, tableSubmittedExits, exit)

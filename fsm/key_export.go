@@ -4,7 +4,7 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 
 // exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the only one in use. Every
 // disclosure is recorded, even a repeated one.
-func (w *entryTxn) exportKeys(c *fsmpb.ExportKeys) Result {
+func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	if id := c.GetExportId(); id == "" || len(id) > maxName {
 		return Result{Refusal: refuseExportIDInvalid(maxName)}
 	}
@@ -25,7 +25,7 @@ func (w *entryTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 
 // retireExported retires a key that is being exported, and stores the export's ID with the key. The ID makes a retry
 // recognizable: the same export can be repeated freely, whereas a different one needs the operator's confirmation.
-func (w *entryTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
+func (w keyTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
 	if k.GetRetiredReason() != RetiredExported {
 		w.retire(g, k, RetiredExported, id)
 		return
@@ -47,10 +47,10 @@ func repeatsExport(k *fsmpb.Key, c *fsmpb.ExportKeys) bool {
 // if it was retired because of a third-party deposit, or if an operator retired it after it was paid for or came from outside.
 // The validator of such a key may still be active, and needs no deposit from this cluster.
 func (v *View) CanReturn(k *fsmpb.Key) bool {
-	return (&entryTxn{txn: v.txn, meta: v.Meta()}).canReturn(k)
+	return (&entryTxn{txn: v.txn, meta: v.Meta()}).keys().canReturn(k)
 }
 
-func (w *entryTxn) canReturn(k *fsmpb.Key) bool {
+func (w keyTxn) canReturn(k *fsmpb.Key) bool {
 	switch k.GetRetiredReason() {
 	case RetiredExported, RetiredForeign:
 		return true
@@ -64,7 +64,7 @@ func (w *entryTxn) canReturn(k *fsmpb.Key) bool {
 
 // returnKey brings a retired key back when it is imported, and reports whether it did. The key is quarantined like a newly
 // imported one.
-func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck) bool {
+func (w keyTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck) bool {
 	d := w.deposit(old.GetPubkey())
 	if w.follows(paidKeysReturn) && isExported(old) && isPlanned(d) {
 		// Only a paid key is exported. Its deposit looks lost because a restore forgot the transaction that replaced it.
@@ -87,10 +87,10 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check f
 	k.ProofFence = 0
 	k.FreeAtMs = 0
 	if PoolID(old) != pool {
-		w.noteMove(k)
+		w.pools().noteMove(k)
 	}
 	setPool(k, pool)
-	w.addToPoolCount(pool, 1)
+	w.pools().addToPoolCount(pool, 1)
 	if d == nil && k.GetAdopted() == nil {
 		k.DepositCheck = check
 		k.Imported = true
@@ -98,15 +98,15 @@ func (w *entryTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check f
 		k.Sealed = sealed
 	}
 	w.putKey(k)
-	w.endCarriedPause(k.GetPubkey())
+	w.restores().endCarriedPause(k.GetPubkey())
 	w.markHistoryUnknown(k.GetPubkey())
 	w.record("key.import", hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
 	return true
 }
 
 // markHistoryUnknown notes that another party may have signed with the key.
-func (w *entryTxn) markHistoryUnknown(pubkey []byte) {
-	h := copyHistory(w.signingHistory(pubkey))
+func (w keyTxn) markHistoryUnknown(pubkey []byte) {
+	h := copyHistory(w.signing().signingHistory(pubkey))
 	h.Unknown = true
 	mustInsert(w.txn, tableSigningHistory, h)
 }

@@ -52,7 +52,7 @@ type gate struct {
 
 func (v *View) gate() *gate { return &gate{view: *v, meta: v.Meta()} }
 
-func (w *entryTxn) gate() *gate { return &gate{view: View{txn: w.txn}, meta: w.meta} }
+func (w keyTxn) gate() *gate { return &gate{view: View{txn: w.txn}, meta: w.meta} }
 
 // RefuseUse returns why a key may not be used now, or nil if it may. The view can be outdated on any node, so this answer alone
 // authorizes neither a new block or attestation nor the disclosure of a secret. Only a command does.

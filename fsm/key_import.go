@@ -23,8 +23,8 @@ type Imported []bool
 // importKeys adds keys that were created outside the cluster. Another validator client may be signing with them, so they are
 // quarantined until an operator confirms that this client is stopped. A key that already exists changes only if [View.CanReturn]
 // is true, so repeating the command is safe.
-func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
-	pool, refusal := w.requirePool(c.GetPool())
+func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
+	pool, refusal := w.pools().requirePool(c.GetPool())
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -32,7 +32,7 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 		if len(k.GetPubkey()) != PubkeyLength || len(k.GetSealed()) == 0 || len(k.GetSealed()) > maxSealedKey {
 			return Result{Refusal: refuseImportedKeyInvalid(i, len(k.GetPubkey()), len(k.GetSealed()))}
 		}
-		if r := w.checkCiphertext(k.GetSealed()); r != nil {
+		if r := w.seal().checkCiphertext(k.GetSealed()); r != nil {
 			return Result{Refusal: r}
 		}
 	}
@@ -51,8 +51,8 @@ func (w *entryTxn) importKeys(c *fsmpb.ImportKeys) Result {
 			Pubkey: k.GetPubkey(), State: fsmpb.KeyState_KEY_STATE_RESTING, Ordinal: w.nextOrdinal(),
 			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(), DepositCheck: check, Origin: pool.GetId() << termsBits,
 		})
-		w.endCarriedPause(k.GetPubkey())
-		w.addToPoolCount(pool.GetId(), 1)
+		w.restores().endCarriedPause(k.GetPubkey())
+		w.pools().addToPoolCount(pool.GetId(), 1)
 		w.record("key.import", hexName(k.GetPubkey()), "")
 	}
 	return Result{Value: fresh}
@@ -96,7 +96,7 @@ func quarantineEnds(k *fsmpb.Key) bool {
 // confirmStopped records an operator's confirmation that no validator outside the cluster uses a quarantined key. The
 // quarantine then ends after c.WaitMs of cluster time. A second confirmation is ignored unless [replacesProof] accepts it.
 // Keys in an allocation need a [fsmpb.Release] instead.
-func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
+func (w keyTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR {
 		return Result{Refusal: refuseKeyProofInvalid(c.GetProof().GetKind())}
 	}
@@ -135,7 +135,7 @@ func (w *entryTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 }
 
 // endQuarantinesWithoutPod frees the keys that have no allocation and whose quarantine has ended.
-func (w *entryTxn) endQuarantinesWithoutPod() {
+func (w keyTxn) endQuarantinesWithoutPod() {
 	var freed []*fsmpb.Key
 	for k := range rows[*fsmpb.Key](w.txn, tableKeys, indexKeyFreeAt) {
 		if freeAt(k) > w.meta.GetClusterTimeMs() {
@@ -183,7 +183,7 @@ func WaitsForDeposit(k *fsmpb.Key) bool {
 
 // firstDepositCheck returns the initial state of the search for an imported key's deposit. The search is pending if some
 // member has deposit settings, because such a member reads the chain.
-func (w *entryTxn) firstDepositCheck() fsmpb.DepositCheck {
+func (w keyTxn) firstDepositCheck() fsmpb.DepositCheck {
 	for m := range lowerBound[*fsmpb.Member](w.txn, tableMembers, nil) {
 		if m.GetDepositSettings() != "" && w.follows(importsNeedADeposit) {
 			return fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
@@ -194,7 +194,7 @@ func (w *entryTxn) firstDepositCheck() fsmpb.DepositCheck {
 
 // observeImports records the result of the search for the deposits of imported keys. Once a deposit was found, a later
 // report that it is missing is ignored.
-func (w *entryTxn) observeImports(c *fsmpb.ObserveImports) Result {
+func (w keyTxn) observeImports(c *fsmpb.ObserveImports) Result {
 	for _, pubkey := range c.GetDeposited() {
 		if k := w.key(pubkey); lacksDeposit(k) {
 			w.setDepositCheck(k, fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED, "key.deposit-found")
@@ -210,7 +210,7 @@ func (w *entryTxn) observeImports(c *fsmpb.ObserveImports) Result {
 }
 
 // waiveDeposit allows an imported key to leave quarantine although its deposit was not found. Repeating the command is safe.
-func (w *entryTxn) waiveDeposit(c *fsmpb.WaiveDeposit) Result {
+func (w keyTxn) waiveDeposit(c *fsmpb.WaiveDeposit) Result {
 	k := w.key(c.GetPubkey())
 	if !WaitsForDeposit(k) {
 		return Result{}
@@ -223,7 +223,7 @@ func (w *entryTxn) waiveDeposit(c *fsmpb.WaiveDeposit) Result {
 	return Result{}
 }
 
-func (w *entryTxn) setDepositCheck(old *fsmpb.Key, check fsmpb.DepositCheck, action string) {
+func (w keyTxn) setDepositCheck(old *fsmpb.Key, check fsmpb.DepositCheck, action string) {
 	k := copyKey(old)
 	k.DepositCheck = check
 	w.putKey(k)

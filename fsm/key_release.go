@@ -12,7 +12,7 @@ import (
 //
 // A repeated release is refused with StaleFence or NotFound, and changes nothing. A release that specifies a UID never affects
 // another pod with the same name, whatever the fencing token.
-func (w *entryTxn) release(c *fsmpb.Release) Result {
+func (w keyTxn) release(c *fsmpb.Release) Result {
 	if c.GetProof() != nil && !isProof(c.GetProof()) {
 		return Result{Refusal: refuseProofInvalid(c.GetProof().GetKind())}
 	}
@@ -74,14 +74,14 @@ type releaseReason struct {
 // The keys are freed at once if there is a proof of termination and no waiting time remains. A pod that uses the remote signer
 // never had the secret keys, so it needs neither a proof from the caller nor a new waiting period. If why.code is empty, an
 // allocation that is already in quarantine keeps its recorded reason.
-func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
+func (w keyTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	if r := w.request(old.GetPod()); r.GetPod().GetUid() == old.GetPod().GetUid() {
 		w.withdraw(r)
 	}
 	if old.GetRemote() {
 		why.proof = remoteProof()
 		why.waitMS = 0
-		w.rememberRemote(old)
+		w.signing().rememberRemote(old)
 	}
 	a := copyAllocation(old)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
@@ -114,7 +114,7 @@ func (w *entryTxn) quarantine(old *fsmpb.Allocation, why releaseReason) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-func (w *entryTxn) quarantineKeys(a *fsmpb.Allocation) {
+func (w keyTxn) quarantineKeys(a *fsmpb.Allocation) {
 	for _, pubkey := range a.GetKeys() {
 		k := copyKey(w.key(pubkey))
 		k.State = fsmpb.KeyState_KEY_STATE_RESTING
@@ -131,7 +131,7 @@ func reasonSuffix(code string) string {
 
 // recordProof stores the proof of termination in the allocation, and sets the end of the quarantine. It also stores the
 // leader's wall-clock time. The holder cannot have signed after that time.
-func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
+func (w keyTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 	a.Proof = &fsmpb.Proof{
 		Kind: why.proof.GetKind(), By: truncate(why.proof.GetBy()), Detail: truncate(why.proof.GetDetail()), WallMs: w.cmd.GetWallMs(),
 		Second: w.clusterSecond(),
@@ -147,7 +147,7 @@ func (w *entryTxn) recordProof(a *fsmpb.Allocation, why releaseReason) {
 // quarantine to end. The new pod must take all of the keys at once, so that none of them reaches another pod early. It must
 // also be unable to contradict earlier signatures: it either imports the slashing protection data, or uses the remote
 // signer, which treats the keys' history as unknown.
-func (w *entryTxn) successorTakesAll(a *fsmpb.Allocation) bool {
+func (w keyTxn) successorTakesAll(a *fsmpb.Allocation) bool {
 	r := w.request(a.GetPod())
 	n := size(a.GetKeys())
 	if !r.GetBlocked() || r.GetWant() != n || size(r.GetReserved()) != n {
@@ -162,7 +162,7 @@ const maxWaitMS = 1 << 50
 
 // endQuarantine frees the keys of an allocation whose holder is proven to have stopped, and unblocks the request of a newer
 // pod with the same name.
-func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
+func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 	mustDelete(w.txn, tableAllocations, a)
 	w.markPoolChanged(a.GetPool())
 	w.unblock(a.GetPod())
@@ -195,7 +195,7 @@ func (w *entryTxn) endQuarantine(a *fsmpb.Allocation) {
 
 // unblock lets a pod's request for keys proceed. A request is blocked while another pod with the same name but a different UID
 // still has an allocation.
-func (w *entryTxn) unblock(p *fsmpb.Pod) {
+func (w keyTxn) unblock(p *fsmpb.Pod) {
 	if r := w.request(p); r.GetBlocked() {
 		r = copyRequest(r)
 		r.Blocked = false
@@ -216,7 +216,7 @@ const maxLeaseMS = 1 << 50
 // The command is refused with StaleFence or NotFound if the keys are in quarantine or if the UID or fence differs. The pod
 // must then stop signing. As an exception, keys that are in quarantine only because the lease expired return to the pod,
 // which is still their holder.
-func (w *entryTxn) renewLease(c *fsmpb.RenewLease) Result {
+func (w keyTxn) renewLease(c *fsmpb.RenewLease) Result {
 	if refusal := checkPod(c.GetPod()); refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -247,7 +247,7 @@ func (w *entryTxn) renewLease(c *fsmpb.RenewLease) Result {
 
 // endLeases treats each expired lease as a proof of termination. That is safe because a holder stops signing long before its
 // lease expires.
-func (w *entryTxn) endLeases() {
+func (w keyTxn) endLeases() {
 	for {
 		a := lowest[*fsmpb.Allocation](w.txn, tableAllocations, indexLease)
 		if a == nil || a.GetLeaseUntilMs() > w.meta.GetClusterTimeMs() {
@@ -273,7 +273,7 @@ const maxObservePods = 1000
 type ObservedPods int
 
 // observePods records what Kubernetes reported about pods that have an allocation.
-func (w *entryTxn) observePods(c *fsmpb.ObservePods) Result {
+func (w keyTxn) observePods(c *fsmpb.ObservePods) Result {
 	if n := len(c.GetPods()); n == 0 || n > maxObservePods {
 		return Result{Refusal: refuseObservationCountInvalid(n, maxObservePods)}
 	}
@@ -322,7 +322,7 @@ func checkObservation(o *fsmpb.PodObservation) *Refusal {
 }
 
 // observePod applies one observation, and reports whether it changed the state.
-func (w *entryTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
+func (w keyTxn) observePod(kubernetes string, o *fsmpb.PodObservation) bool {
 	old := w.allocation(o.GetPod())
 	if old.GetPod().GetUid() != o.GetPod().GetUid() || old.GetFence() != o.GetFence() || old.GetProof() != nil {
 		return false
@@ -361,7 +361,7 @@ func proofApplies(o *fsmpb.PodObservation, a *fsmpb.Allocation, kubernetes strin
 
 // updateHolder stores details about an allocation's pod, such as its Kubernetes node, without starting or ending a
 // quarantine. It reports whether anything changed.
-func (w *entryTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) bool {
+func (w keyTxn) updateHolder(a, old *fsmpb.Allocation, o *fsmpb.PodObservation) bool {
 	action := "allocation.node"
 	detail := a.GetNode() + " of " + a.GetKubernetesUid() + w.holderText(a)
 	held := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD

@@ -31,7 +31,7 @@ const (
 // retireKeys takes keys out of use. A held key leaves its allocation. A reserved key leaves its request, which then gets
 // another key. A signed deposit continues, and an unsigned one is dropped. Keys that are already retired do not change, so
 // repeating the command is safe.
-func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
+func (w keyTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 	if refusal := w.checkRetirement(c); refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -42,7 +42,7 @@ func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 		}
 		w.retire(g, w.key(pubkey), c.GetReason(), c.GetDetail())
 		if w.key(pubkey).GetRetiredReason() == RetiredOperator {
-			w.endCarriedPause(pubkey)
+			w.restores().endCarriedPause(pubkey)
 		}
 	}
 	w.dropRetired(g)
@@ -52,7 +52,7 @@ func (w *entryTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 
 // checkRetirement refuses unknown reasons and unknown keys. It also refuses an operator's retirement of a key in use, unless
 // the command is forced.
-func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
+func (w keyTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 	frontRun := c.GetReason() == RetiredForeign && w.follows(frontRunKeysAreRetired)
 	canceled := c.GetReason() == RetiredCanceled && w.follows(newNoncesPayPresentTerms)
 	if !frontRun && !canceled && !slices.Contains([]string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator}, c.GetReason()) {
@@ -77,7 +77,7 @@ func (w *entryTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 }
 
 // refuseInUse returns a refusal if the key may still sign or has a signed deposit that is not final, and nil otherwise.
-func (w *entryTxn) refuseInUse(k *fsmpb.Key) *Refusal {
+func (w keyTxn) refuseInUse(k *fsmpb.Key) *Refusal {
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_HELD:
 		return refuseKeyHeld(hexName(k.GetPubkey()), podName(k.GetHolder()))
@@ -125,8 +125,8 @@ func addPod(list []*fsmpb.Pod, p *fsmpb.Pod) []*fsmpb.Pod {
 }
 
 // retire takes a key out of use and adds it to g. Every retirement goes through this function. If the key may be in a request
-// or an allocation, the caller must pass g to [entryTxn.dropRetired] afterwards.
-func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) {
+// or an allocation, the caller must pass g to [keyTxn.dropRetired] afterwards.
+func (w keyTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) {
 	if was.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
 		return
 	}
@@ -136,7 +136,7 @@ func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) 
 	}
 	if reason == RetiredCanceled {
 		// The key was never paid for, so its pool may have another.
-		w.addToPoolCount(PoolID(was), -1)
+		w.pools().addToPoolCount(PoolID(was), -1)
 	}
 	k := copyKey(was)
 	k.State = fsmpb.KeyState_KEY_STATE_RETIRED
@@ -155,7 +155,7 @@ func (w *entryTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) 
 
 // recordRetirement writes the audit record of a retirement. The record includes the key's last holder, because the state no
 // longer stores that pod, and its validator client may still be running.
-func (w *entryTxn) recordRetirement(was, k *fsmpb.Key) {
+func (w keyTxn) recordRetirement(was, k *fsmpb.Key) {
 	detail := audit.Retirement{Reason: k.GetRetiredReason(), Text: k.GetRetiredDetail()}
 	if h := was.GetHolder(); h != nil {
 		detail.Holder = &audit.Pod{Namespace: h.GetNamespace(), Name: h.GetName(), UID: h.GetUid()}
@@ -164,7 +164,7 @@ func (w *entryTxn) recordRetirement(was, k *fsmpb.Key) {
 }
 
 // dropRetired removes retired keys from the requests and allocations that list them.
-func (w *entryTxn) dropRetired(g *retirement) {
+func (w keyTxn) dropRetired(g *retirement) {
 	for _, p := range g.requests {
 		w.dropReserved(p, g.removed)
 	}
@@ -174,7 +174,7 @@ func (w *entryTxn) dropRetired(g *retirement) {
 }
 
 // dropReserved removes retired keys from a request, which then has to reserve others.
-func (w *entryTxn) dropReserved(p *fsmpb.Pod, removed map[string]bool) {
+func (w keyTxn) dropReserved(p *fsmpb.Pod, removed map[string]bool) {
 	r := copyRequest(w.request(p))
 	r.Reserved = slices.DeleteFunc(r.Reserved, func(pubkey []byte) bool { return removed[string(pubkey)] })
 	r.Ready = 0
@@ -189,7 +189,7 @@ func (w *entryTxn) dropReserved(p *fsmpb.Pod, removed map[string]bool) {
 // dropHeld removes keys from an allocation and gives the allocation a new fencing token. The remaining keys keep their
 // order, and an empty allocation is deleted. If the pod has a pending request, that request grows by the removed keys, so
 // that the pod still gets as many as it asked for.
-func (w *entryTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
+func (w keyTxn) dropHeld(p *fsmpb.Pod, removed map[string]bool) {
 	a := copyAllocation(w.allocation(p))
 	if w.follows(retiringRefillsThePod) {
 		// Storing the removed keys marks only their pool. That is not the pod's pool if a restore has moved them.
@@ -231,10 +231,10 @@ func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 // stopAfterFrontRun stops the account that paid for a key whose deposit was front-run. The attacker knew the key's secret
 // before any pod did, and therefore probably has the seed. With the seed, the attacker could front-run every further
 // deposit.
-func (w *entryTxn) stopAfterFrontRun(pubkey []byte, reason string) {
+func (w keyTxn) stopAfterFrontRun(pubkey []byte, reason string) {
 	d := w.deposit(pubkey)
-	if a := w.account(d.GetChainId(), d.GetAccount()); a != nil && w.key(pubkey).GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
-		w.recordStop(a, reason, a.GetNextNonce())
+	if a := w.deposits().account(d.GetChainId(), d.GetAccount()); a != nil && w.key(pubkey).GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
+		w.deposits().recordStop(a, reason, a.GetNextNonce())
 	}
 }
 
@@ -243,7 +243,7 @@ const maxStatus = 64
 
 // observeValidators stores the beacon chain's data about validators, and pauses a pool after a slashing if the pool is
 // configured that way. Unknown public keys are skipped.
-func (w *entryTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
+func (w keyTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 	for _, v := range c.GetValidators() {
 		if len(v.GetStatus()) > maxStatus {
 			return Result{Refusal: refuseValidatorStatusInvalid(len(v.GetStatus()))}
@@ -262,7 +262,7 @@ func (w *entryTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 			k.ValidatorIndex = 0
 			k.EffectiveBalanceGwei = 0
 		}
-		w.pauseOnSlashing(old, k)
+		w.signing().pauseOnSlashing(old, k)
 		w.putKey(k)
 		w.observeCredentials(k, v.GetCredentials())
 		w.endSubmittedExit(k)

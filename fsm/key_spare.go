@@ -28,11 +28,11 @@ type Spares struct {
 }
 
 // setSpareKeys sets the wanted number of spare keys, and plans or drops deposits to match it.
-func (w *entryTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
+func (w keyTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 	if c.GetKeys() > MaxSpareKeys {
 		return Result{Refusal: refuseSpareKeysInvalid(c.GetKeys(), MaxSpareKeys)}
 	}
-	old := w.depositStatus()
+	old := w.deposits().depositStatus()
 	if old.GetSpareKeys() == c.GetKeys() {
 		return Result{}
 	}
@@ -48,9 +48,9 @@ func (w *entryTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 }
 
 // planSpareKeys plans deposits until there are enough spare keys or no generated key is left. If there are too many spare
-// keys, it drops unsigned deposits. It must run after [entryTxn.fillRequests], so that requests are served first.
-func (w *entryTxn) planSpareKeys() {
-	wanted := int(w.depositStatus().GetSpareKeys())
+// keys, it drops unsigned deposits. It must run after [keyTxn.fillRequests], so that requests are served first.
+func (w keyTxn) planSpareKeys() {
+	wanted := int(w.deposits().depositStatus().GetSpareKeys())
 	have, planned := unreservedDeposits(w.txn, 0)
 	if wanted > 0 {
 		have += countFree(w.txn, 0, wanted-have) + unclaimedDueKeys(w.txn, w.meta, 0, wanted)
@@ -65,13 +65,13 @@ func (w *entryTxn) planSpareKeys() {
 		if k == nil {
 			return
 		}
-		w.putKey(w.planDeposit(copyKey(k), 0))
+		w.putKey(w.deposits().planDeposit(copyKey(k), 0))
 	}
 }
 
 // unreservedDeposits examines a pool's unfinished deposits whose keys are not reserved. It returns how many of them are
 // signed, and lists the ones that were never signed, oldest first. A deposit whose transactions were lost is in neither
-// group (see [entryTxn.isWanted]).
+// group (see [depositTxn.isWanted]).
 func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsmpb.Deposit) {
 	for k := range rows[*fsmpb.Key](txn, tableKeys, indexDepositing, poolKey(pool)...) {
 		d := first[*fsmpb.Deposit](txn, tableDeposits, k.GetPubkey())

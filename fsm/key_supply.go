@@ -8,7 +8,7 @@ import (
 )
 
 // supplyChanges says where a command may have changed the supply of keys or the demand for them. It decides whether
-// [entryTxn.assignKeys] runs after the command, and which pools it visits, so that a command does not pay for the other pools.
+// [keyTxn.assignKeys] runs after the command, and which pools it visits, so that a command does not pay for the other pools.
 //
 // Every write of a key marks itself. A write of a request, an allocation, a deposit or a pool is marked by its command, because an
 // additional mark would change when an entry of a released feature level assigns keys. A missing mark breaks an invariant of
@@ -23,7 +23,7 @@ type supplyChanges struct {
 }
 
 // reassignAfterCommand runs after every command, and settles the changes that the command has not settled itself.
-func (w *entryTxn) reassignAfterCommand() {
+func (w keyTxn) reassignAfterCommand() {
 	poolChanged := len(w.supply.pools) > 0
 	depositsMayDiffer := w.supply.due && w.follows(requestsAwaitDueKeys) && !isRestoreOpen(w.meta)
 	poolMayTakeKey := w.supply.generated && hasPools(w.txn)
@@ -34,7 +34,7 @@ func (w *entryTxn) reassignAfterCommand() {
 }
 
 // markKeyChanged notes the write of a key. The argument old is nil for a new key.
-func (w *entryTxn) markKeyChanged(old, k *fsmpb.Key) {
+func (w keyTxn) markKeyChanged(old, k *fsmpb.Key) {
 	paused := k.GetPaused() || old.GetPaused()
 	awaited := w.follows(restoredKeysAreDue) && (awaitsOperator(k) || awaitsOperator(old))
 	if quarantineEnds(k) || paused || awaited {
@@ -48,20 +48,20 @@ func (w *entryTxn) markKeyChanged(old, k *fsmpb.Key) {
 }
 
 // markQuarantineChanged notes that the keys of an allocation may have become due, or may have ceased to be due.
-func (w *entryTxn) markQuarantineChanged(a *fsmpb.Allocation) {
+func (w keyTxn) markQuarantineChanged(a *fsmpb.Allocation) {
 	w.supply.due = true
 	w.markPoolChanged(a.GetPool())
 }
 
-// markPoolChanged notes that the next [entryTxn.assignKeys] must visit a named pool. The default pool is always visited.
-func (w *entryTxn) markPoolChanged(pool uint32) {
+// markPoolChanged notes that the next [keyTxn.assignKeys] must visit a named pool. The default pool is always visited.
+func (w keyTxn) markPoolChanged(pool uint32) {
 	if n := len(w.supply.pools); pool != 0 && (n == 0 || w.supply.pools[n-1] != pool) {
 		w.supply.pools = append(w.supply.pools, pool)
 	}
 }
 
 // markPoolsForGeneratedKeys marks the pools that could take a key that was just generated or given back.
-func (w *entryTxn) markPoolsForGeneratedKeys() {
+func (w keyTxn) markPoolsForGeneratedKeys() {
 	if !w.supply.generated {
 		return
 	}
@@ -74,7 +74,7 @@ func (w *entryTxn) markPoolsForGeneratedKeys() {
 // poolsToVisit returns the IDs of the pools that assignKeys must process, in ascending order. Normally these are the pools
 // that have changed. However, a key that has no pool yet (see [IsUnplaced]) blocks deposits in every named pool. So if such a
 // key has changed, the result has all named pools.
-func (w *entryTxn) poolsToVisit() (pools []uint32) {
+func (w keyTxn) poolsToVisit() (pools []uint32) {
 	if !slices.Contains(w.supply.pools, unplaced) {
 		return slices.Compact(slices.Sorted(slices.Values(w.supply.pools)))
 	}

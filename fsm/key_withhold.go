@@ -37,7 +37,7 @@ func refuseKeystoresOf(pool *fsmpb.Pool) *Refusal {
 }
 
 // withdrawKeystoreRequests withdraws all pending requests that ask for keystores from the pool.
-func (w *entryTxn) withdrawKeystoreRequests(pool uint32) {
+func (w keyTxn) withdrawKeystoreRequests(pool uint32) {
 	for _, r := range gather(lowerBound[*fsmpb.Request](w.txn, tableRequests, nil)) {
 		if r.GetPool() == pool && !r.GetRemote() {
 			w.deleteRequest(r)
@@ -45,7 +45,7 @@ func (w *entryTxn) withdrawKeystoreRequests(pool uint32) {
 	}
 }
 
-func (w *entryTxn) anyPaused(pubkeys [][]byte) bool {
+func (w keyTxn) anyPaused(pubkeys [][]byte) bool {
 	return slices.ContainsFunc(pubkeys, func(pubkey []byte) bool { return w.key(pubkey).GetPaused() })
 }
 

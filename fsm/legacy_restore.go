@@ -11,7 +11,7 @@ import (
 const pausedForExport = "was exported before a backup without it was restored"
 
 // keepSomeBlocks carries over pauses and exports, and with [restoresKeepSafeguards] some uses outside the cluster.
-func (w *entryTxn) keepSomeBlocks(old *entryTxn) {
+func (w restoreTxn) keepSomeBlocks(old *entryTxn) {
 	if w.follows(restoresKeepSafeguards) {
 		w.keepUseElsewhere(old)
 	}
@@ -24,8 +24,8 @@ func (w *entryTxn) keepSomeBlocks(old *entryTxn) {
 // the backup knows nothing of that.
 //
 // A key that the backup lacks can still appear later, through the search of the chain or another restore. Its pause takes
-// effect then. That also covers exported keys, which [entryTxn.keepExports] can retire only if the backup has them.
-func (w *entryTxn) keepUseElsewhere(old *entryTxn) {
+// effect then. That also covers exported keys, which [restoreTxn.keepExports] can retire only if the backup has them.
+func (w restoreTxn) keepUseElsewhere(old *entryTxn) {
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
 		k := w.key(was.GetPubkey())
 		usedElsewhere := IsQuarantinedSinceImport(was) && (was.GetReturned() || was.GetProof().GetRanElsewhere())
@@ -42,26 +42,26 @@ func (w *entryTxn) keepUseElsewhere(old *entryTxn) {
 
 // keepExports makes sure that a restore does not bring exported keys back into use. It retires every key that the discarded
 // state (old) lists as exported.
-func (w *entryTxn) keepExports(old *entryTxn) {
+func (w restoreTxn) keepExports(old *entryTxn) {
 	g := newRetirement()
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
 		if was.GetRetiredReason() != RetiredExported {
 			continue
 		}
 		if k := w.key(was.GetPubkey()); k != nil {
-			w.retireExported(g, k, was.GetRetiredDetail())
+			w.keys().retireExported(g, k, was.GetRetiredDetail())
 		}
 	}
-	w.dropRetired(g)
+	w.keys().dropRetired(g)
 }
 
 // confirmWithoutBarrier ends a restore by writing its wait into every key and allocation.
-func (w *entryTxn) confirmWithoutBarrier(c *fsmpb.ConfirmRestore, waitMS uint64) {
+func (w restoreTxn) confirmWithoutBarrier(c *fsmpb.ConfirmRestore, waitMS uint64) {
 	if w.follows(restoresDelayKeystores) {
 		w.restartWaits(waitMS)
 		w.withholdRestoredKeystores(waitMS)
 	}
-	for _, pubkey := range w.resumeRemote() {
+	for _, pubkey := range w.signing().resumeRemote() {
 		if k := copyKey(w.key(pubkey)); w.follows(keysKeepTheirWait) {
 			k.FreeAtMs = w.meta.GetClusterTimeMs() + waitMS
 			k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
@@ -79,7 +79,7 @@ func (w *entryTxn) confirmWithoutBarrier(c *fsmpb.ConfirmRestore, waitMS uint64)
 
 // restartWaits restarts the quarantine of the pods that were released while the restore was unconfirmed. Their proof covers only
 // the pod in the backup. Another pod may have received the keys later, and may have signed until the confirmation.
-func (w *entryTxn) restartWaits(waitMS uint64) {
+func (w restoreTxn) restartWaits(waitMS uint64) {
 	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if a.GetProof() == nil {
 			continue
@@ -95,12 +95,12 @@ func (w *entryTxn) restartWaits(waitMS uint64) {
 
 // withholdRestoredKeystores makes the pods of the backup wait before they get their keystores again. Another pod may have signed
 // with those keys until the confirmation, and only that pod's own slashing protection knows what it signed.
-func (w *entryTxn) withholdRestoredKeystores(waitMS uint64) {
+func (w restoreTxn) withholdRestoredKeystores(waitMS uint64) {
 	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if a.GetRemote() {
 			continue
 		}
-		w.prolongWait(copyAllocation(a), w.meta.GetClusterTimeMs()+waitMS)
+		w.keys().prolongWait(copyAllocation(a), w.meta.GetClusterTimeMs()+waitMS)
 		for _, pubkey := range a.GetKeys() {
 			k := copyKey(w.key(pubkey))
 			k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
@@ -109,7 +109,7 @@ func (w *entryTxn) withholdRestoredKeystores(waitMS uint64) {
 	}
 }
 
-func (w *entryTxn) signedInSharedPool(k *fsmpb.Key) bool {
+func (w restoreTxn) signedInSharedPool(k *fsmpb.Key) bool {
 	return poolByID(w.txn, PoolID(k)).GetSettings().GetCopies() > 0 && w.view().SigningHistory(k.GetPubkey()) != nil && !WaitsForDeposit(k)
 }
 
@@ -117,7 +117,7 @@ func (w *entryTxn) signedInSharedPool(k *fsmpb.Key) bool {
 // the remote signer, so they need not wait for the quarantine to end. The restore marked the key's signing history as unknown,
 // so the signer refuses anything that could conflict with a signature made after the backup. The waiting period (FreeAtMs)
 // still applies if the key leaves the pool. The caller stores the key.
-func (w *entryTxn) resumeShared(k *fsmpb.Key) {
+func (w restoreTxn) resumeShared(k *fsmpb.Key) {
 	k.State = fsmpb.KeyState_KEY_STATE_SHARED
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
 	k.Proof = nil

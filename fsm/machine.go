@@ -103,7 +103,7 @@ func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error)
 			return nil, err
 		}
 		results[i] = w.apply(c)
-		w.reassignAfterCommand()
+		w.keys().reassignAfterCommand()
 		if w.unreadable != nil {
 			return nil, fmt.Errorf("log entry %d: %w", index, w.unreadable)
 		}

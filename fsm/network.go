@@ -73,7 +73,7 @@ func DescribeNetwork(n *fsmpb.Network) string {
 }
 
 // setNetwork replaces the record. Repeating it changes nothing.
-func (w *entryTxn) setNetwork(c *fsmpb.SetNetwork) Result {
+func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	n := c.GetNetwork()
 	length := len(n.GetGenesisValidatorsRoot())
 	valid := length == rootLength || (length == 0 && n.GetChainId() != 0)
@@ -88,7 +88,7 @@ func (w *entryTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 }
 
 // checkSignedRoot refuses signatures for another chain than the recorded one. Commands below [RevocationLevel] name none.
-func (w *entryTxn) checkSignedRoot(root []byte) *Refusal {
+func (w clusterTxn) checkSignedRoot(root []byte) *Refusal {
 	if len(root) != 0 && len(root) != rootLength {
 		return refuseNetworkInvalid(len(root))
 	}
@@ -99,7 +99,7 @@ func (w *entryTxn) checkSignedRoot(root []byte) *Refusal {
 }
 
 // noteSignedRoot records the chain of a signature that was allowed, if it is the first.
-func (w *entryTxn) noteSignedRoot(root []byte) {
+func (w clusterTxn) noteSignedRoot(root []byte) {
 	if was := w.meta.GetNetwork(); len(root) > 0 && len(was.GetGenesisValidatorsRoot()) == 0 {
 		w.meta.Network = &fsmpb.Network{ChainId: was.GetChainId(), GenesisValidatorsRoot: root}
 	}

@@ -143,7 +143,7 @@ func (v *View) UnplacedKeys() iter.Seq[*fsmpb.Key] {
 }
 
 // requirePool returns the pool that a command names, or refuses an unknown name. It returns nil for the default pool.
-func (w *entryTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
+func (w poolTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
 	if name == "" || name == DefaultPool || !w.follows(poolsExist) {
 		return nil, nil
 	}
@@ -154,7 +154,7 @@ func (w *entryTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
 }
 
 // addToPoolCount adjusts the number of keys that a pool has ever had. It also undeletes the pool if it is marked as deleted.
-func (w *entryTxn) addToPoolCount(pool uint32, by int) {
+func (w poolTxn) addToPoolCount(pool uint32, by int) {
 	if p := poolByID(w.txn, pool); p != nil {
 		p = copyPool(p)
 		p.Counted = uint64(int64(p.GetCounted()) + int64(by)) //nolint:gosec // only what was added is subtracted
@@ -198,7 +198,7 @@ func AllowsNamespace(p *fsmpb.Pool, namespace string) bool {
 // checkPoolOfRequest checks a pod's request for keys against the rules of the pool. The pod's namespace must be allowed in the
 // pool, and the pod must have no keys of another pool. If the pool is shared, the pod cannot request more keys than it already
 // holds. If the pool bans keystores, the pod must use the remote signer.
-func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
+func (w poolTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 	p := c.GetPod()
 	switch refusal := w.checkOnePool(p, c.pool); {
 	case refusal != nil, pool == nil:
@@ -214,7 +214,7 @@ func (w *entryTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 }
 
 // checkOnePool refuses a pod that holds or requests keys of another pool, or has joined another pool.
-func (w *entryTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
+func (w poolTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 	v := w.view()
 	has := pool
 	if a := filterByUID(p.GetUid(), w.allocation(p)); a != nil {

@@ -11,7 +11,7 @@ import (
 const tableLastMoves = "last_moves"
 
 // moveKeys moves keys to another pool. If one key is refused, none is moved.
-func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
+func (w poolTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 	keys, pool, refusal := w.checkMoves(c)
 	if refusal != nil {
 		return Result{Refusal: refusal}
@@ -22,7 +22,7 @@ func (w *entryTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 
 // checkMoves validates a MoveKeys command. It returns the keys that still have to move, and the destination pool. That pool
 // is nil for [DefaultPool].
-func (w *entryTxn) checkMoves(c *fsmpb.MoveKeys) ([]*fsmpb.Key, *fsmpb.Pool, *Refusal) {
+func (w poolTxn) checkMoves(c *fsmpb.MoveKeys) ([]*fsmpb.Key, *fsmpb.Pool, *Refusal) {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
 		return nil, nil, refusal
@@ -57,12 +57,12 @@ type MoveEffects struct {
 // ForeseeMove returns what the command would do, or its refusal.
 func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 	w := &entryTxn{txn: v.txn, meta: v.Meta()}
-	keys, pool, refusal := w.checkMoves(c)
+	keys, pool, refusal := w.pools().checkMoves(c)
 	moving := keySet(keys)
 	effects := MoveEffects{Losses: map[string]int{}, Shared: map[string]int{}, Unpaused: map[string]int{}}
 	follows := make(map[string]bool)
 	for _, p := range holdersOf(keys) {
-		follows[podName(p)] = w.followsKeys(w.allocation(p), moving, pool)
+		follows[podName(p)] = w.pools().followsKeys(w.allocation(p), moving, pool)
 	}
 	for _, k := range keys {
 		if h := k.GetHolder(); h != nil && !follows[podName(h)] {
@@ -83,7 +83,7 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 //
 // Keys cannot be taken away from a pod that has them as keystores. They stay in its allocation until the pod is proven to
 // have stopped. This case arises only during a restore.
-func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb.Pod) bool) {
+func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb.Pod) bool) {
 	var freed []*fsmpb.Key
 	for _, old := range keys {
 		detail := audit.Move{From: w.view().PoolOf(old), To: cmp.Or(pool.GetName(), DefaultPool)}
@@ -113,13 +113,13 @@ func (w *entryTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsm
 			freed = append(freed, w.takeBack(a, moving)...)
 		}
 	}
-	w.free(freed)
-	w.endQuarantinesWithoutPod()
+	w.keys().free(freed)
+	w.keys().endQuarantinesWithoutPod()
 }
 
 // followsKeys reports whether a pod changes its pool together with its keys. That happens if all of the pod's keys move, the
 // new pool allows the pod's namespace, and the pod has not joined a shared pool.
-func (w *entryTxn) followsKeys(a *fsmpb.Allocation, moving map[string]bool, pool *fsmpb.Pool) bool {
+func (w poolTxn) followsKeys(a *fsmpb.Allocation, moving map[string]bool, pool *fsmpb.Pool) bool {
 	someStay := slices.ContainsFunc(a.GetKeys(), func(pubkey []byte) bool { return !moving[string(pubkey)] })
 	allowed := pool == nil || AllowsNamespace(pool, a.GetPod().GetNamespace())
 	return !someStay && allowed && w.view().PoolPod(a.GetPod()) == nil
@@ -146,19 +146,19 @@ func holdersOf(keys []*fsmpb.Key) []*fsmpb.Pod {
 }
 
 // noteMove records that a key has changed its pool.
-func (w *entryTxn) noteMove(k *fsmpb.Key) {
+func (w poolTxn) noteMove(k *fsmpb.Key) {
 	if w.follows(movesAreOrdered) {
 		mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: w.nextFence()})
 	}
 }
 
-func (w *entryTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
+func (w poolTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
 	return first[*fsmpb.LastMove](w.txn, tableLastMoves, k.GetPubkey())
 }
 
 // checkNewPool refuses a move from a pool that bans keystores to one that allows them. It also refuses to move a key that
 // awaits another party's deposit, if the key's deposit data has different withdrawal credentials than the new pool.
-func (w *entryTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
+func (w poolTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
 	if !w.follows(poolsKeepTheirPromises) {
 		return nil
 	}
@@ -173,7 +173,7 @@ func (w *entryTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
 	return nil
 }
 
-func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
+func (w poolTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 	switch h := k.GetHolder(); {
 	case k == nil:
 		return refuseKeyUnknown(hexName(pubkey))
@@ -186,7 +186,7 @@ func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 	case h == nil:
 		return nil
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_HELD || !w.allocation(h).GetRemote():
-		return w.refuseInUse(k)
+		return w.keys().refuseInUse(k)
 	case w.request(h) != nil:
 		return refuseKeyRequested(hexName(pubkey), podName(h))
 	}
@@ -195,7 +195,7 @@ func (w *entryTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 
 // refuseUnfinishedWait refuses to reassign a key before the end of its last quarantine period (FreeAtMs). Even a key that is
 // in use can have time left, if its current pods were allowed to skip the wait. That exemption does not extend to other pods.
-func (w *entryTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
+func (w poolTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 	if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 		return refuseKeyInQuarantine(hexName(k.GetPubkey()))
 	}
@@ -203,8 +203,8 @@ func (w *entryTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 }
 
 // takeBack removes keys from the allocation of a pod that uses the remote signer. The caller must pass the returned keys to
-// [entryTxn.free].
-func (w *entryTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys []*fsmpb.Key) {
+// [keyTxn.free].
+func (w poolTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys []*fsmpb.Key) {
 	for _, pubkey := range a.GetKeys() {
 		if removed[string(pubkey)] {
 			k := copyKey(w.key(pubkey))
@@ -215,14 +215,14 @@ func (w *entryTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys 
 			keys = append(keys, k)
 		}
 	}
-	w.dropHeld(a.GetPod(), removed)
-	w.record("allocation.free", podName(a.GetPod()), plural(len(keys), "key")+w.holderText(a))
+	w.keys().dropHeld(a.GetPod(), removed)
+	w.record("allocation.free", podName(a.GetPod()), plural(len(keys), "key")+w.keys().holderText(a))
 	return keys
 }
 
 // shrink handles a pod that now asks for fewer keys. It takes back keys from the end of the pod's allocation, or reduces the
 // pod's pending request.
-func (w *entryTxn) shrink(c keyRequest) *Refusal {
+func (w poolTxn) shrink(c keyRequest) *Refusal {
 	a := filterByUID(c.GetPod().GetUid(), w.allocation(c.GetPod()))
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || size(a.GetKeys()) <= c.GetKeys() {
 		w.lowerRequest(c, size(a.GetKeys()))
@@ -240,28 +240,28 @@ func (w *entryTxn) shrink(c keyRequest) *Refusal {
 		removed[string(pubkey)] = true
 	}
 	if r := filterByUID(c.GetPod().GetUid(), w.request(c.GetPod())); r != nil {
-		w.withdraw(r)
+		w.keys().withdraw(r)
 	}
-	w.free(w.takeBack(a, removed))
+	w.keys().free(w.takeBack(a, removed))
 	return nil
 }
 
 // lowerRequest lowers or withdraws the pod's pending request, so that the cluster does not pay for keys that the pod no
 // longer wants.
-func (w *entryTxn) lowerRequest(c keyRequest, has uint32) {
+func (w poolTxn) lowerRequest(c keyRequest, has uint32) {
 	switch r := filterByUID(c.GetPod().GetUid(), w.request(c.GetPod())); {
 	case r.GetKeys() <= c.GetKeys():
 	case has == c.GetKeys():
-		w.withdraw(r)
+		w.keys().withdraw(r)
 	default:
 		r = copyRequest(r)
 		r.Want = c.GetKeys() - has
 		r.Keys = c.GetKeys()
 		mustInsert(w.txn, tableRequests, r)
-		w.markPoolChanged(r.GetPool())
-		w.trim(r)
+		w.keys().markPoolChanged(r.GetPool())
+		w.keys().trim(r)
 		w.record("allocation.request", podName(c.GetPod()), plural(int(c.GetKeys()), "key")+", UID "+c.GetPod().GetUid())
-		w.grantIfReady(w.request(c.GetPod()))
-		w.assignKeys()
+		w.keys().grantIfReady(w.request(c.GetPod()))
+		w.keys().assignKeys()
 	}
 }

@@ -101,7 +101,7 @@ func nextOffer(m *fsmpb.Meta) uint64 { return FirstOfferedIndex + m.GetOffers().
 
 // changeOffers returns w.meta.Offers for the caller to change. It first replaces that message with a copy, because earlier
 // views of the state share the original.
-func (w *entryTxn) changeOffers() *fsmpb.Offers {
+func (w poolTxn) changeOffers() *fsmpb.Offers {
 	o := &fsmpb.Offers{}
 	proto.Merge(o, w.meta.GetOffers())
 	w.meta.Offers = o
@@ -109,7 +109,7 @@ func (w *entryTxn) changeOffers() *fsmpb.Offers {
 }
 
 // useOffered marks seed indexes as used, from [FirstOfferedIndex] up to and including index.
-func (w *entryTxn) useOffered(index uint64) {
+func (w poolTxn) useOffered(index uint64) {
 	if index >= nextOffer(w.meta) {
 		w.changeOffers().Used = index + 1 - FirstOfferedIndex
 	}
@@ -117,7 +117,7 @@ func (w *entryTxn) useOffered(index uint64) {
 
 // offerKeys adds keys that another party will pay for. A batch of such keys can span several commands. The first command
 // reserves the seed indexes for the whole batch.
-func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
+func (w poolTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
 		return Result{Refusal: refusal}
@@ -151,12 +151,12 @@ func (w *entryTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	return Result{}
 }
 
-func (w *entryTxn) checkOffer(c *fsmpb.OfferKeys, pool *fsmpb.Pool, o *fsmpb.Offer) *Refusal {
+func (w poolTxn) checkOffer(c *fsmpb.OfferKeys, pool *fsmpb.Pool, o *fsmpb.Offer) *Refusal {
 	offers := w.meta.GetOffers()
 	amountDiffers := c.GetAmountGwei() != 0 && c.GetAmountGwei() != termsOf(w.txn, o.GetTerms()).GetAmountGwei()
 	usedSeedUnconfirmed := w.meta.GetSeedSearch().GetFound() > 0 && !offers.GetConfirmed()
 	switch {
-	case w.secret(SecretSeed) == nil:
+	case w.seal().secret(SecretSeed) == nil:
 		return refuseSeedMissing()
 	case c.GetId() == "" || len(c.GetId()) > maxName || c.GetCount() == 0 || c.GetCount() > MaxOffer || !arePubkeys(c.GetPubkeys()) ||
 		uint64(c.GetFrom())+uint64(len(c.GetPubkeys())) > uint64(c.GetCount()):
@@ -181,7 +181,7 @@ func arePubkeys(list [][]byte) bool {
 	return !slices.ContainsFunc(list, func(pubkey []byte) bool { return len(pubkey) != PubkeyLength })
 }
 
-func (w *entryTxn) addOffered(pubkey []byte, index uint64, pool, terms uint32) {
+func (w poolTxn) addOffered(pubkey []byte, index uint64, pool, terms uint32) {
 	w.putKey(&fsmpb.Key{
 		Pubkey: pubkey, State: fsmpb.KeyState_KEY_STATE_OFFERED, Ordinal: w.nextOrdinal(), Index: index, Origin: pool<<termsBits | terms,
 	})
@@ -202,7 +202,7 @@ func checkOfferedKeys(list []*fsmpb.FoundKey) *Refusal {
 // registerOffers adds back keys that the cluster has lost track of, for example through the restore of an older backup.
 // Another party has their deposit data and may still pay for them. The search for existing deposits of the seed's keys may
 // already have added such a key, without a pool. That key is now put into the command's pool.
-func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
+func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal == nil && pool == nil {
 		refusal = refusePoolNotExternal(DefaultPool)
@@ -238,13 +238,13 @@ func (w *entryTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		o.Confirmed = true
 		w.record("keys.registered", pool.GetName(), fmt.Sprintf("all deposit data is known; the next index is %d", nextOffer(w.meta)))
 	}
-	w.endQuarantinesWithoutPod()
+	w.keys().endQuarantinesWithoutPod()
 	return Result{}
 }
 
 // observeOffers records the first valid deposit of each key that another party pays for. If the deposit's withdrawal
 // credentials differ from the recorded ones, the key is retired. An unknown key is added to the state.
-func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
+func (w poolTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	if refusal := checkOfferedKeys(c.GetFound()); refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -265,7 +265,7 @@ func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 		o.SearchedTo = c.GetSearchedTo()
 		o.SearchDone = c.GetSearchDone()
 	}
-	w.free(freed)
+	w.keys().free(freed)
 	return Result{}
 }
 
@@ -274,8 +274,8 @@ func (w *entryTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 //
 // The cluster may have lost track of more such keys. It therefore refuses to create new batches of deposit data until an
 // operator has registered all earlier ones.
-func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
-	if !w.adopt(f) {
+func (w poolTxn) adoptOffered(f *fsmpb.FoundKey) {
+	if !w.keys().adopt(f) {
 		return
 	}
 	k := copyKey(w.key(f.GetPubkey()))
@@ -285,13 +285,13 @@ func (w *entryTxn) adoptOffered(f *fsmpb.FoundKey) {
 	w.changeOffers().Unknown = true
 }
 
-// acceptDeposit records the deposit that another party has made for a key. The caller must pass the result to [entryTxn.free].
+// acceptDeposit records the deposit that another party has made for a key. The caller must pass the result to [keyTxn.free].
 //
 // The key becomes free only if the deposit is newer than this cluster's completed search for existing deposits of the seed's
 // keys. An older deposit may have been seen by an earlier cluster whose state is now lost. That cluster may have given the key
-// to a pod that still signs, so the key is quarantined. During an unconfirmed restore, [entryTxn.free] begins the quarantine
+// to a pod that still signs, so the key is quarantined. During an unconfirmed restore, [keyTxn.free] begins the quarantine
 // instead.
-func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
+func (w poolTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
 	k.Adopted = stake
 	w.record("key.deposit-found", hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
 	retired := k.GetRetiredReason() != ""
@@ -316,21 +316,22 @@ func (w *entryTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key 
 
 // retireOffered retires a key because its first deposit has the wrong withdrawal credentials. The first deposit determines who
 // can withdraw the stake, so the validator does not belong to the pool's owner.
-func (w *entryTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
+func (w poolTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
 	k = copyKey(k)
 	// Reset the state first. An operator may already have retired the key, and w.retire would then skip it.
 	k.State = fsmpb.KeyState_KEY_STATE_OFFERED
 	k.Adopted = nil
-	w.retire(newRetirement(), k, RetiredForeign, fmt.Sprintf("%sthe first deposit for offered key 0x%x has the withdrawal credentials 0x%x, "+
-		"in transaction 0x%x", FrontRun, k.GetPubkey(), stake.GetCredentials(), stake.GetTxHash()))
+	detail := fmt.Sprintf("%sthe first deposit for offered key 0x%x has the withdrawal credentials 0x%x, in transaction 0x%x",
+		FrontRun, k.GetPubkey(), stake.GetCredentials(), stake.GetTxHash())
+	w.keys().retire(newRetirement(), k, RetiredForeign, detail)
 }
 
 // approveDeposit allows the leader to sign deposit data for a key, with the withdrawal credentials that are recorded for the
 // key. For an imported key without a deposit, the first approval records the credentials.
-func (w *entryTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
+func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	k := w.key(c.GetPubkey())
 	t := termsOf(w.txn, k.GetOrigin())
-	unsearchable := w.firstDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
+	unsearchable := w.keys().firstDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
 	searchedInVain := lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 	undeposited := k.GetImported() && k.GetValidatorStatus() == "" && k.GetRetiredReason() == "" &&
 		(unsearchable || searchedInVain)

@@ -12,7 +12,7 @@ import (
 )
 
 // putPool creates or changes a pool.
-func (w *entryTxn) putPool(c *fsmpb.PutPool) Result {
+func (w poolTxn) putPool(c *fsmpb.PutPool) Result {
 	old := poolByName(w.txn, c.GetName())
 	s := c.GetSettings()
 	if !isValidPool(c.GetName(), s) {
@@ -40,9 +40,9 @@ func (w *entryTxn) putPool(c *fsmpb.PutPool) Result {
 	if w.follows(unsignedDepositsFollowTheirPool) {
 		w.correctUnsignedDeposits(poolByName(w.txn, c.GetName()))
 	}
-	w.retireCanceledDeposits()
+	w.deposits().retireCanceledDeposits()
 	if s.GetNoKeystores() {
-		w.withdrawKeystoreRequests(poolByName(w.txn, c.GetName()).GetId())
+		w.keys().withdrawKeystoreRequests(poolByName(w.txn, c.GetName()).GetId())
 	}
 	return Result{}
 }
@@ -60,7 +60,7 @@ func biddingDetail(b *fsmpb.Bidding) string {
 	return strings.Join(parts, "; ")
 }
 
-func (w *entryTxn) storePool(name string, s *fsmpb.PoolSettings) *Refusal {
+func (w poolTxn) storePool(name string, s *fsmpb.PoolSettings) *Refusal {
 	old := poolByName(w.txn, name)
 	n, err := w.txn.Len(tablePools, indexID)
 	must(err)
@@ -83,7 +83,7 @@ func (w *entryTxn) storePool(name string, s *fsmpb.PoolSettings) *Refusal {
 		p.KeystoresAllowedWallMs = w.cmd.GetWallMs()
 	}
 	mustInsert(w.txn, tablePools, p)
-	w.markPoolChanged(p.GetId())
+	w.keys().markPoolChanged(p.GetId())
 	return nil
 }
 
@@ -98,7 +98,7 @@ func isValidPool(name string, s *fsmpb.PoolSettings) bool {
 }
 
 // deletePool marks a pool as deleted.
-func (w *entryTxn) deletePool(c *fsmpb.DeletePool) Result {
+func (w poolTxn) deletePool(c *fsmpb.DeletePool) Result {
 	p, refusal := w.requirePool(c.GetName())
 	if p == nil {
 		return Result{Refusal: cmp.Or(refusal, refusePoolInvalid(truncate(c.GetName())))}
@@ -123,7 +123,7 @@ func (w *entryTxn) deletePool(c *fsmpb.DeletePool) Result {
 	return Result{}
 }
 
-func (w *entryTxn) markDeleted(p *fsmpb.Pool) {
+func (w poolTxn) markDeleted(p *fsmpb.Pool) {
 	p = proto.CloneOf(p)
 	p.Deleted = true
 	p.Disputed = nil

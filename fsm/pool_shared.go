@@ -92,7 +92,7 @@ func (v *View) WatchPoolPods() Changes { return v.watch(tablePoolPods) }
 
 // setPoolPod records that a pod joins or leaves a shared pool, or changes its state. If the pool stops being shared, a pod
 // that has joined stays in it and can sign until it leaves.
-func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
+func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	asked := c.GetPod()
 	pool, refusal := w.requirePool(c.GetPool())
 	refusal = cmp.Or(refusal, checkPod(asked.GetPod()))
@@ -139,7 +139,7 @@ func (w *entryTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		return Result{}
 	}
 	mustInsert(w.txn, tablePoolPods, m)
-	w.rememberRemote(&fsmpb.Allocation{Pod: p, Remote: true})
+	w.signing().rememberRemote(&fsmpb.Allocation{Pod: p, Remote: true})
 	detail := fmt.Sprintf("%s, UID %s: %s", pool.GetName(), p.GetUid(), PoolPodState(m))
 	if m.GetState() == fsmpb.PoolPod_STATE_READY && m.GetWork() == fsmpb.PoolPod_WORK_WORKING {
 		detail += " and attesting"
@@ -167,14 +167,14 @@ func (v *View) RefusePoolPod(name string, p *fsmpb.Pod) *Refusal {
 	case pool == nil && name != DefaultPool:
 		return refusePoolUnknown(truncate(name))
 	case m == nil:
-		return (&entryTxn{txn: v.txn, meta: v.Meta()}).checkJoin(p, pool)
+		return (&entryTxn{txn: v.txn, meta: v.Meta()}).pools().checkJoin(p, pool)
 	case m.GetPool() != pool.GetId():
 		return refusePoolDiffers(podName(p), v.PoolName(m.GetPool()))
 	}
 	return nil
 }
 
-func (w *entryTxn) checkJoin(p *fsmpb.Pod, pool *fsmpb.Pool) *Refusal {
+func (w poolTxn) checkJoin(p *fsmpb.Pod, pool *fsmpb.Pool) *Refusal {
 	switch {
 	case pool.GetSettings().GetCopies() == 0:
 		return refusePoolNotShared(cmp.Or(pool.GetName(), DefaultPool))
@@ -183,7 +183,7 @@ func (w *entryTxn) checkJoin(p *fsmpb.Pod, pool *fsmpb.Pool) *Refusal {
 	case countWith(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId())) >= MaxPoolPods:
 		return refuseTooManyPoolPods(pool.GetName(), MaxPoolPods)
 	}
-	return cmp.Or(w.checkCustody(keyRequest{Allocate: &fsmpb.Allocate{Pod: p}, remote: true}), w.checkOnePool(p, pool.GetId()))
+	return cmp.Or(w.signing().checkCustody(keyRequest{Allocate: &fsmpb.Allocate{Pod: p}, remote: true}), w.checkOnePool(p, pool.GetId()))
 }
 
 // PoolPodState returns the state of a pod as "ready", "failed", "leaving" or "silent".
@@ -196,7 +196,7 @@ func PoolPodState(m *fsmpb.PoolPod) string {
 
 // updateSharedKeys updates the state of a pool's keys to match the pool's settings. In a shared pool, free keys become
 // shared. In any other pool, shared keys become free.
-func (w *entryTxn) updateSharedKeys(pool uint32) {
+func (w poolTxn) updateSharedKeys(pool uint32) {
 	from := indexFree
 	state := fsmpb.KeyState_KEY_STATE_SHARED
 	if poolByID(w.txn, pool).GetSettings().GetCopies() == 0 {
@@ -204,13 +204,13 @@ func (w *entryTxn) updateSharedKeys(pool uint32) {
 		state = fsmpb.KeyState_KEY_STATE_FREE
 	}
 	for _, k := range gather(rows[*fsmpb.Key](w.txn, tableKeys, from, poolKey(pool)...)) {
-		w.beginCustody(k, true)
+		w.signing().beginCustody(k, true)
 		k = copyKey(k)
 		k.State = state
 		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 			// Another signer may have used the key, before a restore or outside the cluster, and the safety delay for that
 			// case has not passed yet. Quarantine the key for the rest of the delay.
-			w.quarantineAfterOtherSigner(k, k.GetFreeAtMs(), false)
+			w.keys().quarantineAfterOtherSigner(k, k.GetFreeAtMs(), false)
 		} else {
 			k.FreeAtMs = 0
 		}
@@ -219,21 +219,21 @@ func (w *entryTxn) updateSharedKeys(pool uint32) {
 }
 
 // planShared plans deposits until a shared pool has its configured number of keys, and drops unsigned deposits beyond that number.
-func (w *entryTxn) planShared(pool uint32) {
+func (w poolTxn) planShared(pool uint32) {
 	lacks := func() int { return lackingShared(poolByID(w.txn, pool)) }
 	var planned []*fsmpb.Deposit
 	if lacks() < 0 {
 		_, planned = unreservedDeposits(w.txn, pool)
 	}
 	for ; len(planned) > 0 && lacks() < 0; planned = planned[:len(planned)-1] {
-		w.dropPlanned(planned[len(planned)-1])
+		w.keys().dropPlanned(planned[len(planned)-1])
 	}
 	for lacks() > 0 && remainingDeposits(w.txn, pool) > 0 {
 		k := lowest[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 		if k == nil {
 			return
 		}
-		w.putKey(w.planDeposit(copyKey(k), pool))
+		w.putKey(w.deposits().planDeposit(copyKey(k), pool))
 	}
 }
 

@@ -36,7 +36,7 @@ func CredentialsOf(s *fsmpb.PoolSettings) []byte {
 
 // correctUnsignedDeposits gives the pool's present terms to its deposits that were never signed. The others keep theirs, even
 // if all their transactions were lost: a signed deposit may be public, and anyone can pay it (deposit_canceled.go).
-func (w *entryTxn) correctUnsignedDeposits(p *fsmpb.Pool) {
+func (w poolTxn) correctUnsignedDeposits(p *fsmpb.Pool) {
 	for _, d := range gather(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
 		if k := w.key(d.GetPubkey()); k.GetOrigin() != originIn(p) {
 			k = copyKey(k)
@@ -64,7 +64,7 @@ func (v *View) KeysWithFixedTerms(pool uint32) iter.Seq[*fsmpb.Key] {
 // termsID returns the ID of a combination of withdrawal credentials, amount and payer (external means that another party
 // pays). It stores the combination if it is new. A refused command must write nothing, so call termsID after all other
 // checks.
-func (w *entryTxn) termsID(credentials []byte, amountGwei uint64, external bool) (uint32, *Refusal) {
+func (w poolTxn) termsID(credentials []byte, amountGwei uint64, external bool) (uint32, *Refusal) {
 	t := &fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: external}
 	if known := firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
 		return known.GetId(), nil
@@ -86,7 +86,7 @@ const maxTermsOfPool = 1000
 // termsOfPool returns the ID of a combination of withdrawal credentials and amount, for deposits that another party pays. It
 // stores the combination if it is new. A pool's admin can choose these values, so each pool may add at most [maxTermsOfPool]
 // combinations. The argument id is the pool's ID.
-func (w *entryTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
+func (w poolTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
 	pool := poolByID(w.txn, id)
 	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})
 	counts := w.follows(termsOfPoolsAreLimited) && pool != nil && firstWith[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, key) == nil
@@ -102,7 +102,7 @@ func (w *entryTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64)
 	return terms, refusal
 }
 
-func (w *entryTxn) checkTermsLimit(more int) *Refusal {
+func (w poolTxn) checkTermsLimit(more int) *Refusal {
 	n, err := w.txn.Len(tableTerms, indexID)
 	must(err)
 	if n+more > maxTerms {

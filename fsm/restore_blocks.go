@@ -24,14 +24,14 @@ var blockReasons = map[fsmpb.Pause_Block]string{
 }
 
 // blockOf returns the block of a key, which may be nil. An exit or a slashing is no block, because the chain reports it again.
-func (w *entryTxn) blockOf(k *fsmpb.Key) fsmpb.Pause_Block {
+func (w restoreTxn) blockOf(k *fsmpb.Key) fsmpb.Pause_Block {
 	knownOutside := k.GetReturned() || k.GetProof().GetRanElsewhere() || IsContradicted(k)
 	switch reason := k.GetRetiredReason(); {
 	case reason == RetiredExported:
 		return fsmpb.Pause_BLOCK_EXPORTED
 	case reason == RetiredOperator || reason == RetiredForeign:
 		return fsmpb.Pause_BLOCK_RETIRED
-	case !IsQuarantinedSinceImport(k) || w.gate().isCleared(k):
+	case !IsQuarantinedSinceImport(k) || w.keys().gate().isCleared(k):
 		return fsmpb.Pause_BLOCK_UNSPECIFIED
 	case k.GetAdopted() != nil && !knownOutside:
 		return fsmpb.Pause_BLOCK_ADOPTED
@@ -41,10 +41,10 @@ func (w *entryTxn) blockOf(k *fsmpb.Key) fsmpb.Pause_Block {
 
 // carryBlocks blocks every key that the discarded state had blocked. An exported key is retired, unless the backup lacks it or
 // has imported it again. Any other key is paused, so that an operator can still undo a mistaken retirement.
-func (w *entryTxn) carryBlocks(backup *View, old *entryTxn) {
+func (w restoreTxn) carryBlocks(backup *View, old *entryTxn) {
 	retired := newRetirement()
 	for was := range old.view().Keys(nil) {
-		block := old.blockOf(was)
+		block := old.restores().blockOf(was)
 		if block == fsmpb.Pause_BLOCK_UNSPECIFIED {
 			continue
 		}
@@ -58,12 +58,12 @@ func (w *entryTxn) carryBlocks(backup *View, old *entryTxn) {
 			w.mergePause(w.pauseFor(block, was))
 		}
 	}
-	w.dropRetired(retired)
+	w.keys().dropRetired(retired)
 }
 
 // needsPause reports whether the restored state lacks the block of a key. The key's row is was in the discarded state, and
 // saved in the backup.
-func (w *entryTxn) needsPause(block fsmpb.Pause_Block, was, saved *fsmpb.Key, old *entryTxn) bool {
+func (w restoreTxn) needsPause(block fsmpb.Pause_Block, was, saved *fsmpb.Key, old *entryTxn) bool {
 	own := w.blockOf(w.key(was.GetPubkey()))
 	blockedAlike := own == block || own == fsmpb.Pause_BLOCK_EXPORTED || own == fsmpb.Pause_BLOCK_RETIRED
 	// Both states have the same confirmation, and the barrier outlasts the rest of its wait.
@@ -73,7 +73,7 @@ func (w *entryTxn) needsPause(block fsmpb.Pause_Block, was, saved *fsmpb.Key, ol
 	return !blockedAlike && !onlyWaits && !adoptedByStranger
 }
 
-func (w *entryTxn) pauseFor(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmpb.Pause {
+func (w restoreTxn) pauseFor(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmpb.Pause {
 	p := &fsmpb.Pause{
 		Target: KeyTarget(was.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(),
 		Reason: blockReasons[block], Block: block,
@@ -86,8 +86,8 @@ func (w *entryTxn) pauseFor(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmpb.Paus
 
 // carryExport retires a key as exported, even if the backup has it retired for another reason. The key keeps the fence of its
 // export, by which a further restore tells whether its backup has a later import.
-func (w *entryTxn) carryExport(retired *retirement, k, was *fsmpb.Key) {
-	w.retire(retired, k, RetiredExported, was.GetRetiredDetail())
+func (w restoreTxn) carryExport(retired *retirement, k, was *fsmpb.Key) {
+	w.keys().retire(retired, k, RetiredExported, was.GetRetiredDetail())
 	k = copyKey(w.key(k.GetPubkey()))
 	k.RetiredReason = RetiredExported
 	k.RetiredDetail = was.GetRetiredDetail()
@@ -96,16 +96,16 @@ func (w *entryTxn) carryExport(retired *retirement, k, was *fsmpb.Key) {
 }
 
 // keepPauses adds the pauses of the discarded state to those of the backup.
-func (w *entryTxn) keepPauses(old *entryTxn) {
+func (w restoreTxn) keepPauses(old *entryTxn) {
 	for p := range old.view().Pauses() {
 		w.mergePause(p)
 	}
-	w.markPausedKeys()
+	w.signing().markPausedKeys()
 }
 
 // mergePause adds a pause. Of two for one target, the stricter one stays. It then stands for more than its block, so only an
 // operator can end it.
-func (w *entryTxn) mergePause(p *fsmpb.Pause) {
+func (w restoreTxn) mergePause(p *fsmpb.Pause) {
 	present := cmp.Or(w.view().Pause(p.GetTarget()), p)
 	kept := p
 	if present.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && strictness(present) >= strictness(p) {
@@ -134,19 +134,19 @@ func outlastingBlock(p *fsmpb.Pause) *fsmpb.Pause {
 }
 
 // endCarriedPause ends the pause that stands in for a block, if the key has one. The caller has just blocked the key's own row.
-func (w *entryTxn) endCarriedPause(pubkey []byte) {
+func (w restoreTxn) endCarriedPause(pubkey []byte) {
 	if p := w.view().Pause(KeyTarget(pubkey)); hasBlock(p) && !p.GetOutlastsBlock() {
 		mustDelete(w.txn, tablePauses, p)
-		w.markPausedKey(p.GetTarget())
+		w.signing().markPausedKey(p.GetTarget())
 	}
 }
 
 // blockAdopted gives a key that was just adopted the block that it had before a restore. Other blocks stay pauses, because
 // the confirmation for adopted keys is about the cluster's own pods.
-func (w *entryTxn) blockAdopted(k *fsmpb.Key) {
+func (w restoreTxn) blockAdopted(k *fsmpb.Key) {
 	switch p := w.view().Pause(KeyTarget(k.GetPubkey())); p.GetBlock() {
 	case fsmpb.Pause_BLOCK_EXPORTED:
-		w.retire(newRetirement(), k, RetiredExported, p.GetExportId())
+		w.keys().retire(newRetirement(), k, RetiredExported, p.GetExportId())
 		w.endCarriedPause(k.GetPubkey())
 	case fsmpb.Pause_BLOCK_ADOPTED:
 		w.endCarriedPause(k.GetPubkey())
@@ -155,10 +155,10 @@ func (w *entryTxn) blockAdopted(k *fsmpb.Key) {
 }
 
 // keepRemotePods keeps refusing keystores to the pods that used the remote signer after the backup.
-func (w *entryTxn) keepRemotePods(old *entryTxn) {
+func (w restoreTxn) keepRemotePods(old *entryTxn) {
 	for r := range rows[*fsmpb.RemotePod](old.txn, tableRemotePods, indexOrder) {
 		if a := w.allocation(r.GetPod()); a.GetRemote() || a.GetPod().GetUid() != r.GetPod().GetUid() {
-			w.rememberRemote(&fsmpb.Allocation{Pod: r.GetPod(), Remote: true})
+			w.signing().rememberRemote(&fsmpb.Allocation{Pod: r.GetPod(), Remote: true})
 		}
 	}
 }
@@ -186,7 +186,7 @@ func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
 const maxDiscardedImports = 1000
 
 // noteDiscardedImports names those keys, and the ones that an earlier restore discarded and that are still missing.
-func (w *entryTxn) noteDiscardedImports(backup *View, old *entryTxn) {
+func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 	discarded := gather(old.view().DiscardedImports(backup))
 	for _, pubkey := range old.meta.GetRestore().GetFirstDiscardedImports() {
 		missingInBoth := w.key(pubkey) == nil && !old.key(pubkey).GetImported()

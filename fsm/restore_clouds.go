@@ -33,7 +33,7 @@ func KeepsNamespace(c *fsmpb.LogicalCloud) bool {
 
 // narrowClouds compares each cloud with the discarded state, if that is one of this cluster. The argument later is false if that
 // state is known not to continue the backup.
-func (w *entryTxn) narrowClouds(old *entryTxn, later bool) {
+func (w restoreTxn) narrowClouds(old *entryTxn, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		old = nil
 	} else {
@@ -48,11 +48,11 @@ func (w *entryTxn) narrowClouds(old *entryTxn, later bool) {
 }
 
 // narrowCloud gets a nil state if there is none to compare with.
-func (w *entryTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, later bool) {
+func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, later bool) {
 	next, c := copyCloud(o)
 	var was *fsmpb.LogicalCloud
 	if old != nil {
-		was = old.cloud(c.GetProject(), c.GetMetadata().GetName()).GetCloud()
+		was = old.clouds().cloud(c.GetProject(), c.GetMetadata().GetName()).GetCloud()
 	}
 	c.KeepNamespace = c.GetKeepNamespace() || was.GetKeepNamespace()
 	deletesAlike, withheld := w.compareRemovals(c, old)
@@ -67,15 +67,15 @@ func (w *entryTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, later bool) {
 	if len(withheld) > 0 {
 		c.Disputed = &fsmpb.DisputedCloud{Withheld: slices.Compact(slices.Sorted(slices.Values(withheld)))}
 	}
-	w.putObject(next)
-	w.updateCloudState(c.GetProject(), c.GetMetadata().GetName())
+	w.clouds().putObject(next)
+	w.clouds().updateCloudState(c.GetProject(), c.GetMetadata().GetName())
 	if KeepsNamespace(c) || !deletesAlike {
-		w.keepNamespace(c)
+		w.clouds().keepNamespace(c)
 	}
 }
 
 // keepKeptNamespaces adds the namespaces that the discarded state knew as kept.
-func (w *entryTxn) keepKeptNamespaces(old *entryTxn) {
+func (w restoreTxn) keepKeptNamespaces(old *entryTxn) {
 	for _, o := range gather(objectsUnder(w.txn, kindCluster)) {
 		next := proto.CloneOf(o)
 		k := next.GetCluster()
@@ -87,19 +87,19 @@ func (w *entryTxn) keepKeptNamespaces(old *entryTxn) {
 			}
 			k.KeptNamespaces[name] = max(k.GetKeptNamespaces()[name], generation)
 		}
-		w.putObject(next)
+		w.clouds().putObject(next)
 	}
 }
 
 // compareRemovals reports whether the discarded state was still making each removal that the backup has begun. It names the
 // deletion as withheld, unless that state had finished the removal.
-func (w *entryTxn) compareRemovals(c *fsmpb.LogicalCloud, old *entryTxn) (deletesAlike bool, withheld []string) {
+func (w restoreTxn) compareRemovals(c *fsmpb.LogicalCloud, old *entryTxn) (deletesAlike bool, withheld []string) {
 	deletesAlike = true
-	for _, row := range w.rowsOf(c) {
+	for _, row := range w.clouds().rowsOf(c) {
 		if !row.GetRemoving() || row.GetRemoved() {
 			continue
 		}
-		removing, used := old.useOfNamespace(c.GetNamespace(), row)
+		removing, used := old.restores().useOfNamespace(c.GetNamespace(), row)
 		deletesAlike = deletesAlike && removing && !used
 		if used {
 			withheld = []string{WithheldDeletion + c.GetNamespace()}
@@ -110,12 +110,12 @@ func (w *entryTxn) compareRemovals(c *fsmpb.LogicalCloud, old *entryTxn) (delete
 
 // useOfNamespace reports whether any cloud is leaving a namespace in a Kubernetes cluster, and whether any may be using it. The
 // state can be nil.
-func (w *entryTxn) useOfNamespace(namespace string, at location) (removing, used bool) {
-	if w == nil {
+func (w restoreTxn) useOfNamespace(namespace string, at location) (removing, used bool) {
+	if w.entryTxn == nil {
 		return false, true
 	}
 	for row := range certificatesOn(w.txn, indexOn, at.GetProvider(), at.GetCluster()) {
-		if !row.GetRemoved() && w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetNamespace() == namespace {
+		if !row.GetRemoved() && w.clouds().cloud(row.GetProject(), row.GetCloud()).GetCloud().GetNamespace() == namespace {
 			removing = removing || row.GetRemoving()
 			used = used || !row.GetRemoving()
 		}
@@ -136,7 +136,7 @@ func suspendGroups(c *fsmpb.LogicalCloud) (withheld []string) {
 }
 
 // narrowGrants reduces a cloud that is up to what its version in the discarded state (was) also grants.
-func (w *entryTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, later bool) []string {
+func (w restoreTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, later bool) []string {
 	n := narrowing{plan: proto.CloneOf(planWithSettings(c)), later: later}
 	var left []*fsmpb.Certificate
 	if IsUp(was) && was.GetNamespace() == c.GetNamespace() {
@@ -151,14 +151,14 @@ func (w *entryTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, later
 	}
 	switch {
 	case n.grantsNothing():
-		w.terminate(c)
-		w.appendAction(c, "restore")
+		w.clouds().terminate(c)
+		w.clouds().appendAction(c, "restore")
 		return []string{WithheldAll}
 	case len(n.withheld) > 0:
 		c.Plan = n.plan
-		for _, row := range w.rowsOf(c) {
+		for _, row := range w.clouds().rowsOf(c) {
 			if !row.GetRemoving() && !slices.Contains(n.plan.GetReferences(), row.GetReference()) {
-				w.removeRow(row)
+				w.clouds().removeRow(row)
 			}
 		}
 	}
@@ -167,9 +167,10 @@ func (w *entryTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, later
 
 // clustersLeft returns a cloud's main rows for the Kubernetes clusters in which the discarded state did not have it. A
 // registration that was moved since the backup counts as another cluster.
-func (w *entryTxn) clustersLeft(c *fsmpb.LogicalCloud, old *entryTxn) (left []*fsmpb.Certificate) {
+func (w restoreTxn) clustersLeft(c *fsmpb.LogicalCloud, old *entryTxn) (left []*fsmpb.Certificate) {
 	for row := range w.view().Certificates(c.GetProject(), c.GetMetadata().GetName()) {
-		stays := slices.ContainsFunc(old.rowsOf(c), func(was *fsmpb.Certificate) bool { return !was.GetRemoving() && sameLocation(was, row) })
+		staysThere := func(was *fsmpb.Certificate) bool { return !was.GetRemoving() && sameLocation(was, row) }
+		stays := slices.ContainsFunc(old.clouds().rowsOf(c), staysThere)
 		uid := w.view().KubernetesCluster(row.GetProvider(), row.GetCluster()).GetUid()
 		laterUID := old.view().KubernetesCluster(row.GetProvider(), row.GetCluster()).GetUid()
 		moved := uid != "" && laterUID != "" && uid != laterUID

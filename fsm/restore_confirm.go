@@ -38,7 +38,7 @@ func refuseDuringRestore(m *fsmpb.Meta) *Refusal {
 
 // changeRestore returns the record of the restore for the caller to change. It first replaces the record with a copy, because
 // earlier views of the state share the original.
-func (w *entryTxn) changeRestore() *fsmpb.Restore {
+func (w restoreTxn) changeRestore() *fsmpb.Restore {
 	w.meta.Restore = proto.CloneOf(w.meta.GetRestore())
 	return w.meta.GetRestore()
 }
@@ -75,7 +75,7 @@ func missing(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) []Missing {
 // Pods that use the remote signer get their keys back at once, and the keys without a pod become free or shared. Keys that a
 // pod had as keystores stay in quarantine until that pod asks for them again or is proven to have stopped. No secret leaves
 // the cluster before the barrier, c.WaitMs of cluster time from now.
-func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
+func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r := w.meta.GetRestore()
 	switch {
 	case c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR:
@@ -116,7 +116,7 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 		w.keepFeeRecipients()
 	}
 	w.stopForUnexplainedNonces()
-	w.resumeRemote()
+	w.signing().resumeRemote()
 	w.endRestored(c, w.putKey)
 	return Result{}
 }
@@ -126,7 +126,7 @@ func (w *entryTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 //
 // If the deposit transaction from the backup can no longer be included, its key is retired. A new deposit could pay twice,
 // because the cluster may already have signed one, with a later nonce, after the backup was made.
-func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore, store func(*fsmpb.Key)) {
+func (w restoreTxn) endRestored(c *fsmpb.ConfirmRestore, store func(*fsmpb.Key)) {
 	proof := &fsmpb.Proof{
 		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
 		WallMs: w.cmd.GetWallMs(),
@@ -137,14 +137,14 @@ func (w *entryTxn) endRestored(c *fsmpb.ConfirmRestore, store func(*fsmpb.Key)) 
 			k.Proof = proof
 			store(k)
 		} else if isPlanned(w.deposit(k.GetPubkey())) {
-			w.retire(newRetirement(), k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
+			w.keys().retire(newRetirement(), k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
 		}
 	}
-	w.endQuarantinesWithoutPod()
+	w.keys().endQuarantinesWithoutPod()
 }
 
 // confirmToken reactivates a token that a restore suspended. The result is the resulting [*fsmpb.Token].
-func (w *entryTxn) confirmToken(c *fsmpb.ConfirmToken) Result {
+func (w restoreTxn) confirmToken(c *fsmpb.ConfirmToken) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
 	switch {
 	case t == nil:

@@ -58,14 +58,14 @@ import (
 // Restored is the result of a FinishRestore command. It is the number of the restore.
 type Restored uint64
 
-// finishRestore replaces the state with the uploaded backup, after [entryTxn.rewind] has made the backup safe to use. It also
+// finishRestore replaces the state with the uploaded backup, after [restoreTxn.rewind] has made the backup safe to use. It also
 // ends the leadership session. Repeating the last restore changes nothing. If the command is refused, the uploaded backup
 // stays stored.
 //
 // All versions of the program must reach the same result, so this command does not validate the backup. The leader calls
 // [CheckBackup] before it proposes the command. A node that cannot read the backup stops, as it does for an unreadable
 // entry.
-func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
+func (w restoreTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	if r := w.meta.GetRestore(); r.GetId() != "" && r.GetId() == c.GetRestoreId() {
 		return Result{Value: Restored(r.GetNumber())}
 	}
@@ -80,18 +80,18 @@ func (w *entryTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	next := beginEntry(s.db, w.index, w.term)
 	next.cmd = w.cmd
 	next.replacement = s
-	if refusal := next.rewind(c, backup, w); refusal != nil {
+	if refusal := next.restores().rewind(c, backup, w.entryTxn); refusal != nil {
 		next.abort()
 		return Result{Refusal: refusal}
 	}
 	w.abort()
-	*w = *next
+	*w.entryTxn = *next
 	return Result{Value: Restored(w.meta.GetRestore().GetNumber())}
 }
 
 // checkFinish refuses a restore if the backup was not uploaded, or if the restore would overwrite existing data without the
 // operator's consent.
-func (w *entryTxn) checkFinish(c *fsmpb.FinishRestore) *Refusal {
+func (w restoreTxn) checkFinish(c *fsmpb.FinishRestore) *Refusal {
 	s := w.meta.GetStaging()
 	currentID := w.meta.GetClusterId()
 	switch {
@@ -110,12 +110,12 @@ func (w *entryTxn) checkFinish(c *fsmpb.FinishRestore) *Refusal {
 }
 
 // isBlank reports whether a restore would discard nothing of value.
-func (w *entryTxn) isBlank() bool {
+func (w restoreTxn) isBlank() bool {
 	return !w.hasRows(tableKeys) && !w.hasRows(tableDeposits) && !w.hasRows(tableObjects)
 }
 
 // decodeStaged reads the uploaded backup into a new store.
-func (w *entryTxn) decodeStaged(c *fsmpb.FinishRestore) (*store, *Refusal) {
+func (w restoreTxn) decodeStaged(c *fsmpb.FinishRestore) (*store, *Refusal) {
 	staged := func() io.Reader { return w.view().Staged() }
 	sum := sha256.New()
 	if _, err := io.Copy(sum, staged()); err != nil || !bytes.Equal(sum.Sum(nil), c.GetSha256()) {
@@ -201,7 +201,7 @@ const (
 // skipUsedNumbers makes sure that a restore reuses no fencing token, generation or seed index. It advances these counters
 // past their values in both the backup and the discarded state (old). The discarded state matters because the same backup may
 // be restored twice.
-func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
+func (w restoreTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	was := old.meta
 	r := w.meta.GetRestore()
 	at := uint64(min(max(0, w.cmd.GetWallMs()), latestWallMS))
@@ -211,8 +211,8 @@ func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	r.NextGeneration = w.meta.GetGeneration() + 1
 	next := w.meta.GetNextIndex()
 	r.FirstIndex = next
-	seed := w.secret(SecretSeed)
-	discardedSeed := old.secret(SecretSeed)
+	seed := w.seal().secret(SecretSeed)
+	discardedSeed := old.seal().secret(SecretSeed)
 	if seed != nil && seed.GetFingerprint() == discardedSeed.GetFingerprint() {
 		next = max(next, was.GetNextIndex())
 	}
@@ -226,7 +226,7 @@ func (w *entryTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 
 // keepMembership copies the data that a restore must not roll back from the state that is being replaced (old): the members,
 // the feature level, and the running hash with which members check that their states agree.
-func (w *entryTxn) keepMembership(old *entryTxn) {
+func (w restoreTxn) keepMembership(old *entryTxn) {
 	for _, m := range gather(lowerBound[*fsmpb.Member](w.txn, tableMembers, nil)) {
 		mustDelete(w.txn, tableMembers, m)
 	}
@@ -242,7 +242,7 @@ func (w *entryTxn) keepMembership(old *entryTxn) {
 
 // recordRestore writes the audit record of the restore. The record states where the audit logs of the backup and of the
 // discarded state ended.
-func (w *entryTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
+func (w restoreTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	detail := audit.Restore{
 		Number:      w.meta.GetRestore().GetNumber(),
 		BackupIndex: c.GetIndex(), BackupTime: audit.Time(c.GetMadeWallMs()), BackupHead: auditHead(w.txn, w.meta),
@@ -252,7 +252,7 @@ func (w *entryTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 }
 
 // beginRestore records the restore, which is unconfirmed from now on.
-func (w *entryTxn) beginRestore(c *fsmpb.FinishRestore, old *entryTxn) {
+func (w restoreTxn) beginRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	was := w.meta.GetRestore()
 	depositedBefore := was.GetOpen() && was.GetDeposited()
 	w.meta.Restore = &fsmpb.Restore{
@@ -265,7 +265,7 @@ func (w *entryTxn) beginRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 }
 
 // hasDeposited reports whether the state shows that the cluster has made deposits or searched for them.
-func (w *entryTxn) hasDeposited() bool {
+func (w restoreTxn) hasDeposited() bool {
 	return w.meta.GetSeedSearch() != nil || w.meta.GetFinalBlock() != nil ||
 		w.hasRows(tableAccounts) || w.hasRows(tableDeposits)
 }

@@ -25,7 +25,7 @@ func (v *View) ForeseeRestore(
 	w := beginEntry(s.db, v.Meta().GetAppliedIndex()+1, v.Meta().GetAppliedTerm())
 	defer w.abort()
 	w.cmd = &fsmpb.Command{Body: &fsmpb.Command_FinishRestore{FinishRestore: c}}
-	if refusal := w.rewind(c, backup, &entryTxn{txn: v.txn, meta: v.Meta()}); refusal != nil {
+	if refusal := w.restores().rewind(c, backup, &entryTxn{txn: v.txn, meta: v.Meta()}); refusal != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrNotRestorable, refusal)
 	}
 	w.commit()

@@ -55,7 +55,7 @@ func stopOf(m *fsmpb.Meta, a *fsmpb.Account) *fsmpb.Stop {
 }
 
 // holdPayments holds payments for one more reason.
-func (w *entryTxn) holdPayments(reason string) {
+func (w restoreTxn) holdPayments(reason string) {
 	reasons := w.meta.GetRestore().GetHoldReasons()
 	if len(reasons) >= maxHoldReasons || slices.Contains(reasons, reason) {
 		return
@@ -66,7 +66,7 @@ func (w *entryTxn) holdPayments(reason string) {
 }
 
 // holdFor holds payments if there are any names. The format has one verb, for the first few of them.
-func (w *entryTxn) holdFor(format string, names []string) {
+func (w restoreTxn) holdFor(format string, names []string) {
 	const named = 3
 	if len(names) == 0 {
 		return
@@ -79,7 +79,7 @@ func (w *entryTxn) holdFor(format string, names []string) {
 }
 
 // holdDoubtfulPayments holds payments if the restored state could pay for something that the operator no longer wants.
-func (w *entryTxn) holdDoubtfulPayments(backup *View, old *entryTxn) {
+func (w restoreTxn) holdDoubtfulPayments(backup *View, old *entryTxn) {
 	w.holdFor("the restore reverted what is paid for pool %s", w.revertedPools(old))
 	w.holdFor(heldForOrders, poolsWithOrders(backup))
 	w.holdFor("the restore gave released keys back to pod %s", w.revertedReleases(backup, old))
@@ -95,7 +95,7 @@ const (
 )
 
 // holdAfterUpgrade applies to an unconfirmed restore of an earlier feature level the reasons that the state still shows.
-func (w *entryTxn) holdAfterUpgrade() {
+func (w restoreTxn) holdAfterUpgrade() {
 	w.holdFor(heldForOrders, poolsWithOrders(w.view()))
 	w.holdFor(heldForImports, keyNames(w.meta.GetRestore().GetFirstDiscardedImports()))
 }
@@ -115,7 +115,7 @@ func poolsWithOrders(v *View) (pools []string) {
 }
 
 // revertedPools names the pools that can pay for something that they could not in the discarded state.
-func (w *entryTxn) revertedPools(old *entryTxn) (names []string) {
+func (w restoreTxn) revertedPools(old *entryTxn) (names []string) {
 	for p := range w.view().Pools() {
 		was := poolByName(old.txn, p.GetName())
 		if was != nil && (was.GetDeleted() || paysOtherwise(p.GetSettings(), was.GetSettings())) {
@@ -155,7 +155,7 @@ func paymentSettings(s *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 
 // revertedReleases names the pods that have a key again which other pods had, or could wait for. Those would now cause deposits.
 // The release can even be older than the backup, because a restore discards every proof of termination.
-func (w *entryTxn) revertedReleases(backup *View, old *entryTxn) (pods []string) {
+func (w restoreTxn) revertedReleases(backup *View, old *entryTxn) (pods []string) {
 	sameCluster := old.meta.GetClusterId() == w.meta.GetClusterId()
 	for a := range w.view().Allocations() {
 		pod := a.GetPod()
@@ -163,7 +163,7 @@ func (w *entryTxn) revertedReleases(backup *View, old *entryTxn) (pods []string)
 			was := old.key(pubkey)
 			if was.GetRetiredReason() != "" {
 				// An operator can undo such a block, but no exit.
-				return old.blockOf(was) != fsmpb.Pause_BLOCK_UNSPECIFIED && !proto.Equal(old.allocation(pod).GetPod(), pod)
+				return old.restores().blockOf(was) != fsmpb.Pause_BLOCK_UNSPECIFIED && !proto.Equal(old.allocation(pod).GetPod(), pod)
 			}
 			adoptedByStranger := !sameCluster && IsQuarantinedSinceImport(was)
 			return was != nil && !adoptedByStranger && !proto.Equal(was.GetHolder(), pod)
@@ -177,7 +177,7 @@ func (w *entryTxn) revertedReleases(backup *View, old *entryTxn) (pods []string)
 }
 
 // revertedImports returns the imported keys that pods can no longer wait for: the restored state lacks them, or their deposits.
-func (w *entryTxn) revertedImports(backup *View, old *entryTxn) [][]byte {
+func (w restoreTxn) revertedImports(backup *View, old *entryTxn) [][]byte {
 	pubkeys := gather(old.view().DiscardedImports(backup))
 	for k := range w.view().QuarantinedWithoutPod() {
 		if was := old.key(k.GetPubkey()); was != nil && WaitsForDeposit(k) && !WaitsForDeposit(was) {

@@ -11,7 +11,7 @@ import (
 
 // carryKeystores pauses every key whose keystore the discarded state knew in a pod, unless that pod was proven to have stopped, or
 // has the keystore in the restored state too. It runs after the pauses of both states were merged.
-func (w *entryTxn) carryKeystores(backup *View, old *entryTxn) {
+func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 	// Of two pauses for one key only one has stayed, but the pods of both may still run.
 	for _, p := range slices.Concat(gather(backup.Pauses()), gather(old.view().Pauses())) {
 		for _, pod := range p.GetPods() {
@@ -33,7 +33,7 @@ func (w *entryTxn) carryKeystores(backup *View, old *entryTxn) {
 
 // pauseForPod pauses a key, or adds the pod to its pause. The pause outlasts an adoption or an import of the key, because the
 // confirmations for those do not name the pod.
-func (w *entryTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod) {
+func (w restoreTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod) {
 	present := w.view().Pause(key)
 	if slices.ContainsFunc(present.GetPods(), func(other *fsmpb.Pod) bool { return proto.Equal(other, pod) }) {
 		return
@@ -48,5 +48,5 @@ func (w *entryTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod) {
 	p.Reason = truncate(reason)
 	p.Pods = append(p.Pods, pod)
 	mustInsert(w.txn, tablePauses, p)
-	w.markPausedKey(key)
+	w.signing().markPausedKey(key)
 }

@@ -14,7 +14,7 @@ import (
 // is no longer stopped, or by paid keys that the restored state never learns of.
 
 // allowReplacements records that an operator has asked for the confirmation of a restore. Repeating it changes nothing.
-func (w *entryTxn) allowReplacements(c *fsmpb.AllowReplacements) Result {
+func (w restoreTxn) allowReplacements(c *fsmpb.AllowReplacements) Result {
 	r := w.meta.GetRestore()
 	if r == nil || r.GetNumber() != c.GetNumber() {
 		return Result{Refusal: refuseRestoreOutdated(c.GetNumber(), r.GetNumber())}
@@ -39,27 +39,27 @@ func refuseRehearsal(m *fsmpb.Meta) *Refusal {
 
 // keepAccounts stops the funding accounts that the discarded state had stopped. It also adds the accounts that the cluster
 // began to use after the backup, so that their nonces are compared with the keys that are found.
-func (w *entryTxn) keepAccounts(old *entryTxn) {
+func (w restoreTxn) keepAccounts(old *entryTxn) {
 	for was := range old.view().Accounts() {
 		usedByUs := old.meta.GetClusterId() == w.meta.GetClusterId() && was.GetNextNonce() > was.GetFirstNonce()
 		matters := usedByUs || was.GetStop() != nil
-		if !matters || w.checkGenesis(was.GetChainId(), was.GetGenesisHash()) != nil {
+		if !matters || w.deposits().checkGenesis(was.GetChainId(), was.GetGenesisHash()) != nil {
 			continue
 		}
-		a := cmp.Or(w.account(was.GetChainId(), was.GetAddress()), &fsmpb.Account{
+		a := cmp.Or(w.deposits().account(was.GetChainId(), was.GetAddress()), &fsmpb.Account{
 			ChainId: was.GetChainId(), GenesisHash: was.GetGenesisHash(), Address: was.GetAddress(),
 			FirstNonce: was.GetFirstNonce(), NextNonce: was.GetFirstNonce(), Unsettled: true,
 		})
 		mustInsert(w.txn, tableAccounts, a)
 		if stop := was.GetStop(); stop != nil {
-			w.addStop(a, stop.GetReason(), stop.GetNonce())
+			w.deposits().addStop(a, stop.GetReason(), stop.GetNonce())
 		}
 	}
 }
 
 // prepareSearch records what the search for paid keys needs to know: which seed indexes it can leave out, and how many nonces
 // were spent on stake changes and so belong to no key.
-func (w *entryTxn) prepareSearch(backup *View, old *entryTxn) {
+func (w restoreTxn) prepareSearch(backup *View, old *entryTxn) {
 	r := w.changeRestore()
 	if earlier := backup.Meta().GetRestore(); earlier.GetOpen() {
 		// That restore dropped unpaid keys, so the backup's keys no longer show which indexes are unused.
@@ -70,7 +70,7 @@ func (w *entryTxn) prepareSearch(backup *View, old *entryTxn) {
 		r.Gaps = indexGaps(backup)
 	}
 	for s := range old.view().StakeChanges("") {
-		a := w.account(s.GetChainId(), s.GetAccount())
+		a := w.deposits().account(s.GetChainId(), s.GetAccount())
 		ours := s.GetState() != fsmpb.StakeChange_STATE_UNKNOWN && len(s.GetAttempts()) > 0
 		if a != nil && ours && s.GetAttempts()[0].GetNonce() >= a.GetNextNonce() {
 			r.ExplainedNonces++
@@ -99,13 +99,13 @@ func indexGaps(v *View) (gaps []*fsmpb.IndexRange) {
 }
 
 // countsNonces reports whether the nonces of the lost history are being compared with the keys that are found.
-func (w *entryTxn) countsNonces() bool {
+func (w restoreTxn) countsNonces() bool {
 	return w.follows(restoresCountNonces) && isRestoreOpen(w.meta)
 }
 
 // explainNonce notes that an adopted key accounts for a skipped nonce. It does not if another party paid for the key, or if the
 // backup already has the nonce in the key's deposit d.
-func (w *entryTxn) explainNonce(f *fsmpb.FoundKey, d *fsmpb.Deposit) {
+func (w restoreTxn) explainNonce(f *fsmpb.FoundKey, d *fsmpb.Deposit) {
 	if w.countsNonces() && f.GetIndex() < FirstOfferedIndex && !isPending(d) {
 		w.changeRestore().ExplainedNonces++
 	}
@@ -121,14 +121,14 @@ func UnexplainedNonces(r *fsmpb.Restore) uint64 {
 const UnexplainedStop = "the restore found no key"
 
 // stopForUnexplainedNonces stops new deposits until an operator has checked those transactions. Signing does not wait for that.
-func (w *entryTxn) stopForUnexplainedNonces() {
+func (w restoreTxn) stopForUnexplainedNonces() {
 	n := UnexplainedNonces(w.meta.GetRestore())
 	if n == 0 {
 		return
 	}
 	for _, a := range gather(w.view().Accounts()) {
 		if !a.GetUnsettled() {
-			w.addStop(a, fmt.Sprintf(UnexplainedStop+" for %d of the transactions that were sent after the backup: "+
+			w.deposits().addStop(a, fmt.Sprintf(UnexplainedStop+" for %d of the transactions that were sent after the backup: "+
 				"check in a block explorer that none is the first deposit of a key that keysteward keys list lacks, "+
 				"then run keysteward deposits resume", n), a.GetNextNonce())
 		}
@@ -138,8 +138,8 @@ func (w *entryTxn) stopForUnexplainedNonces() {
 // settleAccount records the next nonce of a funding account after a restore. It skips the nonces of transactions that were
 // sent after the backup was made. If the restore is still unconfirmed, it also restarts the search for existing deposits of
 // the seed's keys. The earlier search may have missed those transactions, if they were included after it began.
-func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
-	a := w.account(c.GetChainId(), c.GetAccount())
+func (w restoreTxn) settleAccount(c *fsmpb.SettleAccount) Result {
+	a := w.deposits().account(c.GetChainId(), c.GetAccount())
 	switch next := c.GetNextNonce(); {
 	case a == nil:
 		return Result{Refusal: refuseAccountUnknown(c.GetAccount(), c.GetChainId())}
@@ -164,7 +164,7 @@ func (w *entryTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	if c.GetNextNonce() > from {
 		giveUp(a, from, c.GetNextNonce()-1)
 	}
-	w.moveNonce(a, c.GetNextNonce())
+	w.deposits().moveNonce(a, c.GetNextNonce())
 	w.record("account.settle", hexName(a.GetAddress()),
 		fmt.Sprintf("the next nonce was %d and is %d, by block %d", from, c.GetNextNonce(), c.GetBlockNumber()))
 	return Result{}

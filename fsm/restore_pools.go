@@ -18,7 +18,7 @@ import (
 //
 // keepPools also removes all pods from shared pools. Finally, other parties may have received deposit data that the restored
 // state does not know. So keepPools blocks new deposit data for them until an operator has registered all earlier data.
-func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
+func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
 	for _, m := range gather(lowerBound[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
 	}
@@ -26,8 +26,8 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 		return
 	}
 	w.meta.Offers = &fsmpb.Offers{Used: w.meta.GetOffers().GetUsed(), Unknown: true}
-	seed := w.secret(SecretSeed)
-	sameSeed := seed != nil && seed.GetFingerprint() == old.secret(SecretSeed).GetFingerprint()
+	seed := w.seal().secret(SecretSeed)
+	sameSeed := seed != nil && seed.GetFingerprint() == old.seal().secret(SecretSeed).GetFingerprint()
 	if !sameSeed && (!sameCluster || !w.follows(restoresKeepSafeguards)) {
 		return
 	}
@@ -43,7 +43,7 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 		s.NoKeystores = s.GetNoKeystores() || kept.GetSettings().GetNoKeystores()
 		// If storePool refuses because a limit is reached, skip the pool. It is then lost, like other changes made after the
 		// backup.
-		refusal := w.storePool(p.GetName(), s)
+		refusal := w.pools().storePool(p.GetName(), s)
 		if refusal == nil && p.GetDeleted() {
 			deleted = append(deleted, p.GetName())
 		}
@@ -57,7 +57,7 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 		}
 	}
 	for _, name := range deleted {
-		w.markDeleted(poolByName(w.txn, name))
+		w.pools().markDeleted(poolByName(w.txn, name))
 	}
 }
 
@@ -66,22 +66,22 @@ func (w *entryTxn) keepPools(old *entryTxn, sameCluster bool) {
 //
 // A retired key stays retired. Its validator may have a different owner, and the cluster must not create deposit data for
 // such a validator.
-func (w *entryTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
+func (w restoreTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	pool := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName())
 	t := termsOf(old.txn, was.GetOrigin())
 	if t != nil && (pool != nil || PoolID(was) == 0) && w.key(was.GetPubkey()) == nil {
-		if terms, refusal := w.termsID(t.GetCredentials(), t.GetAmountGwei(), true); refusal == nil {
-			w.addOffered(was.GetPubkey(), was.GetIndex(), pool.GetId(), terms)
+		if terms, refusal := w.pools().termsID(t.GetCredentials(), t.GetAmountGwei(), true); refusal == nil {
+			w.pools().addOffered(was.GetPubkey(), was.GetIndex(), pool.GetId(), terms)
 		}
 	}
 	if k := copyKey(w.key(was.GetPubkey())); k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && was.GetRetiredReason() != "" {
 		k.Adopted = was.GetAdopted()
-		w.retire(newRetirement(), k, was.GetRetiredReason(), was.GetRetiredDetail())
+		w.keys().retire(newRetirement(), k, was.GetRetiredReason(), was.GetRetiredDetail())
 	}
 }
 
 // samePool translates a pool's ID from the state before a restore (old) to the restored state. Pools are matched by name.
-func (w *entryTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
+func (w restoreTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 	if id == 0 || id == unplaced {
 		return id, true
 	}
@@ -92,7 +92,7 @@ func (w *entryTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 // keepKeystoreBans makes sure that restoring an older backup does not turn off a pool's NoKeystores setting, which bans
 // giving out the pool's keys as keystores. It copies the ban from the state that is being replaced (old). It also keeps the
 // record of who last lifted a ban.
-func (w *entryTxn) keepKeystoreBans(old *entryTxn) {
+func (w restoreTxn) keepKeystoreBans(old *entryTxn) {
 	for was := range lowerBound[*fsmpb.Pool](old.txn, tablePools, nil) {
 		kept := poolByName(w.txn, was.GetName())
 		if kept == nil {
@@ -113,7 +113,7 @@ func (w *entryTxn) keepKeystoreBans(old *entryTxn) {
 //
 // The discarded state (old) is not always newer than the backup, because it may itself come from an older backup. So the moves
 // are compared by their fencing tokens: the higher token marks the later move.
-func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
+func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 	moved := make(map[uint32][]*fsmpb.Key)
 	for was := range lowerBound[*fsmpb.Key](old.txn, tableKeys, nil) {
 		k := w.key(was.GetPubkey())
@@ -126,27 +126,27 @@ func (w *entryTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 			// original deposit data, we cannot verify that the deposit on the chain has the right withdrawal credentials.
 			continue
 		}
-		lastMove := old.lastMove(was)
-		movedLater := lastMove.GetFence() > w.lastMove(k).GetFence()
+		lastMove := old.pools().lastMove(was)
+		movedLater := lastMove.GetFence() > w.pools().lastMove(k).GetFence()
 		if movedLater {
 			mustInsert(w.txn, tableLastMoves, lastMove)
 		}
 		// Before the rule movesAreOrdered, moves recorded no fencing token, so they cannot be ordered that way. Take
 		// the pool from old only if old is certainly newer than the backup, which is so if no other restore lies between
 		// them.
-		movedUnnoted := noRestoreSince && lastMove == nil && w.lastMove(k) == nil
+		movedUnnoted := noRestoreSince && lastMove == nil && w.pools().lastMove(k) == nil
 		if pool != PoolID(k) && (movedLater || movedUnnoted) {
 			moved[pool] = append(moved[pool], k)
 		}
 	}
 	for _, pool := range slices.Sorted(maps.Keys(moved)) {
 		// A pod may have lost its keys before they were moved. It must not get them back from their new owner.
-		w.move(moved[pool], w.view().PoolByID(pool), func(p *fsmpb.Pod) bool { return w.wasInPool(old, p, pool) })
+		w.pools().move(moved[pool], w.view().PoolByID(pool), func(p *fsmpb.Pod) bool { return w.wasInPool(old, p, pool) })
 	}
 }
 
 // wasInPool reports whether a pod with this name had keys of the pool just before the restore, in the state old.
-func (w *entryTxn) wasInPool(old *entryTxn, p *fsmpb.Pod, pool uint32) bool {
+func (w restoreTxn) wasInPool(old *entryTxn, p *fsmpb.Pod, pool uint32) bool {
 	a := old.allocation(p)
 	if a == nil {
 		return false

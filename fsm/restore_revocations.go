@@ -19,12 +19,12 @@ import (
 // operator needs in order to choose. It survives further restores, and ends when she applies the row again, in either version.
 
 // keepRevocations runs after the pools of the discarded state (old) were copied, and before the clouds get new generations.
-func (w *entryTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *entryTxn) {
+func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *entryTxn) {
 	w.narrowPools(backup, old)
-	later := old.mayHaveSeen(backup)
+	later := old.restores().mayHaveSeen(backup)
 	w.narrowClouds(old, later)
 	w.markRevokedTokens(old, later)
-	w.keepSuspensions(old)
+	w.tokens().keepSuspensions(old)
 	if !c.GetKeepRemovedKeks() {
 		removed := slices.Concat(c.GetRemovedKeks(), old.meta.GetRestore().GetRemovedKeks(), backup.RemovedKEKs())
 		w.changeRestore().RemovedKeks = slices.Compact(slices.Sorted(slices.Values(removed)))
@@ -36,7 +36,7 @@ func (v *View) KeepsRevocations() bool { return restoresKeepRevocations.holdsIn(
 
 // narrowPools compares each pool with the discarded one of its name. That also counts if the discarded state is another
 // cluster's, because an operator may have applied her present files to the new cluster.
-func (w *entryTxn) narrowPools(backup *View, old *entryTxn) {
+func (w restoreTxn) narrowPools(backup *View, old *entryTxn) {
 	for _, p := range gather(w.view().Pools()) {
 		p = copyPool(p)
 		states := []*View{backup, old.view()}
@@ -104,7 +104,7 @@ func keepCommon(list, other protoreflect.List) {
 
 // takeKeysFromBarredPods keeps the confirmation from giving keys back to pods of the remote signer in a namespace that the pool no
 // longer allows. A pod that none of the states had released keeps its keys, as it did when its namespace was removed.
-func (w *entryTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
+func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
 	for _, a := range gather(rows[*fsmpb.Allocation](w.txn, tableAllocations, indexOfPool, poolKey(p.GetId())...)) {
 		pod := a.GetPod()
 		released := slices.ContainsFunc(states, func(v *View) bool {
@@ -118,7 +118,7 @@ func (w *entryTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
 		for _, pubkey := range a.GetKeys() {
 			all[string(pubkey)] = true
 		}
-		w.free(w.takeBack(a, all))
+		w.keys().free(w.pools().takeBack(a, all))
 	}
 }
 
@@ -134,7 +134,7 @@ func WithdrawalAddressReverted(p *fsmpb.Pool) bool {
 }
 
 // keepFeeRecipients gives each disputed pool the fee recipient that it had before the restore.
-func (w *entryTxn) keepFeeRecipients() {
+func (w restoreTxn) keepFeeRecipients() {
 	for _, p := range gather(w.view().Pools()) {
 		if !FeeRecipientReverted(p) {
 			continue
@@ -149,7 +149,7 @@ func (w *entryTxn) keepFeeRecipients() {
 
 // markRevokedTokens marks the tokens that the discarded state of this cluster no longer accepted. If that state is older than the
 // backup, it lacks tokens that nobody has revoked, so only its audit records count.
-func (w *entryTxn) markRevokedTokens(old *entryTxn, later bool) {
+func (w restoreTxn) markRevokedTokens(old *entryTxn, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		return
 	}
@@ -179,7 +179,7 @@ func allowsOtherwise(t, was *fsmpb.Token, later bool) bool {
 }
 
 // mayHaveSeen reports whether this state continues the backup's history, or has replaced a state that may have.
-func (w *entryTxn) mayHaveSeen(backup *View) bool {
+func (w restoreTxn) mayHaveSeen(backup *View) bool {
 	head := backup.AuditHead()
 	continues := head.Seq < w.meta.GetFirstAudit() || bytes.Equal(w.view().AuditBy(head.Seq).GetHash(), head.Hash)
 	return continues || w.meta.GetRestore().GetReplacedCluster() == w.meta.GetClusterId()
@@ -190,7 +190,7 @@ func (w *entryTxn) mayHaveSeen(backup *View) bool {
 func (v *View) RemovedKEKs() []string { return v.Meta().GetRestore().GetRemovedKeks() }
 
 // settleRemovedKEK takes a key off that list when it is removed again, or when an operator adds it on purpose.
-func (w *entryTxn) settleRemovedKEK(c *fsmpb.UpdateKeyring) {
+func (w restoreTxn) settleRemovedKEK(c *fsmpb.UpdateKeyring) {
 	settles := c.GetChange() == fsmpb.UpdateKeyring_CHANGE_REMOVE || c.GetChange() == fsmpb.UpdateKeyring_CHANGE_ADD
 	i := slices.Index(w.meta.GetRestore().GetRemovedKeks(), strings.TrimSuffix(c.GetKey(), ByForce))
 	if settles && i >= 0 {

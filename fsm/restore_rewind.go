@@ -12,7 +12,7 @@ const CodeRestored = "restored"
 // rewind makes the restored state (w) safe to use in place of the discarded state (old). What happened after the backup is
 // unknown, so everything that may have been reassigned since then is blocked until the restore is confirmed.
 // [restoreRules] lists what happens to each table.
-func (w *entryTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *Refusal {
+func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *Refusal {
 	sameCluster := w.meta.GetClusterId() == old.meta.GetClusterId()
 	noRestoreSince := w.meta.GetRestore().GetId() == old.meta.GetRestore().GetId()
 	w.beginRestore(c, old)
@@ -42,12 +42,12 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *
 	}
 	w.meta.SeedSearch = nil
 	w.recordRestore(c, old)
-	w.rewindHistories(old)
+	w.signing().rewindHistories(old)
 	w.keepPools(old, sameCluster)
 	if sameCluster && w.follows(restoresKeepSafeguards) {
 		w.keepKeystoreBans(old)
 		w.keepMoves(old, noRestoreSince)
-		w.keepCountedExits(old)
+		w.keys().keepCountedExits(old)
 	}
 	if w.follows(restoresCarryBlocks) {
 		w.carryBlocks(backup, old)
@@ -65,9 +65,9 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *
 	if w.follows(restoresHoldPayments) {
 		w.holdDoubtfulPayments(backup, old)
 	}
-	w.rewindStakeChanges(old)
-	w.keepSubmittedExits(old)
-	w.suspendIdentities()
+	w.deposits().rewindStakeChanges(old)
+	w.keys().keepSubmittedExits(old)
+	w.clouds().suspendIdentities()
 	if w.follows(restoresKeepRevocations) {
 		w.keepRevocations(c, backup, old)
 	}
@@ -78,7 +78,7 @@ func (w *entryTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *
 // rewindKey makes sure that a key from the backup is not used until the restore is confirmed. It quarantines the key or sets
 // its Restored flag. A key that still waits for the cluster to sign its first deposit transaction is deleted instead. The
 // key's allocation is handled by rewindAllocation.
-func (w *entryTxn) rewindKey(old *fsmpb.Key) {
+func (w restoreTxn) rewindKey(old *fsmpb.Key) {
 	k := copyKey(old)
 	k.ReservedBy = ""
 	if k.GetHolder() != nil {
@@ -129,7 +129,7 @@ func (w *entryTxn) rewindKey(old *fsmpb.Key) {
 const pausedForCheck = "ran elsewhere, and a restore interrupted the check that it has stopped"
 
 // pauseUntilStoppedElsewhere pauses a key until an operator confirms that no validator outside the cluster uses it.
-func (w *entryTxn) pauseUntilStoppedElsewhere(k *fsmpb.Key, reason string) {
+func (w restoreTxn) pauseUntilStoppedElsewhere(k *fsmpb.Key, reason string) {
 	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
 		Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(), Reason: reason,
 	})
@@ -137,13 +137,13 @@ func (w *entryTxn) pauseUntilStoppedElsewhere(k *fsmpb.Key, reason string) {
 
 // dropKey deletes a key that was derived from the seed and never paid for. Such a key has no ciphertext, so only the count
 // of keys changes.
-func (w *entryTxn) dropKey(k *fsmpb.Key) {
+func (w restoreTxn) dropKey(k *fsmpb.Key) {
 	w.meta.KeyCounts[k.GetState()]--
 	mustDelete(w.txn, tableKeys, k)
 }
 
 // quarantineWithoutPod gives a key a new fencing token and quarantines it until the restore is confirmed.
-func (w *entryTxn) quarantineWithoutPod(k *fsmpb.Key) {
+func (w restoreTxn) quarantineWithoutPod(k *fsmpb.Key) {
 	k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	k.Holder = nil
 	k.Restored = true
@@ -155,7 +155,7 @@ func (w *entryTxn) quarantineWithoutPod(k *fsmpb.Key) {
 
 // rewindAllocation quarantines an allocation. An earlier proof of termination no longer counts, because another pod may have
 // had the keys since the backup.
-func (w *entryTxn) rewindAllocation(old *fsmpb.Allocation) {
+func (w restoreTxn) rewindAllocation(old *fsmpb.Allocation) {
 	a := copyAllocation(old)
 	a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
 	a.Proof = nil
@@ -172,16 +172,16 @@ func (w *entryTxn) rewindAllocation(old *fsmpb.Allocation) {
 // rewindClouds starts a new generation of credentials for every logical cloud that is applied or being applied. This discards
 // the keys and certificates that the backup has for those clouds. Kubernetes may still have objects from generations that
 // began after the backup. The periodic drift check removes them later.
-func (w *entryTxn) rewindClouds() {
+func (w restoreTxn) rewindClouds() {
 	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
 		if !IsUp(o.GetCloud()) {
 			continue
 		}
 		next, c := copyCloud(o)
-		c.Plan = planWithRevision(c.GetPlan(), w.nextGeneration())
-		w.beginGeneration(c)
-		w.appendAction(c, "restore")
-		w.putObject(next)
-		w.updateCloudState(c.GetProject(), c.GetMetadata().GetName())
+		c.Plan = planWithRevision(c.GetPlan(), w.clouds().nextGeneration())
+		w.clouds().beginGeneration(c)
+		w.clouds().appendAction(c, "restore")
+		w.clouds().putObject(next)
+		w.clouds().updateCloudState(c.GetProject(), c.GetMetadata().GetName())
 	}
 }

@@ -22,7 +22,7 @@ type restoreRule struct {
 	fields map[fate]string
 }
 
-// restoreRules declares what [entryTxn.rewind] does. A fact about the outside world must be merged, because a fact that a
+// restoreRules declares what [restoreTxn.rewind] does. A fact about the outside world must be merged, because a fact that a
 // restore forgets no longer forbids anything. Tests require a rule for every table and field, and compare each restore of the
 // model with the rules. [safeSides] goes into the fields that an operator sets.
 var restoreRules = map[string]restoreRule{

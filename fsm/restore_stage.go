@@ -24,7 +24,7 @@ const tableStaging = "staging"
 
 // stageRestore stores the next part of a backup. Storing part 0 discards any earlier upload. Repeating the newest part
 // changes nothing.
-func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
+func (w restoreTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	s := w.meta.GetStaging()
 	n := len(c.GetData())
 	switch {
@@ -56,7 +56,7 @@ func (w *entryTxn) stageRestore(c *fsmpb.StageRestore) Result {
 }
 
 // abandonRestore discards the upload with the command's restore ID. If the command has no ID, it discards any upload.
-func (w *entryTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
+func (w restoreTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
 	s := w.meta.GetStaging()
 	namesAnother := c.GetRestoreId() != "" && c.GetRestoreId() != s.GetRestoreId()
 	if s == nil || namesAnother {
@@ -67,14 +67,14 @@ func (w *entryTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
 	return Result{}
 }
 
-func (w *entryTxn) dropStaged() {
+func (w restoreTxn) dropStaged() {
 	for _, row := range gather(lowerBound[*fsmpb.Staged](w.txn, tableStaging, nil)) {
 		mustDelete(w.txn, tableStaging, row)
 	}
 	w.meta.Staging = nil
 }
 
-func (w *entryTxn) staged(sequence uint32) *fsmpb.Staged {
+func (w restoreTxn) staged(sequence uint32) *fsmpb.Staged {
 	return first[*fsmpb.Staged](w.txn, tableStaging, orderKey(uint64(sequence)))
 }
 

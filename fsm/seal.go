@@ -41,7 +41,7 @@ func hasSealed(k *fsmpb.Key) bool { return len(k.GetSealed()) > 0 }
 // The data key must be in the keyring, so that the cluster can decrypt the ciphertext. It must not predate the last removal
 // of a key-encryption key, because the removed key could still decrypt it. The ciphertext must not predate the last restore,
 // because the restored keyring may have a different data key with the same version.
-func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
+func (w sealTxn) checkCiphertext(sealed []byte) *Refusal {
 	if refusal := w.checkKeyringRestore(StaleSeal); refusal != nil {
 		return refusal
 	}
@@ -56,7 +56,7 @@ func (w *entryTxn) checkCiphertext(sealed []byte) *Refusal {
 }
 
 // checkKeyringRestore refuses ciphertexts and keyrings that were made before a restore.
-func (w *entryTxn) checkKeyringRestore(code Code) *Refusal {
+func (w sealTxn) checkKeyringRestore(code Code) *Refusal {
 	made := w.cmd.GetKeyringRestore()
 	now := w.meta.GetRestore().GetNumber()
 	if made == now {
@@ -67,8 +67,8 @@ func (w *entryTxn) checkKeyringRestore(code Code) *Refusal {
 	return refusal
 }
 
-// seal returns the counters of the data keys, and creates them if necessary.
-func (w *entryTxn) seal() *fsmpb.SealState {
+// sealState returns the counters of the data keys, and creates them if necessary.
+func (w sealTxn) sealState() *fsmpb.SealState {
 	if w.meta.GetSeal() == nil {
 		w.meta.Seal = &fsmpb.SealState{}
 	}
@@ -77,15 +77,15 @@ func (w *entryTxn) seal() *fsmpb.SealState {
 
 // countCiphertext updates the number of ciphertexts per data key version when one ciphertext (old) is replaced by another
 // (sealed). Either may be nil.
-func (w *entryTxn) countCiphertext(old, sealed []byte) {
+func (w sealTxn) countCiphertext(old, sealed []byte) {
 	if bytes.Equal(old, sealed) {
 		return
 	}
 	if len(old) > 0 {
-		versionUse(w.seal(), DataKeyVersion(old)).Records--
+		versionUse(w.sealState(), DataKeyVersion(old)).Records--
 	}
 	if len(sealed) > 0 {
-		t := versionUse(w.seal(), DataKeyVersion(sealed))
+		t := versionUse(w.sealState(), DataKeyVersion(sealed))
 		t.Records++
 		t.Uses++
 	}
@@ -139,8 +139,8 @@ func allCiphertexts(txn *memdb.Txn) iter.Seq[[]byte] {
 }
 
 // useDataKey makes this data key version the current one, which encrypts all new secrets.
-func (w *entryTxn) useDataKey(version uint32) {
-	s := w.seal()
+func (w sealTxn) useDataKey(version uint32) {
+	s := w.sealState()
 	s.Revision++
 	s.CurrentVersion = version
 	s.SinceMs = w.meta.GetClusterTimeMs()
@@ -158,7 +158,7 @@ var keyringChanges = map[fsmpb.UpdateKeyring_Change]string{
 
 // updateKeyring replaces the keyring. The new keyring must be derived from the current one, and versions can only grow. A
 // data key cannot be dropped while it is in use, because the secrets that it encrypts would become unreadable.
-func (w *entryTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
+func (w sealTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 	if refusal := w.checkKeyringRestore(StaleKeyring); refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -191,13 +191,13 @@ func (w *entryTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 		s.NewestRemoval = c.GetCurrentVersion()
 	}
 	s.Versions = slices.DeleteFunc(s.GetVersions(), func(t *fsmpb.DataKeyUse) bool { return t.GetVersion() < s.GetOldestVersion() })
-	w.settleRemovedKEK(c)
+	w.restores().settleRemovedKEK(c)
 	w.record(action, SecretKeyring, c.GetKey())
 	return Result{}
 }
 
 // oldestInUse returns the lowest data key version that has a ciphertext, or the current version if none has.
-func (w *entryTxn) oldestInUse() uint32 {
+func (w sealTxn) oldestInUse() uint32 {
 	for _, t := range w.meta.GetSeal().GetVersions() {
 		if t.GetRecords() > 0 {
 			return t.GetVersion()
@@ -211,7 +211,7 @@ type Resealed int
 
 // reseal stores secrets that the leader has re-encrypted with the current data key. It skips a secret whose ciphertext has
 // changed since the leader read it, so repeating the command is safe.
-func (w *entryTxn) reseal(c *fsmpb.Reseal) Result {
+func (w sealTxn) reseal(c *fsmpb.Reseal) Result {
 	if n := len(c.GetRecords()); n == 0 || n > maxReseal {
 		return Result{Refusal: refuseCiphertextCountInvalid(n, maxReseal)}
 	}
@@ -238,7 +238,7 @@ func (w *entryTxn) reseal(c *fsmpb.Reseal) Result {
 	return Result{Value: Resealed(done)}
 }
 
-func (w *entryTxn) resealOne(r *fsmpb.Resealed) bool {
+func (w sealTxn) resealOne(r *fsmpb.Resealed) bool {
 	same := func(old []byte) bool {
 		sum := sha256.Sum256(old)
 		return len(old) > 0 && bytes.Equal(sum[:], r.GetOldSha256())
@@ -252,7 +252,7 @@ func (w *entryTxn) resealOne(r *fsmpb.Resealed) bool {
 		return true
 	}
 	if r.GetProvider() != "" {
-		return w.resealProvider(r, same)
+		return w.clouds().resealProvider(r, same)
 	}
 	if r.GetKubernetesCluster() != "" || r.GetCloud() != "" {
 		return w.resealObject(r, same)
@@ -268,7 +268,7 @@ func (w *entryTxn) resealOne(r *fsmpb.Resealed) bool {
 }
 
 // resealObject replaces the ciphertext of a Kubernetes cluster or a logical cloud.
-func (w *entryTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool {
+func (w sealTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool {
 	kind := kindCluster
 	names := r.GetKubernetesCluster()
 	if names == "" {
@@ -276,9 +276,9 @@ func (w *entryTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool 
 		names = r.GetCloud()
 	}
 	parent, name, _ := strings.Cut(names, "/")
-	old := w.object(kind, parent, name)
+	old := w.clouds().object(kind, parent, name)
 	if cloud, generation, ofUser := strings.Cut(name, "/"); ofUser {
-		old = w.object(kindUserKey, parent, cloud, generation)
+		old = w.clouds().object(kindUserKey, parent, cloud, generation)
 	}
 	if old == nil || !same(sealedIn(old)) {
 		return false
@@ -292,7 +292,7 @@ func (w *entryTxn) resealObject(r *fsmpb.Resealed, same func([]byte) bool) bool 
 	default:
 		o.GetCloud().Key.Sealed = r.GetSealed()
 	}
-	w.putObject(o)
+	w.clouds().putObject(o)
 	return true
 }
 
@@ -336,18 +336,18 @@ const (
 	SecretSeed    = "seed"
 )
 
-func (w *entryTxn) secret(name string) *fsmpb.Secret {
+func (w sealTxn) secret(name string) *fsmpb.Secret {
 	return first[*fsmpb.Secret](w.txn, tableSecrets, []byte(name))
 }
 
 // putSecret stores an encrypted secret, and updates the count of ciphertexts per data key version.
-func (w *entryTxn) putSecret(s *fsmpb.Secret) {
+func (w sealTxn) putSecret(s *fsmpb.Secret) {
 	w.countCiphertext(w.secret(s.GetName()).GetSealed(), s.GetSealed())
 	mustInsert(w.txn, tableSecrets, s)
 }
 
 // installKeyring stores the first keyring. All later keyrings are derived from it.
-func (w *entryTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
+func (w sealTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 	if n := len(c.GetSealed()); n == 0 || n > maxKeyring {
 		return Result{Refusal: refuseKeyringInvalid(n)}
 	}
@@ -369,7 +369,7 @@ func (w *entryTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 
 // installSeed stores the seed. Repeating it with the same fingerprint changes nothing. A different seed is refused, because
 // keys were derived from the existing one.
-func (w *entryTxn) installSeed(c *fsmpb.InstallSeed) Result {
+func (w sealTxn) installSeed(c *fsmpb.InstallSeed) Result {
 	if len(c.GetSealed()) == 0 || c.GetFingerprint() == "" {
 		return Result{Refusal: refuseSeedInvalid()}
 	}

@@ -13,36 +13,36 @@ import (
 const MaxTickMS = 60_000
 
 // beginSession starts the leadership session of the entry's Raft term. The result is that term.
-func (w *entryTxn) beginSession(b *fsmpb.BeginSession) Result {
+func (w clusterTxn) beginSession(b *fsmpb.BeginSession) Result {
 	w.meta.Session = w.term
 	w.meta.SessionNode = b.GetNodeId()
 	if w.meta.GetClusterId() == "" {
 		w.meta.ClusterId = b.GetNewClusterId()
 	}
 	// Drop any unfinished upload of a backup, because it belonged to the previous session.
-	w.dropStaged()
+	w.restores().dropStaged()
 	w.recordIfAudited("session.begin", b.GetNodeId(), "session %d of cluster %s", w.term, w.meta.GetClusterId())
 	return Result{Value: w.term}
 }
 
 // tick advances cluster time. It then ends the leases and quarantines that have run out, and forgets exits that no longer
 // count toward the daily limit.
-func (w *entryTxn) tick(t *fsmpb.Tick) Result {
+func (w clusterTxn) tick(t *fsmpb.Tick) Result {
 	w.meta.ClusterTimeMs += min(t.GetElapsedMs(), MaxTickMS)
-	w.expireCountedExits()
-	w.endLeases()
+	w.keys().expireCountedExits()
+	w.keys().endLeases()
 	for {
 		a := lowest[*fsmpb.Allocation](w.txn, tableAllocations, indexFreeAt)
 		if a == nil || a.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 			break
 		}
-		w.endQuarantine(a)
+		w.keys().endQuarantine(a)
 	}
-	w.endQuarantinesWithoutPod()
+	w.keys().endQuarantinesWithoutPod()
 	return Result{}
 }
 
-func (w *entryTxn) setMember(c *fsmpb.SetMember) Result {
+func (w clusterTxn) setMember(c *fsmpb.SetMember) Result {
 	m := c.GetMember()
 	if m.GetNodeId() == "" || m.GetRaftAddress() == "" {
 		return Result{Refusal: refuseMemberIncomplete()}
@@ -56,7 +56,7 @@ func (w *entryTxn) setMember(c *fsmpb.SetMember) Result {
 	return Result{}
 }
 
-func (w *entryTxn) removeMember(c *fsmpb.RemoveMember) Result {
+func (w clusterTxn) removeMember(c *fsmpb.RemoveMember) Result {
 	id := c.GetNodeId()
 	m := first[*fsmpb.Member](w.txn, tableMembers, []byte(id))
 	if m == nil {

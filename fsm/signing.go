@@ -16,7 +16,7 @@ import (
 //
 //  1. The request is well-formed ([checkSigningRequest], [checkPod]).
 //  2. The gate lets the pod use the key for a duty (key_gate.go).
-//  3. The key's history allows the message ([entryTxn.decideSignature]).
+//  3. The key's history allows the message ([signingTxn.decideSignature]).
 //
 // A history stores only the highest slot of a block, the highest source and target epochs of an attestation, and the signing
 // roots of that block and that attestation. It allows:
@@ -77,11 +77,11 @@ type SignatureDecisions []*Refusal
 // decideSignatures decides for each key on its own whether it may sign a block or an
 // attestation, and records what it signs. Repeating the command gives the same answers unless a
 // key signed something else in between.
-func (w *entryTxn) decideSignatures(c *fsmpb.DecideSignatures) Result {
+func (w signingTxn) decideSignatures(c *fsmpb.DecideSignatures) Result {
 	if n := c.GetSlotsPerEpoch(); n == 0 || n > maxSlotsPerEpoch || c.GetPresentSlot() > maxSlot {
 		return Result{Refusal: refuseSigningClockInvalid(c.GetPresentSlot(), n)}
 	}
-	if refusal := w.checkSignedRoot(c.GetGenesisValidatorsRoot()); refusal != nil {
+	if refusal := w.cluster().checkSignedRoot(c.GetGenesisValidatorsRoot()); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	var list SignatureDecisions
@@ -92,7 +92,7 @@ func (w *entryTxn) decideSignatures(c *fsmpb.DecideSignatures) Result {
 		}
 	}
 	if slices.Contains(list, nil) {
-		w.noteSignedRoot(c.GetGenesisValidatorsRoot())
+		w.cluster().noteSignedRoot(c.GetGenesisValidatorsRoot())
 	}
 	return Result{Value: list}
 }
@@ -100,7 +100,7 @@ func (w *entryTxn) decideSignatures(c *fsmpb.DecideSignatures) Result {
 // decideForPod decides which of one pod's keys may sign a message. If the request is malformed, the caller passes the refusal
 // in the argument invalid, and every key gets that refusal. The command as a whole is not refused, because it also carries
 // the requests of other pods.
-func (w *entryTxn) decideForPod(
+func (w signingTxn) decideForPod(
 	c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, s *fsmpb.KeysOfPod, invalid *Refusal,
 ) (list SignatureDecisions) {
 	if invalid == nil {
@@ -109,7 +109,7 @@ func (w *entryTxn) decideForPod(
 	for _, pubkey := range s.GetPubkeys() {
 		refusal := invalid
 		if refusal == nil {
-			refusal = w.gate().refuse(pubkey, Use{Purpose: ForDuty, Pod: s.GetPod()})
+			refusal = w.keys().gate().refuse(pubkey, Use{Purpose: ForDuty, Pod: s.GetPod()})
 		}
 		if refusal == nil {
 			refusal = w.decideSignature(c, r, pubkey)
@@ -141,7 +141,7 @@ func checkSigningRequest(r *fsmpb.SigningRequest, slotsPerEpoch uint64) *Refusal
 
 // decideSignature checks a block or an attestation against the key's signing history, and stores the updated history. The
 // caller has checked that the pod may use the key.
-func (w *entryTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, pubkey []byte) *Refusal {
+func (w signingTxn) decideSignature(c *fsmpb.DecideSignatures, r *fsmpb.SigningRequest, pubkey []byte) *Refusal {
 	h := w.signingHistory(pubkey)
 	next, refusal := decideMessage(h, r)
 	switch {
@@ -176,7 +176,7 @@ func decideMessage(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest) (*fsmpb.Sig
 // passed since the proof is subtracted from the current slot. The current slot is the request's slot or the leader's slot,
 // whichever is later, plus a margin. If those two slots differ by more than an epoch, one clock is wrong, and nothing is
 // stored.
-func (w *entryTxn) decideAfterOthers(
+func (w signingTxn) decideAfterOthers(
 	h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, c *fsmpb.DecideSignatures,
 ) (*fsmpb.SigningHistory, *Refusal) {
 	slot := max(r.GetAttestationSlot(), r.GetBlock().GetSlot())
@@ -203,7 +203,7 @@ func (w *entryTxn) decideAfterOthers(
 // sinceOthersStopped returns how many milliseconds ago the key's previous signer was proven to have stopped, or 0 if that is
 // unknown. Wall clocks can be wrong and cluster time advances in steps, so it measures with both and returns the shorter time.
 // That is the safe choice, because it leads to a later watermark.
-func (w *entryTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
+func (w signingTxn) sinceOthersStopped(k *fsmpb.Key) uint64 {
 	restore := w.meta.GetRestore()
 	second := max(k.GetProvenSecond(), restore.GetConfirmedSecond())
 	byWall := w.cmd.GetWallMs() - max(k.GetProvenWallMs(), restore.GetConfirmedWallMs())
@@ -231,7 +231,7 @@ func explainWatermark(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal 
 }
 
 // signingHistory returns the history of a key. If none is stored, it returns an empty history that is marked unknown.
-func (w *entryTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
+func (w signingTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 	if h := first[*fsmpb.SigningHistory](w.txn, tableSigningHistory, pubkey); h != nil {
 		return h
 	}
@@ -240,7 +240,7 @@ func (w *entryTxn) signingHistory(pubkey []byte) *fsmpb.SigningHistory {
 
 // recordSigningRefusal writes an audit record the first time that a pod is refused with a given code. The rate limit for
 // refusals applies. Allowed signatures are not audited.
-func (w *entryTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *Refusal) {
+func (w signingTxn) recordSigningRefusal(p *fsmpb.Pod, pubkey []byte, refusal *Refusal) {
 	row := &fsmpb.SigningRefusal{PodUid: truncate(p.GetUid()), Code: string(refusal.Code)}
 	if first[*fsmpb.SigningRefusal](w.txn, tableSigningRefusals, signingRefusalKey(row)) != nil {
 		return

@@ -11,8 +11,8 @@ type keyRequest struct {
 
 // allocateToSigner assigns keys that the pod will use through the remote signer, or stores a request for the missing ones.
 // The result is [Allocated].
-func (w *entryTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
-	return w.allocateKeys(keyRequest{
+func (w signingTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
+	return w.keys().allocateKeys(keyRequest{
 		Allocate: &fsmpb.Allocate{Pod: c.GetPod(), Keys: c.GetKeys(), PoolOnly: c.GetPoolOnly(), Pool: c.GetPool()},
 		remote:   true, shrink: c.GetShrink() && w.follows(remotePodsShrink),
 	})
@@ -20,7 +20,7 @@ func (w *entryTxn) allocateToSigner(c *fsmpb.AllocateToSigner) Result {
 
 // checkCustody refuses a pod that switches between keystores and the remote signer. Such a pod could keep signing with its
 // keystores while the cluster signs for it too.
-func (w *entryTxn) checkCustody(c keyRequest) *Refusal {
+func (w signingTxn) checkCustody(c keyRequest) *Refusal {
 	if a := w.allocation(c.GetPod()); a.GetPod().GetUid() == c.GetPod().GetUid() && a.GetRemote() != c.remote {
 		return refuseCustodyDiffers(podName(c.GetPod()), a.GetRemote())
 	}
@@ -60,7 +60,7 @@ func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (re
 const maxRemotePods = 100_000
 
 // rememberRemote records that a pod has used the remote signer, so that it gets no keystores even after its allocation has ended.
-func (w *entryTxn) rememberRemote(a *fsmpb.Allocation) {
+func (w signingTxn) rememberRemote(a *fsmpb.Allocation) {
 	if !a.GetRemote() || !w.follows(remotePodsAreRemembered) || first[*fsmpb.RemotePod](w.txn, tableRemotePods, uidKey(a.GetPod())) != nil {
 		return
 	}
@@ -72,7 +72,7 @@ func (w *entryTxn) rememberRemote(a *fsmpb.Allocation) {
 }
 
 // wasRemote reports whether a pod with this namespace and name is remembered as a user of the remote signer.
-func (w *entryTxn) wasRemote(name string) bool {
+func (w signingTxn) wasRemote(name string) bool {
 	for r := range lowerBound[*fsmpb.RemotePod](w.txn, tableRemotePods, nil) {
 		if podName(r.GetPod()) == name {
 			return true
@@ -91,7 +91,7 @@ func uidKey(p *fsmpb.Pod) []byte {
 // For the remote signer, beginCustody creates the history if there is none, and sets Unknown if the key may have signed
 // before. If the pod gets a keystore, it sets Unknown on any existing history, because the cluster will not see what the pod
 // signs.
-func (w *entryTxn) beginCustody(k *fsmpb.Key, remote bool) {
+func (w signingTxn) beginCustody(k *fsmpb.Key, remote bool) {
 	h := first[*fsmpb.SigningHistory](w.txn, tableSigningHistory, k.GetPubkey())
 	switch {
 	case h == nil && remote:
@@ -120,10 +120,10 @@ func remoteProof() *fsmpb.Proof {
 // resumeRemote gives the pods that use the remote signer their keys back when an operator confirms a restore. The backup may
 // lack recent signatures, but the restore has flagged every signing history as incomplete (Unknown). So the signer refuses
 // anything that could conflict with those signatures. It returns the keys.
-func (w *entryTxn) resumeRemote() (pubkeys [][]byte) {
+func (w signingTxn) resumeRemote() (pubkeys [][]byte) {
 	for _, a := range gather(lowerBound[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if a.GetRemote() && a.GetProof() == nil {
-			pubkeys = append(pubkeys, w.resumeHolding(a).GetKeys()...)
+			pubkeys = append(pubkeys, w.keys().resumeHolding(a).GetKeys()...)
 		}
 	}
 	return pubkeys
@@ -131,7 +131,7 @@ func (w *entryTxn) resumeRemote() (pubkeys [][]byte) {
 
 // rewindHistories preserves slashing protection across a restore. It merges the signing histories of old, the state that is
 // being replaced, into those from the backup. Signatures may still be missing, so it sets Unknown on every history.
-func (w *entryTxn) rewindHistories(old *entryTxn) {
+func (w signingTxn) rewindHistories(old *entryTxn) {
 	for _, h := range gather(lowerBound[*fsmpb.SigningHistory](w.txn, tableSigningHistory, nil)) {
 		h = copyHistory(h)
 		h.Unknown = true

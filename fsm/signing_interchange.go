@@ -12,7 +12,7 @@ import (
 // incomplete, so each history is marked as unknown. For such a history, the signer sets a low watermark that covers everything
 // the key could have signed so far. That would make a running validator miss duties, so the import is refused if pods use one
 // of the keys through the remote signer.
-func (w *entryTxn) importHistory(c *fsmpb.ImportHistory) Result {
+func (w signingTxn) importHistory(c *fsmpb.ImportHistory) Result {
 	for _, h := range c.GetHistories() {
 		if refusal := w.checkImportedHistory(h); refusal != nil {
 			return Result{Refusal: refusal}
@@ -36,7 +36,7 @@ func (w *entryTxn) importHistory(c *fsmpb.ImportHistory) Result {
 	return Result{}
 }
 
-func (w *entryTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
+func (w signingTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 	k := w.key(h.GetPubkey())
 	a := h.GetAttestation()
 	b := h.GetBlock()

@@ -143,7 +143,7 @@ func refusePaused(txn *memdb.Txn, p *fsmpb.Pod, pubkey []byte) *Refusal {
 
 // pauseSigning pauses the targets. It refuses a target that does not exist, so that a mistyped name does not look like a
 // successful pause. A target that is already paused keeps its reason.
-func (w *entryTxn) pauseSigning(c *fsmpb.PauseSigning) Result {
+func (w signingTxn) pauseSigning(c *fsmpb.PauseSigning) Result {
 	if n := len(c.GetTargets()); n == 0 || n > MaxPauseTargets || c.GetReason() == "" {
 		return Result{Refusal: refusePauseInvalid(n, MaxPauseTargets)}
 	}
@@ -158,7 +158,7 @@ func (w *entryTxn) pauseSigning(c *fsmpb.PauseSigning) Result {
 	return Result{}
 }
 
-func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
+func (w signingTxn) targetExists(t *fsmpb.PauseTarget) bool {
 	v := w.view()
 	if t.GetPool() != "" && t.GetScope() != fsmpb.PauseTarget_SCOPE_POD {
 		return false
@@ -185,7 +185,7 @@ func (w *entryTxn) targetExists(t *fsmpb.PauseTarget) bool {
 // pause pauses signing for a target. If the target is already paused, the existing pause stays, with one exception: an
 // automatic pause replaces a pause with a different cause. The automatic cause must be stored, because it can require an
 // operator's confirmation before signing resumes.
-func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
+func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
 	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
 		if hasBlock(old) && !old.GetOutlastsBlock() {
 			mustInsert(w.txn, tablePauses, outlastingBlock(old))
@@ -202,7 +202,7 @@ func (w *entryTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason s
 
 // hasOwnPause reports whether this key is paused individually, and not just through its pod or pool. [entryTxn.putKey]
 // stores the answer in the key's field Paused.
-func (w *entryTxn) hasOwnPause(k *fsmpb.Key) bool {
+func (w signingTxn) hasOwnPause(k *fsmpb.Key) bool {
 	return w.follows(pausedKeysAreSetAside) && w.hasRows(tablePauses) && w.view().Pause(KeyTarget(k.GetPubkey())) != nil
 }
 
@@ -211,21 +211,21 @@ func (w *entryTxn) hasOwnPause(k *fsmpb.Key) bool {
 //
 // A newly paused key may be reserved for a pod that is still waiting for its keystores. That reservation is canceled, so that
 // the pod gets a different key.
-func (w *entryTxn) markPausedKey(t *fsmpb.PauseTarget) {
+func (w signingTxn) markPausedKey(t *fsmpb.PauseTarget) {
 	old := w.view().PausedKey(t)
 	if old == nil || old.GetPaused() == w.hasOwnPause(old) {
 		return
 	}
 	k := copyKey(old)
 	if !old.GetPaused() && k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && !w.requestOf(k).GetRemote() {
-		w.takeFromRequest(k)
+		w.keys().takeFromRequest(k)
 	}
 	w.putKey(k)
 }
 
 // markPausedKeys updates the Paused field of every key that is paused individually. That is needed after a restore, and for
 // pauses that were created before [pausedKeysAreSetAside].
-func (w *entryTxn) markPausedKeys() {
+func (w signingTxn) markPausedKeys() {
 	for _, p := range gather(w.view().Pauses()) {
 		w.markPausedKey(p.GetTarget())
 	}
@@ -233,7 +233,7 @@ func (w *entryTxn) markPausedKeys() {
 
 // pauseOnSlashing pauses the key's pool if the key has changed from active to slashed and the pool's settings ask for that.
 // A key that was already slashed when the cluster first saw it pauses nothing.
-func (w *entryTxn) pauseOnSlashing(old, k *fsmpb.Key) {
+func (w signingTxn) pauseOnSlashing(old, k *fsmpb.Key) {
 	if !isSlashedAndInUse(k) || isSlashedAndInUse(old) || !strings.HasPrefix(old.GetValidatorStatus(), "active_") {
 		return
 	}
@@ -243,7 +243,7 @@ func (w *entryTxn) pauseOnSlashing(old, k *fsmpb.Key) {
 }
 
 // resumeSigning ends the pauses of exactly these targets. Wider and narrower pauses stay in force.
-func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
+func (w signingTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 	if n := len(c.GetTargets()); n == 0 || n > MaxPauseTargets {
 		return Result{Refusal: refusePauseInvalid(n, MaxPauseTargets)}
 	}
@@ -262,13 +262,13 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 		detail := ""
 		if k := v.PausedKey(t); k != nil && p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
 			detail = "confirmed to be stopped elsewhere"
-			w.confirmStoppedElsewhere(copyKey(k), c)
+			w.keys().confirmStoppedElsewhere(copyKey(k), c)
 		}
 		w.markPausedKey(t)
 		w.record("signing.resume", TargetName(t), detail)
 	}
 	if w.follows(useElsewhereIsWaitedOut) {
-		w.endQuarantinesWithoutPod()
+		w.keys().endQuarantinesWithoutPod()
 	}
 	return Result{}
 }
@@ -276,7 +276,7 @@ func (w *entryTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 func (c *checker) checkPauses() {
 	w := &entryTxn{txn: c.view.txn, meta: c.meta}
 	for k := range c.view.Keys(nil) {
-		if k.GetPaused() != w.hasOwnPause(k) {
+		if k.GetPaused() != w.signing().hasOwnPause(k) {
 			c.failf("key %x is marked as paused: %t, against the table of pauses", k.GetPubkey(), k.GetPaused())
 		}
 	}

@@ -21,7 +21,7 @@ func (v *View) RepeatedRefusal(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequ
 }
 
 // refuseWithoutConflict refuses a signing request for reasons other than slashing protection: a malformed request, the gate,
-// or clocks that disagree. It checks them in the same order as [entryTxn.decideForPod].
+// or clocks that disagree. It checks them in the same order as [signingTxn.decideForPod].
 func (v *View) refuseWithoutConflict(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) *Refusal {
 	if refusal := checkSigningRequest(r, slotsPerEpoch); refusal != nil {
 		return refusal
@@ -30,7 +30,7 @@ func (v *View) refuseWithoutConflict(p *fsmpb.Pod, pubkey []byte, r *fsmpb.Signi
 	if refusal := v.RefuseUse(pubkey, Use{Purpose: ForDuty, Pod: p}); refusal != nil {
 		return refusal
 	}
-	h := w.signingHistory(pubkey)
+	h := w.signing().signingHistory(pubkey)
 	next, refusal := decideMessage(h, r)
 	slot := max(r.GetAttestationSlot(), r.GetBlock().GetSlot())
 	switch {

@@ -68,7 +68,7 @@ func tokenID(t *fsmpb.Token) string {
 
 // createToken stores an access token. The result is the stored [*fsmpb.Token]. Repeating it with the same content changes
 // nothing.
-func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
+func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 	asked := c.GetToken()
 	if c.GetBind() {
 		return w.bindToken(asked)
@@ -117,7 +117,7 @@ func (w *entryTxn) createToken(c *fsmpb.CreateToken) Result {
 // makeRoomForToken enforces the limits on the number of tokens before t is stored. If t belongs to a user who already has
 // MaxUserTokens, that user's oldest token is revoked. If the cluster has too many tokens, those that expired first are revoked.
 // t is refused if that would not be enough.
-func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
+func (w tokenTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 	n := 0
 	var own, expired []*fsmpb.Token
 	for other := range lowerBound[*fsmpb.Token](w.txn, tableTokens, nil) {
@@ -150,7 +150,7 @@ func (w *entryTxn) makeRoomForToken(t *fsmpb.Token) *Refusal {
 // extendTokens postpones the expiry of tokens, including expired ones. It never shortens a token's life, so a command that
 // arrives late cannot undo a later one. A suspended token stays suspended. The result is a slice with the stored
 // [*fsmpb.Token] for each ID.
-func (w *entryTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
+func (w tokenTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
 	expires := c.GetExpiresWallMs()
 	if expires < 0 {
 		return Result{Refusal: refuseTokenExpiryInvalid()}
@@ -176,7 +176,7 @@ func (w *entryTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
 }
 
 // revokeToken deletes a token.
-func (w *entryTxn) revokeToken(c *fsmpb.RevokeToken) Result {
+func (w tokenTxn) revokeToken(c *fsmpb.RevokeToken) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
 	if t == nil {
 		return Result{Refusal: refuseTokenUnknown(truncate(c.GetId()))}
@@ -185,7 +185,7 @@ func (w *entryTxn) revokeToken(c *fsmpb.RevokeToken) Result {
 	return Result{}
 }
 
-func (w *entryTxn) dropToken(t *fsmpb.Token) {
+func (w tokenTxn) dropToken(t *fsmpb.Token) {
 	mustDelete(w.txn, tableTokens, t)
 	w.record("token.revoke", t.GetId(), tokenText(t))
 }
@@ -291,8 +291,8 @@ func namesUser(cloud *fsmpb.LogicalCloud, user string) bool {
 
 // setTokenUser binds a token to a user of a cloud. An empty user means the cloud's default user. The token stores that
 // user's actual name, because the default can change.
-func (w *entryTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
-	o := w.cloud(t.GetProjects()[0], cloud)
+func (w tokenTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
+	o := w.clouds().cloud(t.GetProjects()[0], cloud)
 	user = cmp.Or(user, o.GetCloud().GetUser())
 	switch {
 	case o == nil:
@@ -309,7 +309,7 @@ func (w *entryTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 
 // bindToken binds a token that has no cloud yet to the default user of the given cloud. The result is the stored
 // [*fsmpb.Token]. If an earlier command has already bound the token, it stays unchanged and may refer to a different cloud.
-func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
+func (w tokenTxn) bindToken(asked *fsmpb.Token) Result {
 	t := first[*fsmpb.Token](w.txn, tableTokens, []byte(asked.GetId()))
 	switch {
 	case t.GetRole() != roleUser:
@@ -329,20 +329,20 @@ func (w *entryTxn) bindToken(asked *fsmpb.Token) Result {
 // revokingFormerUsers wraps a handler that changes or deletes an object. If the handler removes users from a cloud or
 // deletes the cloud, the wrapper revokes those users' tokens. Otherwise an old token would be valid for a later user or
 // cloud with the same name. It also revokes the tokens of users who have got an identity.
-func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](handle func(*entryTxn, T) Result) func(*entryTxn, T) Result {
-	return func(w *entryTxn, c T) Result {
+func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](handle func(cloudTxn, T) Result) func(cloudTxn, T) Result {
+	return func(w cloudTxn, c T) Result {
 		result := handle(w, c)
 		if result.Refusal == nil && c.GetObject().GetCloud() != nil {
-			w.revokeFormerUsers(c.GetObject())
+			w.tokens().revokeFormerUsers(c.GetObject())
 		}
 		return result
 	}
 }
 
-func (w *entryTxn) revokeFormerUsers(o *fsmpb.Object) {
+func (w tokenTxn) revokeFormerUsers(o *fsmpb.Object) {
 	project := o.GetCloud().GetProject()
 	name := o.GetCloud().GetMetadata().GetName()
-	cloud := w.cloud(project, name).GetCloud()
+	cloud := w.clouds().cloud(project, name).GetCloud()
 	for _, t := range gather(lowerBound[*fsmpb.Token](w.txn, tableTokens, nil)) {
 		if IsTokenOf(t, project, name) && (!namesUser(cloud, t.GetUser()) || signsIn(cloud, t.GetUser())) {
 			w.dropToken(t)

@@ -48,7 +48,7 @@ func namesOnePerson(email, subject string) bool {
 
 // setSuspension changes nothing when it is repeated. The proposer lowers the case of the address, because the result of that
 // depends on a program's version of Unicode.
-func (w *entryTxn) setSuspension(c *fsmpb.SetSuspension) Result {
+func (w tokenTxn) setSuspension(c *fsmpb.SetSuspension) Result {
 	if !namesOnePerson(c.GetEmail(), c.GetSubject()) {
 		return Result{Refusal: refuseSuspensionInvalid(maxPersonBytes)}
 	}
@@ -64,7 +64,7 @@ func (w *entryTxn) setSuspension(c *fsmpb.SetSuspension) Result {
 	return Result{Value: old}
 }
 
-func (w *entryTxn) addSuspension(c *fsmpb.SetSuspension) Result {
+func (w tokenTxn) addSuspension(c *fsmpb.SetSuspension) Result {
 	if len(gather(w.view().Suspensions())) >= MaxSuspensions {
 		return Result{Refusal: refuseSuspensionsTooMany(MaxSuspensions)}
 	}
@@ -86,7 +86,7 @@ func suspensionSubject(c *fsmpb.SetSuspension) subject {
 }
 
 // keepSuspensions adds the suspensions of the discarded state to those of the backup.
-func (w *entryTxn) keepSuspensions(old *entryTxn) {
+func (w tokenTxn) keepSuspensions(old *entryTxn) {
 	for s := range old.view().Suspensions() {
 		mustInsert(w.txn, tableSuspensions, s)
 	}

@@ -94,7 +94,7 @@ func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 		spare := []*fsmpb.Deposit{}
 		for d := range v.DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_PLANNED) {
 			switch k := v.Key(d.GetPubkey()); {
-			case k.GetReservedBy() == "" && !w.isWanted(d):
+			case k.GetReservedBy() == "" && !w.deposits().isWanted(d):
 			case k.GetReservedBy() == "" && PoolID(k) == 0:
 				spare = append(spare, d)
 			case named:

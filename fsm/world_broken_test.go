@@ -41,7 +41,7 @@ var brokenRules = map[string]brokenRule{
 	"clusters stay left":          {"restore_clouds.go", "left = w.clustersLeft(c, old)", ""},
 	"clouds stay terminated":      {"restore_clouds.go", "n.plan.References = nil", ""},
 	"kept namespaces carry over":  {"restore_clouds.go", "w.keepKeptNamespaces(old)", ""},
-	"removals keep namespaces":    {"restore_clouds.go", "w.keepNamespace(c)", ""},
+	"removals keep namespaces":    {"restore_clouds.go", "w.clouds().keepNamespace(c)", ""},
 	"groups are suspended":        {"restore_clouds.go", "c.Plan.Settings.Groups = nil", ""},
 	"pools are narrowed":          {"restore_revocations.go", "narrowSettings(saved, chosen)\n", "proto.CloneOf(saved)\n"},
 	"pools stay closed":           {"restore_revocations.go", "p.Settings.Namespaces = nil", ""},
