@@ -80,8 +80,9 @@ func TestCloudsAndValidatorsShareNoReference(t *testing.T) {
 	ofValidators := regexp.MustCompile(`^(legacy_)?(key|pool|deposit|signing)[_.]`).MatchString
 	require.Contains(t, source.references, reference{"cloud", "cloudTxn", "restore_clouds.go", "cloud_table.go"}, "calls must be resolved")
 	for _, r := range source.references {
-		crosses := ofClouds(r.usedIn) && ofValidators(r.declaredIn) || ofValidators(r.usedIn) && ofClouds(r.declaredIn)
-		assert.False(t, crosses, "%s uses %s of %s: move it to a file that belongs to neither", r.usedIn, r.name, r.declaredIn)
+		fromClouds := ofClouds(r.usedIn) && ofValidators(r.declaredIn)
+		toClouds := ofValidators(r.usedIn) && ofClouds(r.declaredIn)
+		assert.False(t, fromClouds || toClouds, "%s uses %s of %s: move it to a file that belongs to neither", r.usedIn, r.name, r.declaredIn)
 	}
 }
 

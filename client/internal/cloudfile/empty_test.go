@@ -27,7 +27,8 @@ func TestEmptyFieldsOfACloudThatWouldGrantOrDelete(t *testing.T) {
 
 func TestOtherEmptyFieldsOfACloudCountAsAbsent(t *testing.T) {
 	t.Parallel()
-	clouds, err := parse([]byte(head + "  groups:\n  clusterRoles: []\n  permissions: [{name: a, apiGroups: [], resources: pods, verbs: get}]"))
+	const fields = "  groups:\n  clusterRoles: []\n  permissions: [{name: a, apiGroups: [], resources: pods, verbs: get}]"
+	clouds, err := parse([]byte(head + fields))
 	require.NoError(t, err)
 	require.Len(t, clouds[0].warnings, 1)
 	require.Contains(t, clouds[0].warnings[0], "line 7: groups has no value")
