@@ -208,10 +208,12 @@ func (got kubeconfigState) version(v *fsm.View) string {
 	switch {
 	case len(got.rows) != 1:
 		return ""
-	case fsm.HasIdentity(got.cloud, got.cloud.GetGeneration()):
-		return fmt.Sprint(controller.AccountName(v, got.rows[0]), "-", v.Meta().GetLiftedSuspensions())
+	case !fsm.HasIdentity(got.cloud, got.cloud.GetGeneration()):
+		return got.rows[0].GetSerial()
+	case v.Meta().GetLiftedSuspensions() == 0:
+		return controller.AccountName(v, got.rows[0]) // Version 0.6.0 keeps a token only if this is its account's name.
 	}
-	return got.rows[0].GetSerial()
+	return fmt.Sprint(controller.AccountName(v, got.rows[0]), "-", v.Meta().GetLiftedSuspensions())
 }
 
 // yamlAnswer returns an answer that sends the text and then zeroes it in memory.

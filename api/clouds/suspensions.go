@@ -73,7 +73,8 @@ func (s *Service) suspend(c *httpserver.Call, p wire.Person) (httpserver.Answer,
 	for _, sweep := range people.SweepSuspended(ctx, c.Node().View()) {
 		result.DeletedAccounts += sweep.Deleted
 		if sweep.Problem != nil {
-			result.Pending = append(result.Pending, wire.PendingCluster{Provider: sweep.Provider, Cluster: sweep.Cluster, Reason: sweep.Problem.Detail})
+			pending := wire.PendingCluster{Provider: sweep.Provider, Cluster: sweep.Cluster, Reason: sweep.Problem.Detail}
+			result.Pending = append(result.Pending, pending)
 		}
 	}
 	return httpserver.OK(result), nil

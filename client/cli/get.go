@@ -33,6 +33,7 @@ func getCommand(a *kit.App) *cobra.Command {
 	add("pool", listOrShow(keys.PoolsCommand(a), "get"))
 	add("member", below(admin.ClusterCommand(a), "status"), "nodes", "node")
 	add("token", below(admin.TokensCommand(a), "list"))
+	add("suspension", below(admin.PeopleCommand(a), "list"), "people")
 	add("context", below(admin.ContextCommand(a), "list"))
 	add("backup", below(admin.BackupCommand(a), "list"))
 	cloudGroup := clouds.CloudsCommand(a)

@@ -47,7 +47,7 @@ var nameUses = map[string][]string{
 	"deposits list": {"get deposits NAME", "deposits show NAME"},
 	"pools list":    {"get pools NAME", "pools get NAME", "keys list --pool NAME", "pause --pool NAME --reason x", "resume --pool NAME"},
 	"tokens list":   {"get token NAME", "tokens extend NAME", "tokens confirm NAME", "tokens revoke NAME"},
-	"people list":   {"people suspend NAME", "people resume NAME"},
+	"people list":   {"get suspension NAME", "people suspend NAME", "people resume NAME"},
 	"context list":  {"get context NAME", "context use NAME", "whoami --context NAME", "logout NAME", "context delete NAME"},
 	"clouds list": {
 		"get cloud NAME", "clouds get NAME", "clouds status NAME", "clouds change NAME --description x", "clouds update NAME --wait",

@@ -76,6 +76,9 @@ func TestGrammarGetTakesEveryKindInSingularAndPlural(t *testing.T) {
 			continue
 		}
 		singular := strings.TrimSuffix(cmd.Name(), "s")
+		if singular == "people" {
+			singular = "suspension" // Only the provider knows the other people.
+		}
 		for _, word := range []string{singular, singular + "s"} {
 			kind := subcommand(get, word)
 			require.NotNil(t, kind, "get %s", word)

@@ -44,8 +44,9 @@ func (c *Controller) SweepSuspended(ctx context.Context, view *fsm.View) []Sweep
 	for i := range sweeps {
 		all.Go(func() {
 			s := &sweeps[i]
-			var err error
-			if s.Deleted, err = c.sweep(ctx, clusterKey{s.Provider, s.Cluster}); err != nil {
+			deleted, err := c.sweep(ctx, clusterKey{s.Provider, s.Cluster})
+			s.Deleted = deleted
+			if err != nil {
 				s.Problem = problemOf(err)
 			}
 		})

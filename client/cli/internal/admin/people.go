@@ -131,9 +131,13 @@ func (f *personFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.
 
 func listSuspendedCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
-	cmd := l.List(a, "list", "List the suspended people", kit.NoArguments,
-		func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
+	cmd := l.List(a, "list [PERSON]", "List the suspended people", kit.OptionalArgument("address"),
+		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			list, err := c.Suspensions(ctx)
+			if err != nil {
+				return err
+			}
+			list, err = kit.Named(list, args, "suspension", func(s wire.Suspension) []string { return []string{personText(s)} })
 			if err != nil {
 				return err
 			}
