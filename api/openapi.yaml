@@ -6422,6 +6422,7 @@ components:
       properties:
         suspension: {$ref: "#/components/schemas/Suspension"}
         deletedAccounts: {type: integer, description: How many service accounts this request has deleted.}
+        subjects: {type: array, items: {type: string}, description: The subjects that have used those accounts under the suspended address.}
         pending:
           type: array
           description: The Kubernetes clusters in which a token of a suspended person may still work. The leader keeps trying.

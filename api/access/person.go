@@ -20,6 +20,8 @@ type User struct {
 	// Teams and OmittedGroups are set in a session; see teams.go.
 	Teams         []byte `json:"teams,omitempty"`
 	OmittedGroups int    `json:"omitted,omitempty"`
+	// SignedIn tells her sessions apart, also in forwarded requests. It is in nanoseconds since 1970, and 0 up to version 0.6.0.
+	SignedIn int64 `json:"at,omitempty"`
 	// WantedCloud is PROJECT/NAME of the logical cloud whose groups a new session must hold. It can be empty.
 	WantedCloud string `json:"-"`
 }

@@ -46,6 +46,7 @@ func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, erro
 
 // SignInUser starts a session for a user whom the OIDC provider has authenticated, and returns the session's cookie.
 func (g *Gate) SignInUser(r *http.Request, u User) (Caller, *http.Cookie, error) {
+	u.SignedIn = failpoint.Now().UnixNano()
 	u = u.forSession(g.cfg.Users, g.state())
 	return g.beginSession(r, session{User: &u})
 }

@@ -19,6 +19,7 @@ var (
 	emailAddress = regexp.MustCompile(`^[^@<>,;:*\pZ\pC]+@[\pL\pN._-]+$`)
 	// subjectText follows OpenID Connect Core, section 2: at most 255 characters of ASCII.
 	subjectText = regexp.MustCompile(`^[!-~]([ -~]{0,253}[!-~])?$`)
+	teamName    = regexp.MustCompile(`^[A-Za-z0-9][\w.@+-]*$`)
 	// groupText allows paths and distinguished names, but no invisible character and no space at either end.
 	groupText = regexp.MustCompile(`^[^\pZ\pC](( |[^\pZ\pC])*[^\pZ\pC])?$`)
 )
@@ -38,6 +39,10 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 			return nil
 		}
 		users[user] = readIdentity(entry)
+		if users[user].GetGroup() != "" && !teamName.MatchString(user) {
+			all.Fail(problem.QuoteName(user), "members type this name into their shells: "+
+				"begin it with a letter or digit, and use only those and . _ @ + -")
+		}
 		if old[user] == nil && !c.OffersOIDC() {
 			all.Fail(problem.QuoteName(user), "the user would lose its credentials, and nobody can sign in: first set --oidc-issuer on the servers")
 		}

@@ -47,7 +47,7 @@ func (s *Service) recordOnce(c *httpserver.Call, want kubeconfigRequest, got kub
 	if want.owner == nil {
 		return recordKubeconfig(c, want, got)
 	}
-	key := fmt.Sprint(c.Caller.Key(), " ", c.Session().Expires.UnixNano(), " ", got.cloud.GetGeneration())
+	key := fmt.Sprint(c.Caller.Key(), " ", want.owner.SignedIn, " ", got.cloud.GetGeneration())
 	if s.recorded.Used(key, failpoint.Now()) {
 		return got, nil
 	}

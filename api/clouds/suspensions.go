@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -21,14 +22,14 @@ const (
 )
 
 // SuspensionRoutes returns the operations that suspend people. They also work while logical clouds are turned off, because a
-// suspension bars a person from the page as well.
+// suspension bars a person from the page as well. A stolen cookie must not be able to lock everybody out, or to use up the limit.
 func (s *Service) SuspensionRoutes() []httpserver.Route {
 	const path = "/v1/suspensions"
 	op := httpserver.NewRoute
 	admins := httpserver.Access{Rule: access.Admins}
 	return []httpserver.Route{
 		op(http.MethodGet, path, readers.WithSessions(), httpserver.Reads, listSuspensions),
-		op(http.MethodPost, path, admins.WithSessions(), httpserver.OnLeader, httpserver.WithBody(s.suspend)),
+		op(http.MethodPost, path, admins.NoSessions(), httpserver.OnLeader, httpserver.WithBody(s.suspend)),
 		op(http.MethodPost, path+"/lift", admins.NoSessions(), httpserver.OnLeader, httpserver.WithBody(resume)),
 	}
 }
@@ -72,6 +73,11 @@ func (s *Service) suspend(c *httpserver.Call, p wire.Person) (httpserver.Answer,
 	defer cancel()
 	for _, sweep := range people.SweepSuspended(ctx, c.Node().View()) {
 		result.DeletedAccounts += sweep.Deleted
+		for _, holder := range sweep.Holders {
+			if p.Email != "" && strings.EqualFold(holder.Email, p.Email) && !slices.Contains(result.Subjects, holder.Subject) {
+				result.Subjects = append(result.Subjects, holder.Subject)
+			}
+		}
 		if sweep.Problem != nil {
 			pending := wire.PendingCluster{Provider: sweep.Provider, Cluster: sweep.Cluster, Reason: sweep.Problem.Detail}
 			result.Pending = append(result.Pending, pending)

@@ -2,9 +2,7 @@ package overview
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -95,17 +93,4 @@ func (s *snapshot) attention(c *access.Caller) wire.Attention {
 		return cmp.Or(cmp.Compare(x.Severity, y.Severity), x.Since.Compare(y.Since), cmp.Compare(x.Title, y.Title))
 	})
 	return a
-}
-
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9._/:-]+$`)
-
-// shell joins words to a command line, and quotes them for a shell where necessary. The words contain names that callers
-// have chosen, and people paste these commands into a terminal.
-func shell(words ...string) string {
-	for i, word := range words {
-		if !plainWord.MatchString(word) {
-			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(words, " ")
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
@@ -32,7 +33,7 @@ func TestEveryItemBeginsWithItsKind(t *testing.T) {
 
 func TestNamesInCommandsStayText(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, `--pod web-0 'a $b' 'it'\''s' ''`, shell("--pod", "web-0", "a $b", "it's", ""))
+	require.Equal(t, `--pod web-0 'a $b' 'it'\''s' ''`, shell.Join("--pod", "web-0", "a $b", "it's", ""))
 }
 
 func TestMembersThatConfirmDifferentlyAreNamed(t *testing.T) {

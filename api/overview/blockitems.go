@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
@@ -70,7 +71,7 @@ func lostBlockItem(p *fsmpb.Pod, lost []beacon.Proposal) item {
 	it.text = fmt.Sprintf("The chain lacks %s signed for this pod, the last in slot %d. Other pods cannot propose once it was signed.",
 		format.Plural(len(lost), "block"), lost[len(lost)-1].Slot)
 	it.action = "Check that its beacon node is synced and has peers, and that its builder delivers. Pause the pod until then."
-	it.command = "keysteward pause --pod " + shell(it.object) + " --reason 'loses blocks'"
+	it.command = "keysteward pause --pod " + shell.Join(it.object) + " --reason 'loses blocks'"
 	return it
 }
 
@@ -124,6 +125,6 @@ func mispaidItem(b beacon.Proposal) item {
 		text:     fmt.Sprintf("In the block of slot %d, builder %s paid %s instead of %s.", b.Slot, b.PaidBy, b.PaidTo, b.OwedTo),
 		action: "Look up the validator's registration at the relay. If it has the pool's address, report the block and drop that relay. " +
 			"Otherwise it is an older one, or was signed with a keystore: register again.",
-		command: "keysteward keys show " + shell(b.Pubkey),
+		command: "keysteward keys show " + shell.Join(b.Pubkey),
 	}
 }

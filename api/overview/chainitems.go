@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
@@ -136,7 +137,7 @@ func manyElsewhereItem(keys int, epoch uint64, target ...string) item {
 		text: fmt.Sprintf("%d keys signed in epoch %d, but not through this cluster. None was paused: the beacon node can be wrong.",
 			keys, epoch),
 		action:  "Check them with another beacon node. If they do sign, pause signing and stop the other validator client.",
-		command: "keysteward pause " + shell(target...) + " --reason 'keys run elsewhere'",
+		command: "keysteward pause " + shell.Join(target...) + " --reason 'keys run elsewhere'",
 	}
 }
 

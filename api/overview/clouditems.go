@@ -8,6 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/clouds"
@@ -47,7 +48,7 @@ func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 		kind: attention.CloudWaiting, object: name, title: "Cloud " + name + " waits in " + row.GetCluster(),
 		since: cmp.Or(httpserver.Time(row.GetSinceWallMs()), c.taken),
 		text:  withReason("Reason "+row.GetCode(), row.GetDetail()), action: "Remove the cause. The leader retries automatically.",
-		command:  "keysteward clouds status " + shell(row.GetProject(), row.GetCloud()),
+		command:  "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
 		concerns: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
 	}
 	if failed {
@@ -56,7 +57,7 @@ func (c *census) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 		it.text = withReason("The Kubernetes cluster issued no certificate",
 			row.GetDetail())
 		it.action = "Remove the cause, then request another one."
-		it.command = "keysteward clouds update " + shell(row.GetProject(), row.GetCloud())
+		it.command = "keysteward clouds update " + shell.Join(row.GetProject(), row.GetCloud())
 	}
 	return it, true
 }
@@ -76,7 +77,7 @@ func (c *census) checkIdentities(view *fsm.View) {
 			since:    httpserver.Time(lastAction.GetWallMs()),
 			text:     "These people get no kubeconfigs. A restore suspends all, because the backup can name people who were removed since.",
 			action:   "Apply the clouds' files again, without the people who should have no access.",
-			command:  "keysteward clouds users list " + shell(project),
+			command:  "keysteward clouds users list " + shell.Join(project),
 			concerns: func(caller *access.Caller) bool { return caller.SeesProject(project) },
 		})
 	}
@@ -99,20 +100,20 @@ func (c *census) checkKubernetesClusters(view *fsm.View) {
 				kind: attention.KubernetesCluster, object: name, title: "Test logins to " + name + " fail",
 				since:  httpserver.Time(h.GetSinceWallMs()),
 				text:   withReason("Its kubeconfigs may not work", h.GetDetail()),
-				action: "Repair the address in users' kubeconfigs.", command: "keysteward clouds clusters check " + shell(provider, cluster),
+				action: "Repair the address in users' kubeconfigs.", command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
 			})
 		case h.GetCode() != "" && c.lasted(h.GetSinceWallMs(), cloudGrace):
 			c.found = append(c.found, item{
 				kind: attention.KubernetesCluster, object: name, title: "Kubernetes cluster " + name + " is not usable",
 				since:  httpserver.Time(h.GetSinceWallMs()),
 				text:   withReason("Its clouds are not updated and their certificates not renewed", cmp.Or(h.GetDetail(), h.GetCode())),
-				action: "Repair the cluster, or replace its kubeconfig.", command: "keysteward clouds clusters check " + shell(provider, cluster),
+				action: "Repair the cluster, or replace its kubeconfig.", command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
 			})
 		case !expires.IsZero() && expires.Sub(c.taken) < credentialNotice:
 			c.found = append(c.found, item{
 				kind: attention.KubernetesCredential, object: name, title: "Credential of " + name + " expires", since: expires.Add(-credentialNotice),
 				text:   "After " + expires.Format("2 January 15:04 MST") + " its clouds are not updated and their certificates not renewed.",
-				action: "Replace its kubeconfig.", command: "keysteward clouds clusters update " + shell(provider, cluster) + " --kubeconfig FILE",
+				action: "Replace its kubeconfig.", command: "keysteward clouds clusters update " + shell.Join(provider, cluster) + " --kubeconfig FILE",
 			})
 		}
 	}
@@ -122,7 +123,7 @@ func (c *census) checkKubernetesClusters(view *fsm.View) {
 func refusesUsersItem(k *fsmpb.KubernetesCluster) item {
 	h := k.GetHealth()
 	name := k.GetProvider() + "/" + k.GetMetadata().GetName()
-	arguments := shell(k.GetProvider(), k.GetMetadata().GetName())
+	arguments := shell.Join(k.GetProvider(), k.GetMetadata().GetName())
 	it := item{
 		kind: attention.KubernetesCluster, object: name, title: "Users cannot log in to " + name, since: httpserver.Time(h.GetSinceWallMs()),
 		text:   withReason("No kubeconfigs are served for it", h.GetDetail()),

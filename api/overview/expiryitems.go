@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 )
@@ -119,7 +120,7 @@ func (g tokenGroup) command(expired bool) string {
 	default:
 		words = append(words, "--all-pods", "--namespace", g[0].Caller.Pod.Namespace)
 	}
-	return shell(words...)
+	return shell.Join(words...)
 }
 
 // concerns reports whether the expiry warning for these tokens is shown to a caller with restricted access. Every token in the

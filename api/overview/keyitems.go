@@ -8,6 +8,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/format"
@@ -44,7 +45,7 @@ func (c *census) checkQuarantine(a *fsmpb.Allocation) {
 		it.action = "Restart the pod: its next request ends the quarantine. If it no longer runs, see the runbook: Restore a backup."
 	} else {
 		it.action = "Stop the validator permanently, then confirm it. If it still runs, its keys are slashed."
-		it.command = "keysteward release --confirm-stopped " + shell("--namespace", p.GetNamespace(), "--pod", p.GetName(),
+		it.command = "keysteward release --confirm-stopped " + shell.Join("--namespace", p.GetNamespace(), "--pod", p.GetName(),
 			"--pod-uid", p.GetUid())
 	}
 	c.found = append(c.found, it)

@@ -8,6 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
@@ -55,7 +56,7 @@ func widePauseItem(p *fsmpb.Pause) item {
 	case fsmpb.PauseTarget_SCOPE_POD:
 		namespace, pod, _ := strings.Cut(t.GetName(), "/")
 		it.action = "The validators miss their duties until you resume, unless other pods of a shared pool serve them."
-		it.command = "keysteward resume " + shell("--pod", t.GetName())
+		it.command = "keysteward resume " + shell.Join("--pod", t.GetName())
 		it.concerns = func(c *access.Caller) bool {
 			if t.GetPool() != "" {
 				return c.SeesInPool(namespace, pod, t.GetPool())
@@ -63,7 +64,7 @@ func widePauseItem(p *fsmpb.Pause) item {
 			return c.Sees(namespace, pod)
 		}
 	case fsmpb.PauseTarget_SCOPE_POOL:
-		it.command = "keysteward resume " + shell("--pool", t.GetName())
+		it.command = "keysteward resume " + shell.Join("--pool", t.GetName())
 		it.concerns = hasPool(t.GetName())
 	default:
 		it.command = "keysteward resume --all"

@@ -6,6 +6,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
@@ -74,7 +75,7 @@ func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item)
 	items = append(items, s.lostBlockItems(view)...)
 	if s.unplaced > 0 {
 		items = append(items, item{
-			kind: attention.KeysWithoutPool, title: "Adopted keys have no pool", command: "keysteward keys list --pool " + shell(fsm.NoPool),
+			kind: attention.KeysWithoutPool, title: "Adopted keys have no pool", command: "keysteward keys list --pool " + shell.Join(fsm.NoPool),
 			text:   "The chain has deposits for " + format.Plural(s.unplaced, "key") + " of this seed. No named pool gets new deposits meanwhile.",
 			action: "Name their pool with keysteward keys move, or register their deposit data with keysteward keys generate --earlier.",
 		})

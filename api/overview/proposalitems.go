@@ -9,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
@@ -242,6 +243,6 @@ func proposalItem(c cause, failed []beacon.Proposal) item {
 	if c.refusal == string(signer.WrongRecipient) {
 		it.action = "Give the validator client and its beacon node the pool's fee recipient."
 	}
-	it.command = "keysteward keys show " + shell(last.Pubkey)
+	it.command = "keysteward keys show " + shell.Join(last.Pubkey)
 	return it
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/internal/shell"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/clouds"
@@ -32,7 +33,7 @@ type ownCloudRow struct {
 	Contexts []ownContext
 }
 
-// ownContext is a context as "keysteward kubeconfig get --merge" names it.
+// ownContext is a context as "keysteward kubeconfig get --merge" names it, quoted for a shell.
 type ownContext struct {
 	Name   string
 	Status status
@@ -57,7 +58,7 @@ func newOwnCloudRow(v *fsm.View, own wire.OwnCloud) ownCloudRow {
 	row.Rights = grantsOf(v, v.Cloud(own.Project, own.Cloud)).to(cloudMember{Name: own.User})
 	for _, reference := range own.References {
 		name := own.User + "@" + reference + "/" + own.Project + "/" + own.Cloud
-		row.Contexts = append(row.Contexts, ownContext{Name: name, Status: ownStatus(v, own, reference)})
+		row.Contexts = append(row.Contexts, ownContext{Name: shell.Join(name), Status: ownStatus(v, own, reference)})
 	}
 	return row
 }

@@ -27,7 +27,7 @@ func sessionChanges() []string {
 		"DELETE /v1/allocations/{namespace}/{pod}", "POST /v1/allocations/{namespace}/{pod}/lease",
 		"POST /v1/keys/{pubkey}/confirm-stopped", "POST /v1/keys/{pubkey}/retire",
 		"POST /v1/signing/pause", "POST /v1/signing/resume", "POST /v1/deposits/resume", "POST /v1/restore/confirm",
-		"POST /v1/seal/verify", "POST /v1/seal/rotate", "POST /v1/cluster/transfer", "POST /v1/suspensions",
+		"POST /v1/seal/verify", "POST /v1/seal/rotate", "POST /v1/cluster/transfer",
 		"DELETE /v1/tokens/{id}", "DELETE " + cloud + "/tokens/{id}", "POST " + cluster + "/check",
 	}
 	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key", "apply", "stop"} {

@@ -3,6 +3,7 @@ package servertest
 import (
 	"context"
 	"fmt"
+	"html"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -80,6 +81,9 @@ func TestMemberGetsHerOwnTokenAndOneRecordForEachSession(t *testing.T) {
 		require.Contains(t, h.kubeconfig(ofR1, nina).Body.String(), "token-of-id-nina")
 		require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?user=bob", nina).Code)
 	}
+	follower := newHarness(t, withPeople(t), func(c *api.Config) { c.HTTP.Members = inProcess(h.server.ServeForwarded) })
+	follower.node.follow("node-b", "https://b.example:7400")
+	require.Equal(t, http.StatusOK, follower.kubeconfig(ofR1, browser).Code)
 	require.Equal(t, before+1, h.disclosures())
 	h.kubeconfig(ofR1, h.browserOf(member("nina", "team-web")))
 	h.kubeconfig(ofR1, h.browserOf(member("omar", "team-web")))
@@ -133,9 +137,14 @@ func TestNoSessionOfASuspendedPersonIsServed(t *testing.T) {
 	code := h.codeOf(admin)
 	version := h.kubeconfigVersion(bob)
 
-	clusters.sweeps = []clouds.Sweep{{Deleted: 2}, {Provider: "cp", Cluster: "far", Deleted: 1, Problem: &clouds.Problem{Detail: "timeout"}}}
+	holders := []clouds.Person{{Subject: "id-kim", Email: "Kim@example.org"}, {Subject: "id-other", Email: "other@example.org"}}
+	clusters.sweeps = []clouds.Sweep{
+		{Deleted: 2, Holders: holders},
+		{Provider: "cp", Cluster: "far", Deleted: 1, Holders: holders, Problem: &clouds.Problem{Detail: "timeout"}},
+	}
 	result := h.suspend(`{"email":"KIM@example.org","reason":"left"}`)
 	require.Equal(t, 3, result.DeletedAccounts)
+	require.Equal(t, []string{"id-kim"}, result.Subjects)
 	require.Equal(t, []wire.PendingCluster{{Provider: "cp", Cluster: "far", Reason: "timeout"}}, result.Pending)
 	h.suspend(`{"subject":"id-bob"}`)
 	for _, session := range sessions {
@@ -199,4 +208,16 @@ func TestEntriesOfTheRolesFileCombineOnlyIfTheFirstAsks(t *testing.T) {
 		s := read[wire.Session](t, h.get("/v1/session", h.browserOf(access.User{Subject: "lead", Groups: groups})))
 		require.Equal(t, want, fmt.Sprint(s.Role, " ", s.Projects, " ", s.Namespaces))
 	}
+}
+
+func TestNameOfAUserStaysTextInAShell(t *testing.T) {
+	t.Parallel()
+	h, _ := cloudWithTeam(t)
+	const named = `"users":["$(it's)"],"identities":{"$(it's)":`
+	require.Equal(t, http.StatusBadRequest, h.changeCloud(named+`{"group":"team-web"}}`))
+	require.Equal(t, http.StatusOK, h.changeCloud(named+`{"subject":"id-bob"}}`))
+	h.act("update")
+	page := html.UnescapeString(h.get("/my-clouds", h.browserOf(person("bob", "user"))).Body.String())
+	require.Contains(t, page, `'$(it'\''s)@r1/p/c'`)
+	require.NotContains(t, page, `$(it's)@r1`)
 }

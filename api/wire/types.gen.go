@@ -4460,8 +4460,11 @@ type SuspensionResult struct {
 	DeletedAccounts int `json:"deletedAccounts"`
 
 	// Pending The Kubernetes clusters in which a token of a suspended person may still work. The leader keeps trying.
-	Pending    []PendingCluster `json:"pending,omitempty,omitzero"`
-	Suspension Suspension       `json:"suspension"`
+	Pending []PendingCluster `json:"pending,omitempty,omitzero"`
+
+	// Subjects The subjects that have used those accounts under the suspended address.
+	Subjects   []string   `json:"subjects,omitempty,omitzero"`
+	Suspension Suspension `json:"suspension"`
 }
 
 // Suspensions defines model for Suspensions.

@@ -122,6 +122,21 @@ func TestShortNameOfAnEarlierMergeKeepsItsCloud(t *testing.T) {
 	p.has(hers("web", "eu"))
 	require.Contains(t, p.run(t, "kubeconfig", "get", "--merge").err, "current context was among them")
 	require.Equal(t, "alice@eu/shop/web", p.contexts(t), "the short name does not pass to another cloud")
+	require.Empty(t, p.kubeconfig(t).CurrentContext, "her next command was meant for the other cloud")
+}
+
+func TestNoProjectBecomesCurrentInPlaceOfAnother(t *testing.T) {
+	t.Parallel()
+	p := signedIn(t)
+	p.admin.do(t, "clouds projects create aaa", "clouds create aaa trap --namespace trap --user alice --cluster-role view",
+		"clouds references add aaa trap eu --provider acme", "clouds instantiate aaa trap --wait")
+	trap := hers("trap", "eu")
+	trap.Project = "aaa"
+	p.has(trap, hers("web", "eu"))
+	require.Contains(t, p.run(t, "kubeconfig", "get", "--merge").err, "choose one with kubectl config use-context")
+	require.Equal(t, "alice@eu/aaa/trap alice@eu/shop/web", p.contexts(t))
+	require.Empty(t, p.kubeconfig(t).CurrentContext)
+	p.do(t, "kubeconfig get shop/web --merge")
 	require.Equal(t, "alice@eu/shop/web", p.kubeconfig(t).CurrentContext)
 }
 

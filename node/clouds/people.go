@@ -43,6 +43,12 @@ func (p Person) annotations(now time.Time) map[string]string {
 	}
 }
 
+// holderOf returns the person who has last got a token of an account. Her address does not count as verified.
+func holderOf(account metav1.Object) Person {
+	about := account.GetAnnotations()
+	return Person{Subject: about[certificate.AnnotationSubject], Email: about[certificate.AnnotationEmail]}
+}
+
 // PersonToken is [Controller.Token] for a person whom the identity of the row's user names. A member of a team gets a token of
 // her own account. The caller must check afterwards that she may still have it. The error is a [*Problem].
 func (c *Controller) PersonToken(ctx context.Context, row *fsmpb.Certificate, p Person) (string, error) {

@@ -175,14 +175,18 @@ func testSuspension(t *testing.T, s *scene) {
 	nina := s.signIn(d, "web", "nina")
 	s.signIn(d, "data", "nina")
 	bob := s.signIn(d, "bob", "bob")
-	sweep := func(set *fsmpb.SetSuspension, deleted int) {
+	sweep := func(set *fsmpb.SetSuspension, deleted int, names ...string) {
 		s.setSuspension(set)
-		require.Equal(t, []Sweep{{Provider: provider, Cluster: clusterName(0), Deleted: deleted}}, d.SweepSuspended(t.Context(), s.View()))
+		want := Sweep{Provider: provider, Cluster: clusterName(0), Deleted: deleted}
+		for _, name := range names {
+			want.Holders = append(want.Holders, Person{Subject: "id-" + name, Email: name + "@example.org"})
+		}
+		require.Equal(t, []Sweep{want}, d.SweepSuspended(t.Context(), s.View()))
 	}
-	sweep(&fsmpb.SetSuspension{Email: "nina@example.org"}, 2)
+	sweep(&fsmpb.SetSuspension{Email: "nina@example.org"}, 2, "nina", "nina")
 	require.False(t, s.holds("nina"))
-	sweep(&fsmpb.SetSuspension{Email: "alice@example.org"}, 1) // She has never signed in.
-	sweep(&fsmpb.SetSuspension{Email: "bob@example.org"}, 1)   // The cloud knows only his subject.
+	sweep(&fsmpb.SetSuspension{Email: "alice@example.org"}, 1)      // She has never signed in.
+	sweep(&fsmpb.SetSuspension{Email: "bob@example.org"}, 1, "bob") // The cloud knows only his subject.
 	sweep(&fsmpb.SetSuspension{Subject: "stranger"}, 0)
 	s.awaitNoAccess(nina)
 	s.awaitNoAccess(bob)

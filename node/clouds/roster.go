@@ -84,8 +84,8 @@ func (r *roster) teamOf(account metav1.Object) string {
 }
 
 func isOfSuspendedPerson(view *fsm.View, account metav1.Object) bool {
-	about := account.GetAnnotations()
-	return view.IsSuspended(about[certificate.AnnotationEmail], about[certificate.AnnotationSubject])
+	holder := holderOf(account)
+	return view.IsSuspended(holder.Email, holder.Subject)
 }
 
 // addMembers adds those of the accounts that are members, and returns their names.

@@ -24,6 +24,8 @@ type Sweep struct {
 	Provider, Cluster string
 	// Deleted counts the service accounts.
 	Deleted int
+	// Holders are the people who last had a token of each account that was found.
+	Holders []Person
 	// Problem is nil if no suspended person has an account there any more.
 	Problem *Problem
 }
@@ -43,11 +45,8 @@ func (c *Controller) SweepSuspended(ctx context.Context, view *fsm.View) []Sweep
 	var all sync.WaitGroup
 	for i := range sweeps {
 		all.Go(func() {
-			s := &sweeps[i]
-			deleted, err := c.sweep(ctx, clusterKey{s.Provider, s.Cluster})
-			s.Deleted = deleted
-			if err != nil {
-				s.Problem = problemOf(err)
+			if err := c.sweep(ctx, &sweeps[i]); err != nil {
+				sweeps[i].Problem = problemOf(err)
 			}
 		})
 	}
@@ -56,32 +55,39 @@ func (c *Controller) SweepSuspended(ctx context.Context, view *fsm.View) []Sweep
 }
 
 // sweep runs a drift check, and judges it by the accounts that remain.
-func (c *Controller) sweep(ctx context.Context, key clusterKey) (deleted int, err error) {
+func (c *Controller) sweep(ctx context.Context, s *Sweep) error {
+	key := clusterKey{s.Provider, s.Cluster}
 	conn, _, err := c.connection(ctx, key)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	w, err := c.worker(ctx, key)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	before, err := w.countSuspended(ctx, conn)
-	if err != nil || before == 0 {
-		return 0, err
+	before, err := w.suspendedAccounts(ctx, conn)
+	if err != nil || len(before) == 0 {
+		return err
+	}
+	for _, account := range before {
+		if holder := holderOf(account); holder.Subject != "" {
+			s.Holders = append(s.Holders, holder)
+		}
 	}
 	failure := w.checkDrift(ctx, conn)
-	left, err := w.countSuspended(ctx, conn)
+	left, err := w.suspendedAccounts(ctx, conn)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	if left > 0 {
-		return max(0, before-left), errors.Join(failure, reasonErrorf(CodeApplyFailed, "%d service accounts are not deleted yet", left))
+	s.Deleted = max(0, len(before)-len(left))
+	if len(left) > 0 {
+		return errors.Join(failure, reasonErrorf(CodeApplyFailed, "%d service accounts are not deleted yet", len(left)))
 	}
 	w.awaitReapplied(ctx)
-	return before, nil
+	return nil
 }
 
-func (w *worker) countSuspended(ctx context.Context, c *connection) (int, error) {
+func (w *worker) suspendedAccounts(ctx context.Context, c *connection) ([]metav1.Object, error) {
 	view := w.session.View()
 	barred := make(map[string]bool)
 	needsAccounts := false
@@ -93,10 +99,9 @@ func (w *worker) countSuspended(ctx context.Context, c *connection) (int, error)
 	}
 	accounts, err := c.listAccounts(ctx, "")
 	if !needsAccounts && lacksOptionalRight(serviceAccounts, err) {
-		return 0, nil
+		return nil, nil
 	}
-	suspended := slices.DeleteFunc(accounts, func(a metav1.Object) bool { return !barred[a.GetName()] && !isOfSuspendedPerson(view, a) })
-	return len(suspended), err
+	return slices.DeleteFunc(accounts, func(a metav1.Object) bool { return !barred[a.GetName()] && !isOfSuspendedPerson(view, a) }), err
 }
 
 func (w *worker) awaitReapplied(ctx context.Context) {

@@ -62,7 +62,7 @@ The command fails if it cannot confirm the deletion in some cluster. The person 
 even then, and the leader keeps trying. Repeat the command to check again.
 
 Access tokens and certificates that she has are not affected. If she can change her address
-at the provider, also suspend her --subject.
+at the provider, also suspend her --subject, which the command prints.
 
 ` + kit.ExitHelp,
 		Example: `  keysteward people suspend alice@example.org --reason "lost laptop"`,
@@ -84,6 +84,9 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 		return err
 	}
 	who := personText(result.Suspension)
+	if len(result.Subjects) > 0 {
+		who += " (subject " + kit.OneLine(strings.Join(result.Subjects, ", ")) + ")"
+	}
 	if len(result.Pending) > 0 {
 		var lines []string
 		for _, k := range result.Pending {
@@ -96,7 +99,8 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 	if result.DeletedAccounts == 0 {
 		deleted = "found no service account of hers: if you expected one, check the spelling"
 	}
-	f.Done(cmd, kit.Fields{"suspension": result.Suspension, "deletedAccounts": result.DeletedAccounts}, "%s is suspended; %s", who, deleted)
+	fields := kit.Fields{"suspension": result.Suspension, "deletedAccounts": result.DeletedAccounts, "subjects": kit.OrEmpty(result.Subjects)}
+	f.Done(cmd, fields, "%s is suspended; %s", who, deleted)
 	return nil
 }
 
@@ -131,7 +135,7 @@ func (f *personFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.
 
 func listSuspendedCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
-	cmd := l.List(a, "list [PERSON]", "List the suspended people", kit.OptionalArgument("address"),
+	return l.List(a, "list [PERSON]", "List the suspended people", kit.OptionalArgument("address"),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			list, err := c.Suspensions(ctx)
 			if err != nil {
@@ -149,6 +153,4 @@ func listSuspendedCommand(a *kit.App) *cobra.Command {
 				g.Note("%s", format.Plural(len(list), "suspension"))
 			})
 		})
-	cmd.Example = "  keysteward people list"
-	return cmd
 }

@@ -35,8 +35,9 @@ credential and nothing else.
 
 After "keysteward login --sso", the kubeconfig has no secret: kubectl uses your session.
 Without arguments you get all your clouds. --merge then adds only the full names. If there
-is no current context, it sets one whose cluster is available. Without arguments it also
-removes the contexts that it wrote for clouds that you no longer have.
+is no current context and your clouds are of one project, it sets one whose cluster is
+available. Without arguments it also removes the contexts that it wrote for clouds that
+you no longer have.
 
 `
 
@@ -50,6 +51,8 @@ type kubeconfigFlags struct {
 
 	// removed are the contexts of ended clouds that this run has removed.
 	removed kubefile.Removed
+	// choosesContext lets a merge set kubectl's current context if there is none.
+	choosesContext bool
 }
 
 func KubeconfigCommand(a *kit.App) *cobra.Command {

@@ -126,7 +126,7 @@ func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *
 	for _, got := range all {
 		merged, err := kubefile.Merge(ctx, paths, got.text, kubefile.Options{
 			Origin: got.origin, FullNames: true, NoNewShortNames: kit.UsesSSO(cmd), Context: f.context, Force: f.force,
-			SetCurrent: f.setCurrent && len(total.Contexts) == 0, SetCurrentIfNone: kit.UsesSSO(cmd) && !got.unavailable,
+			SetCurrent: f.setCurrent && len(total.Contexts) == 0, SetCurrentIfNone: f.choosesContext && !got.unavailable,
 		})
 		if errors.Is(err, kubefile.ErrTaken) {
 			taken = append(taken, fmt.Errorf("%w: choose another name with --kube-context and a REFERENCE, or replace them with --force", err))
@@ -162,6 +162,8 @@ func (f *kubeconfigFlags) printMerged(cmd *cobra.Command, paths []string, merged
 	}
 	switch {
 	case !kit.UsesSSO(cmd):
+	case merged.Current == "" && !f.choosesContext:
+		printNotes(cmd, "kubectl has no current context: choose one with kubectl config use-context NAME")
 	case merged.Current == "":
 		printNotes(cmd, "kubectl has no current context, because none of these clusters is available: repeat the command later")
 	default:

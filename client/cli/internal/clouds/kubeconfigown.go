@@ -44,6 +44,7 @@ func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit
 	if f.merge && len(args) == 0 && own.OmittedGroups == 0 {
 		failures = append(failures, f.removeEnded(ctx, cmd, a, c, own))
 	}
+	f.choosesContext = len(args) > 0 || (isOfOneProject(own) && !f.removed.Current)
 	var all []received
 	for _, r := range wanted {
 		got, err := f.receiveOwn(ctx, cmd, a, c, r)
@@ -62,6 +63,12 @@ func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit
 		printNotes(cmd, sso.AfterJoining+", and repeat this command")
 	}
 	return errors.Join(failures...)
+}
+
+// isOfOneProject decides whether a merge may choose kubectl's current context. Any project can name any person or group, and must
+// not receive what she means to send to another one.
+func isOfOneProject(own wire.OwnClouds) bool {
+	return !slices.ContainsFunc(own.Clouds, func(c wire.OwnCloud) bool { return c.Project != own.Clouds[0].Project })
 }
 
 // doubt is higher for a kubeconfig that is less likely to work.
