@@ -42,7 +42,7 @@ func flagSections(cmd *cobra.Command) string {
 var sampleNames = map[string]string{
 	"PROJECT": "shop", "CLOUD": "web", "PROVIDER": "acme", "CLUSTER": "eu", "REFERENCE": "eu", "PERMISSION": "pods", "QUOTA": "small",
 	"KV": "settings", "USER": "bob", "GROUP": "developers", "ROLE": "view", "POOL": "lido", "POD": "staking/validator-0",
-	"PUBLICKEY": "index:1234", "TOKEN": "ci", "NODE": "n2", "CONTEXT": "prod", "BACKUP": `"$name"`,
+	"PUBLICKEY": "index:1234", "TOKEN": "ci", "PERSON": "alice@example.org", "NODE": "n2", "CONTEXT": "prod", "BACKUP": `"$name"`,
 }
 
 // groupExamples is the number of subcommands whose example a group shows.
