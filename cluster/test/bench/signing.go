@@ -82,12 +82,7 @@ func measureDuties(ctx context.Context, b *bench) (err error) {
 	}
 	logProgress("  an epoch")
 	b.figures = append(b.figures, s.votes.measureEpoch(ctx, "Keysteward", &s.conns)...)
-	burst, err := s.votes.measureNextBurst(ctx, &s.conns)
-	if err != nil {
-		return fmt.Errorf("selection proofs and registrations of the next epoch: %w", err)
-	}
-	b.figures = append(b.figures, burst)
-	for _, measure := range []func(context.Context) ([]figure, error){s.failovers, s.starts} {
+	for _, measure := range []func(context.Context) ([]figure, error){s.nextBurst, s.failovers, s.starts} {
 		if err := b.add(measure(ctx)); err != nil {
 			return err
 		}

@@ -69,18 +69,32 @@ func (a *attestations) measureEpoch(ctx context.Context, who string, conns *sign
 	return figures
 }
 
-// measureNextBurst asks for the selection proofs and registrations of the epoch after that of [attestations.measureEpoch], without
-// other duties. All were asked for before, except one selection proof of each key.
-func (a *attestations) measureNextBurst(ctx context.Context, conns *signerConns) (figure, error) {
-	l := &epochLoad{attestations: a, conns: conns, took: map[string][]time.Duration{}}
+// nextBurst asks for the selection proofs and registrations of the epoch after that of [attestations.measureEpoch], without other
+// duties. All were asked for before, except one selection proof of each key.
+func (s *signingBench) nextBurst(ctx context.Context) ([]figure, error) {
+	const name = "Keysteward, the next epoch: selection proofs and registrations, "
+	nodes, proxies, err := s.processIDs()
+	if err != nil {
+		return nil, err
+	}
+	processes := slices.Concat(nodes, proxies)
+	l := &epochLoad{attestations: s.votes, conns: &s.conns, took: map[string][]time.Duration{}}
+	before := processorTime(processes...)
 	begin := time.Now()
 	var all sync.WaitGroup
-	for _, keys := range a.byPod() {
-		all.Go(func() { l.burst(ctx, begin, a.burstSlot+slotsPerEpoch, keys) })
+	for _, keys := range l.byPod() {
+		all.Go(func() { l.burst(ctx, begin, l.burstSlot+slotsPerEpoch, keys) })
 	}
 	all.Wait()
-	const name = "Keysteward, the next epoch: selection proofs and registrations alone, until the last"
-	return figure{Name: name, Unit: "s", Value: time.Since(begin).Seconds()}, l.first
+	took := time.Since(begin)
+	used := processorTime(processes...) - before
+	if l.first != nil {
+		return nil, fmt.Errorf("selection proofs and registrations of the next epoch: %w", l.first)
+	}
+	return []figure{
+		{Name: name + "until the last", Unit: "s", Value: took.Seconds()},
+		{Name: name + "processor time with clients", Unit: "s", Value: used.Seconds()},
+	}, nil
 }
 
 func (a *attestations) byPod() map[string][]validatorKey {
