@@ -18,6 +18,8 @@ func TestServerReadsOIDCRolesOfTheChart(t *testing.T) {
 	t.Parallel()
 	objects, text := rendered(t, "--values", "testdata/everything.yaml")
 	require.Contains(t, text, `KEYSTEWARD_OIDC_CLIENT_SECRET_FILE: "/var/run/keysteward/oidc/client-secret"`)
+	require.Contains(t, text, `KEYSTEWARD_OIDC_EMAIL_DOMAINS: "example.org,example.com"`)
+	require.Contains(t, text, `KEYSTEWARD_OIDC_DOWNLOAD_URL: "https://tools.example.org/keysteward"`)
 	roles := ""
 	for _, m := range of[corev1.ConfigMap](t, objects, "ConfigMap") {
 		roles = cmp.Or(roles, m.Data["roles.json"])

@@ -89,6 +89,8 @@ oidc:
   users: []
   # Whom people without access should ask, such as platform@example.org.
   contact: ""
+  # Where people get the program keysteward. Empty: the project's releases.
+  downloadUrl: ""
   # Name of a Secret with the following keys. Empty: a public client.
   secret: ""
   # Key of the client's secret. Empty: a public client.

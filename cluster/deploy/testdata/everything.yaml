@@ -51,9 +51,11 @@ priorityClassName: high
 imagePullSecrets: [{name: pull}]
 sessionDuration: 1h
 oidc:
+  emailDomains: [example.org, example.com]
+  downloadUrl: https://tools.example.org/keysteward
   issuer: https://login.example.org
   clientId: keysteward
   redirectUrl: https://keysteward.example.org/v1/session/oidc/callback
-  users: [{group: staking, role: operator, namespaces: [validators]}]
+  users: [{group: staking, role: operator, namespaces: [validators], combine: true}]
   secret: oidc
   caKey: ca.crt

@@ -161,6 +161,9 @@ KEYSTEWARD_OIDC_EMAIL_DOMAINS: {{ join "," . | quote }}
 {{- with .contact }}
 KEYSTEWARD_OIDC_CONTACT: {{ . | quote }}
 {{- end }}
+{{- with .downloadUrl }}
+KEYSTEWARD_OIDC_DOWNLOAD_URL: {{ . | quote }}
+{{- end }}
 {{- with .groupsClaim }}
 KEYSTEWARD_OIDC_GROUPS_CLAIM: {{ . | quote }}
 {{- end }}
