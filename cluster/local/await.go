@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -101,6 +102,25 @@ func awaitMembers(ctx context.Context, s *site) (wire.Cluster, error) {
 		return cluster, fmt.Errorf("members are missing: %w", errors.Join(err, last))
 	}
 	return cluster, nil
+}
+
+// awaitReports waits until `keysteward status` shows all members as reachable. A node that starts first finds the others down,
+// and asks them again only after two seconds. The nodes are ready, so an error or an older version ends the wait.
+func awaitReports(ctx context.Context, s *site) error {
+	const patience = 5 * time.Second
+	c, err := s.newClient(s.tokens.Viewer, s.apiURLs()...)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	isUnreachable := func(m wire.MemberFigures) bool { return m.State == wire.MemberStateUnreachable }
+	_ = await.Poll(ctx, func() (bool, error) {
+		overview, err := c.Overview(ctx)
+		return !slices.ContainsFunc(overview.Cluster.Members, isUnreachable), err
+	})
+	return nil
 }
 
 func complete(c wire.Cluster, s *site) bool {

@@ -149,8 +149,10 @@ func (l *launcher) startNodes(ctx context.Context) error {
 	if err := awaitReady(ctx, l.nodes); err != nil {
 		return err
 	}
-	_, err := awaitMembers(ctx, l.site)
-	return err
+	if _, err := awaitMembers(ctx, l.site); err != nil || l.folder.fresh {
+		return err
+	}
+	return awaitReports(ctx, l.site)
 }
 
 // initSeed sets the seed of a new cluster. The mnemonic is stored before it is submitted, so that an
