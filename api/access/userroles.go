@@ -19,7 +19,7 @@ const byOIDC = "oidc"
 // An entry sets at least one of subject, email and group. It matches a user who has every value that the entry sets. The
 // first matching entry applies. If it sets "combine", later matching entries add their names to its limit, provided that they
 // have the same role and the same single kind of limit. The file is reloaded in the same way as the file of [Tokens]. A nil
-// UserRoles matches nobody.
+// UserRoles matches no user.
 type UserRoles struct {
 	file *watched[[]userEntry]
 }

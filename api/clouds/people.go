@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// People fetch a token every hour for each cluster, which would push all else out of the audit log. So only the first one of a
+// People fetch several tokens an hour for each cluster, which would push all else out of the audit log. So only the first one of a
 // person, a cloud's user and a session is recorded. The leader remembers that in memory, and another leader records it again.
 
 // longestSession is the highest value of --session-duration.

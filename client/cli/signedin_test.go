@@ -260,7 +260,7 @@ func TestOneKubectlWaitsOnceAndCompletionBriefly(t *testing.T) {
 	})
 }
 
-func TestPluginBeginsNoSignInThatNobodySees(t *testing.T) {
+func TestPluginBeginsNoSignInWithoutATerminal(t *testing.T) {
 	t.Parallel()
 	p := signedIn(t)
 	p.env["KUBERNETES_EXEC_INFO"] = fromTerminal

@@ -29,7 +29,7 @@ const MaxMembers = 2000
 // applyRounds is how often a request has its cloud applied. The first attempt may have read the accounts before hers was there.
 const applyRounds = 3
 
-// Person is somebody who has signed in at the OIDC provider.
+// Person is a user who has signed in at the OIDC provider.
 type Person struct {
 	Subject, Email string
 	EmailVerified  bool

@@ -70,7 +70,7 @@ func (r *roster) accountsOf(user string) (planned, members []string, withTokens 
 }
 
 // teamOf returns the user whose rights an account must have as a member, or "". The name must agree with the label, because a
-// name cannot be changed: whoever may label accounts cannot move her own into another team.
+// name cannot be changed: a user who may label accounts cannot move her own into another team.
 func (r *roster) teamOf(account metav1.Object) string {
 	team := account.GetLabels()[certificate.LabelTeam]
 	if r.teams[team] == "" || !strings.HasSuffix(account.GetName(), "."+team) || isOfSuspendedPerson(r.view, account) {
