@@ -12,6 +12,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/format"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -81,7 +82,7 @@ func (c *Controller) sweep(ctx context.Context, s *Sweep) error {
 	}
 	s.Deleted = max(0, len(before)-len(left))
 	if len(left) > 0 {
-		return errors.Join(failure, reasonErrorf(CodeApplyFailed, "%d service accounts are not deleted yet", len(left)))
+		return errors.Join(failure, reasonErrorf(CodeApplyFailed, "not deleted yet: %s", format.Plural(len(left), "service account")))
 	}
 	w.awaitReapplied(ctx)
 	return nil
