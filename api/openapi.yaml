@@ -5917,6 +5917,7 @@ components:
       properties:
         ready: {type: boolean}
         node: {type: string}
+        disk: {$ref: "#/components/schemas/DiskState"}
         checks:
           type: array
           items:
@@ -5927,6 +5928,15 @@ components:
               name: {type: string}
               ok: {type: boolean}
               detail: {type: string}
+    DiskState:
+      type: object
+      description: The state of the disk with the node's data folder. Nodes before version 0.7.0 omit it.
+      x-go-type-skip-optional-pointer: false
+      additionalProperties: false
+      required: [low, hangs]
+      properties:
+        low: {type: boolean, description: "Its free space is below `--min-free-disk`."}
+        hangs: {type: boolean, description: It has not answered for so long that the node serves no client.}
     Severity:
       type: string
       enum: [critical, warning]

@@ -58,7 +58,8 @@ func livez(*httpserver.Call) (httpserver.Answer, error) {
 
 // readyz answers 503 if a check fails.
 func (s *Service) readyz(c *httpserver.Call) (httpserver.Answer, error) {
-	w := wire.Readiness{Ready: true, Node: c.Node().Status().NodeID}
+	own := c.Node().Status()
+	w := wire.Readiness{Ready: true, Node: own.NodeID, Disk: &wire.DiskState{Low: own.LowDisk, Hangs: own.DiskHangs}}
 	status := http.StatusOK
 	show := func(check node.Check) {
 		w.Checks = append(w.Checks, struct {

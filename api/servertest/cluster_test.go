@@ -150,6 +150,19 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	require.Contains(t, h.get("/metrics").Body.String(), `{code="200",method="HEAD",route="/livez"} 1`)
 }
 
+func TestReadinessHasTheDiskState(t *testing.T) {
+	t.Parallel()
+	for _, want := range []wire.DiskState{{}, {Low: true}, {Hangs: true}} {
+		h := newHarness(t)
+		h.node.mu.Lock()
+		h.node.status.LowDisk = want.Low
+		h.node.status.DiskHangs = want.Hangs
+		h.node.mu.Unlock()
+		got := read[wire.Readiness](t, h.do("", http.MethodGet, "/readyz", ""))
+		require.Equal(t, &want, got.Disk)
+	}
+}
+
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)

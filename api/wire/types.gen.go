@@ -2409,6 +2409,15 @@ type DepositPage struct {
 // DepositState defines model for DepositState.
 type DepositState string
 
+// DiskState The state of the disk with the node's data folder. Nodes before version 0.7.0 omit it.
+type DiskState struct {
+	// Hangs It has not answered for so long that the node serves no client.
+	Hangs bool `json:"hangs"`
+
+	// Low Its free space is below `--min-free-disk`.
+	Low bool `json:"low"`
+}
+
 // Duties Requests to the remote signer for blocks and attestations within 24 hours, summed over the members. Duties that no validator client requested are unknown. Absent for limited callers and without a remote signer.
 type Duties struct {
 	// Hours 24 hours, oldest first.
@@ -3803,8 +3812,11 @@ type Readiness struct {
 		Name   string `json:"name"`
 		Ok     bool   `json:"ok"`
 	} `json:"checks"`
-	Node  string `json:"node,omitempty,omitzero"`
-	Ready bool   `json:"ready"`
+
+	// Disk The state of the disk with the node's data folder. Nodes before version 0.7.0 omit it.
+	Disk  *DiskState `json:"disk,omitempty"`
+	Node  string     `json:"node,omitempty,omitzero"`
+	Ready bool       `json:"ready"`
 }
 
 // Reason Why something waits.

@@ -41,7 +41,18 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			ExitOK,
 			[]string{`n0 +leader +- `, `n1 +voter +disk-full,lagging `, `n2 +voter +unreachable .* 1m30s\n`},
 		},
-		"disk hangs": {
+		"disks are judged by their state, not by their text": {
+			"n0",
+			[3]wire.Node{},
+			[3]string{
+				`"disk":{"low":true,"hangs":false},"checks":[{"name":"disk","detail":"cannot measure /d"}]`,
+				`"disk":{"low":false,"hangs":true},"checks":[{"name":"disk","detail":"no answer"}]`,
+				`"disk":{"low":false,"hangs":false},"checks":[{"name":"disk","detail":"/nearly full was replaced"}]`,
+			},
+			ExitOK,
+			[]string{`n0 +leader +disk-full `, `n1 +voter +disk-hangs `, `n2 +voter +not-ready `},
+		},
+		"disk of an older node hangs": {
 			"n0",
 			[3]wire.Node{},
 			[3]string{ready, `"checks":[{"name":"disk","detail":"disk of /d hangs: no answer for 3s"}]`, ready},

@@ -87,6 +87,7 @@ func TestNodeWithoutFreeDiskIsNotReady(t *testing.T) {
 	t.Parallel()
 	url, _, _ := running(t, "--min-free-disk", "1Ei")
 	requireReady(t, url, http.StatusServiceUnavailable, "is nearly full")
+	requireReady(t, url, http.StatusServiceUnavailable, `"low":true`)
 	off, _, _ := running(t, "--min-free-disk", "0")
 	requireReady(t, off, http.StatusOK, "")
 }

@@ -167,6 +167,10 @@ func (s clusterState) state(node wire.Node) string {
 			failed[check.Name] = check.Detail
 		}
 	}
+	disk := own.Disk
+	if disk == nil {
+		disk = diskOfOlderNode(failed[diskCheck])
+	}
 	var states []string
 	add := func(state string, is bool) {
 		if is {
@@ -176,11 +180,16 @@ func (s clusterState) state(node wire.Node) string {
 	add("unreachable", node.Silent)
 	add("no-answer", !answered && !node.Silent && node.Lag < 0 && node.AgeMs == 0)
 	add(NodeSealed, node.Sealed || failed[NodeUnsealed] != "")
-	add("disk-full", node.LowDisk || strings.Contains(failed[diskCheck], format.DiskFull))
-	add("disk-hangs", strings.Contains(failed[diskCheck], format.DiskHangs))
+	add("disk-full", node.LowDisk || disk.Low)
+	add("disk-hangs", disk.Hangs)
 	add("lagging", node.Lag > laggingEntries)
 	add("not-ready", answered && !own.Ready && len(states) == 0)
 	return strings.Join(states, ",")
+}
+
+// diskOfOlderNode reads the detail of a failed disk check, which is all that nodes before version 0.7.0 report.
+func diskOfOlderNode(detail string) *wire.DiskState {
+	return &wire.DiskState{Low: strings.Contains(detail, format.DiskFull), Hangs: strings.Contains(detail, format.DiskHangs)}
 }
 
 func lag(node wire.Node) string {
