@@ -25,10 +25,9 @@ import (
 
 // localCluster is a cluster that keysteward-local runs.
 type localCluster struct {
-	bin, dir   string
-	cmd        *exec.Cmd
-	output     *bytes.Buffer
-	poolFilled bool // the pool has had keys
+	bin, dir string
+	cmd      *exec.Cmd
+	output   *bytes.Buffer
 
 	jsonClient
 }

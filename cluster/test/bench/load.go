@@ -33,7 +33,6 @@ func (c *localCluster) fillPool(ctx context.Context, keys int) ([]figure, error)
 		return nil, err
 	}
 	elapsed := time.Since(begin)
-	c.poolFilled = true
 	return []figure{{
 		Name: fmt.Sprintf("deposits of %d keys, 16 in flight, a block each 0.5 s", keys), Unit: unitDeposits,
 		Value: float64(keys) / elapsed.Seconds(), Runs: 1,

@@ -66,7 +66,7 @@ func main() {
 	flag.IntVar(&o.failovers, "failovers", 20, "repetitions of each failure, such as a killed leader or a disk that hangs")
 	flag.IntVar(&o.poolKeys, "stock", 500, "deposited keys in the pool before measuring")
 	flag.IntVar(&o.imported, "imported", 1000, "keystores to import")
-	flag.StringVar(&o.only, "only", "", "comma-separated sections to measure: "+sectionNames())
+	flag.StringVar(&o.only, "only", "", "all, or comma-separated sections to measure: "+sectionNames())
 	flag.StringVar(&o.kubernetes, "kubernetes", "scripts/kubernetes", "script that starts a Kubernetes")
 	flag.StringVar(&o.tool, "tool", "scripts/tool", "script that builds etcd and its load generator")
 	flag.IntVar(&o.rounds, "rounds", 3, "runs of each load that is compared with another program, kills in shared, starts in shared-start")
@@ -113,23 +113,14 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	if err != nil {
 		return fmt.Errorf("temporary folder: %w", err)
 	}
-	b := &bench{options: o, dir: dir}
+	b := &bench{options: o}
 	defer func() {
 		if err != nil || b.troubled {
 			err = errors.Join(err, keepLogs(dir))
 		}
 		_ = os.RemoveAll(dir)
 	}()
-	// The disks must be unmounted before the folder is removed, also after a panic.
-	defer func() { err = errors.Join(err, b.stop()) }()
-	for _, s := range chosen {
-		logProgress(s.what(o))
-		err = s.measure(ctx, b)
-		if err != nil {
-			err = fmt.Errorf("%s: %w", s.name, err)
-			break // with the figures so far
-		}
-	}
+	err = b.measureAll(ctx, dir, chosen)
 	if o.markdown {
 		printMarkdown(out, b.figures)
 	} else {

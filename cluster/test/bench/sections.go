@@ -12,17 +12,16 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
-// bench is one run: its options, its figures so far, and the clusters that sections share.
+// bench is one run: its options, and its figures so far.
 type bench struct {
 	options
+	// dir is the folder of the section that is being measured.
 	dir     string
 	figures []figure
 	// leftOut names the measurements that this machine cannot make, each with the reason.
 	leftOut []string
 	// troubled keeps the logs of a run that ends without an error, but had failed requests or needless elections.
 	troubled bool
-	cluster  *localCluster
-	linked   *linkedCluster
 }
 
 // section is a group of measurements that --only can select.
@@ -108,6 +107,9 @@ func sectionNames() string {
 
 // selectedSections returns the sections in --only, or all but [onlyIfNamed].
 func (o options) selectedSections() ([]section, error) {
+	if o.only == "all" {
+		return sections, nil
+	}
 	if o.only == "" {
 		return slices.DeleteFunc(slices.Clone(sections), func(s section) bool { return slices.Contains(onlyIfNamed, s.name) }), nil
 	}
@@ -125,44 +127,60 @@ func (b *bench) add(figures []figure, err error) error {
 	return err
 }
 
-// withCluster passes the shared cluster to measure, and starts it first if necessary.
-func (b *bench) withCluster(ctx context.Context, measure func(*localCluster) ([]figure, error)) error {
-	if b.cluster == nil {
-		logProgress("starting a cluster")
-		c, err := startCluster(ctx, b.bin, filepath.Join(b.dir, "cluster"))
-		if err != nil {
-			return err
+// measureAll gives each section an empty folder under root. Sections share no cluster, so their figures do not depend on
+// which others ran, and one that fails does not end the run.
+func (b *bench) measureAll(ctx context.Context, root string, chosen []section) error {
+	var failures []error
+	for _, s := range chosen {
+		if err := ctx.Err(); err != nil {
+			return errors.Join(append(failures, err)...)
 		}
-		b.cluster = c
+		logProgress(s.what(b.options))
+		b.dir = filepath.Join(root, s.name)
+		err := os.Mkdir(b.dir, 0o700)
+		if err == nil {
+			err = s.measure(ctx, b)
+		}
+		if err != nil {
+			logProgress("  failed: " + err.Error())
+			failures = append(failures, fmt.Errorf("%s: %w", s.name, err))
+		}
 	}
-	return b.add(measure(b.cluster))
+	return errors.Join(failures...)
 }
 
-// withPool is withCluster with keys in the pool.
+// withCluster passes a new cluster to measure.
+func (b *bench) withCluster(ctx context.Context, measure func(*localCluster) ([]figure, error)) error {
+	c, err := startCluster(ctx, b.bin, filepath.Join(b.dir, "cluster"))
+	if err != nil {
+		return err
+	}
+	defer c.stop()
+	return b.add(measure(c))
+}
+
+// withPool is withCluster with free keys.
 func (b *bench) withPool(ctx context.Context, measure func(*localCluster) ([]figure, error)) error {
 	return b.withCluster(ctx, func(c *localCluster) ([]figure, error) {
-		if !c.poolFilled {
-			if _, err := c.fillPool(ctx, b.poolKeys); err != nil {
-				return nil, err
-			}
+		if _, err := c.fillPool(ctx, b.poolKeys); err != nil {
+			return nil, err
 		}
 		return measure(c)
 	})
 }
 
-// withLinked passes the shared cluster for failures to measure, and starts it first if necessary.
-func (b *bench) withLinked(ctx context.Context, measure func(*linkedCluster) ([]figure, error)) error {
-	if b.linked == nil {
-		b.linked = &linkedCluster{}
-		size := linkedSize{keys: min(b.signingKeys, failureKeys), pods: linkedNodes, loopDisks: faults.CheckLoopDisks() == nil}
-		if err := b.linked.start(ctx, b, "failures", size); err != nil {
-			return err
-		}
-		if err := b.linked.beginHistories(ctx); err != nil {
-			return err
-		}
+// withLinked passes a new cluster for failures to measure.
+func (b *bench) withLinked(ctx context.Context, measure func(*linkedCluster) ([]figure, error)) (err error) {
+	c := &linkedCluster{}
+	defer func() { err = errors.Join(err, c.stop()) }()
+	size := linkedSize{keys: min(b.signingKeys, failureKeys), pods: linkedNodes, loopDisks: faults.CheckLoopDisks() == nil}
+	if err := c.start(ctx, b, "failures", size); err != nil {
+		return err
 	}
-	return b.add(measure(b.linked))
+	if err := c.beginHistories(ctx); err != nil {
+		return err
+	}
+	return b.add(measure(c))
 }
 
 func measureDeposits(ctx context.Context, b *bench) error {
@@ -178,14 +196,4 @@ func measureDeposits(ctx context.Context, b *bench) error {
 		both := slices.Concat(ours, direct)
 		return append(both, directRatio(both)), nil
 	})
-}
-
-func (b *bench) stop() error {
-	if b.cluster != nil {
-		b.cluster.stop()
-	}
-	if b.linked != nil {
-		return b.linked.stop()
-	}
-	return nil
 }
