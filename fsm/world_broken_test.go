@@ -54,6 +54,18 @@ var brokenRules = map[string]brokenRule{
 	"canceled deposits retire":    {"deposit_canceled.go", "if isLost(d) && pool", "if false && pool"},
 }
 
+// secondGuards has the rules that another file enforces too. Their build must lack both.
+var secondGuards = map[string]brokenRule{
+	"bans carry over": {"restore_sides.go", `"no_keystores pause_on_slashing"`, `"pause_on_slashing"`},
+}
+
+func editsWithout(rule string) []brokenRule {
+	if second, ok := secondGuards[rule]; ok {
+		return []brokenRule{brokenRules[rule], second}
+	}
+	return []brokenRule{brokenRules[rule]}
+}
+
 func (b brokenRule) source(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile(b.file)
@@ -64,7 +76,9 @@ func (b brokenRule) source(t *testing.T) string {
 
 func TestBrokenRulesFitTheSources(t *testing.T) {
 	t.Parallel()
-	for _, rule := range brokenRules {
-		rule.source(t)
+	for rule := range brokenRules {
+		for _, edit := range editsWithout(rule) {
+			edit.source(t)
+		}
 	}
 }

@@ -54,6 +54,8 @@ var rareHistories = []string{
 	"ask-a lead mine backup total-loss lead confirm-stopped backup restore-any restore-last confirm resume ask-a lead",
 	// The backup has a key as exported that has since returned, and gone to a pod.
 	"remote lead mine lead export backup import confirm-stopped wait ask-b restore-last confirm wait resume export",
+	// The backup is older than a pool's ban on keystores.
+	"grow-pool lead mine lead backup ban restore-last confirm wait export",
 	// No nonce shows the restored cluster that its account was stopped.
 	"backup stop-account restore-last confirm ask-a lead",
 	// A pod is released while its key has to wait, so that the discarded state or the backup still lists it.
