@@ -133,7 +133,8 @@ func (s *testCluster) watchLeaders(ctx context.Context) (spell slowSpell) {
 		began := time.Now()
 		led := false
 		for i, api := range s.Nodes.APIs() {
-			c, leads := s.clusterStatus(ctx, api)
+			// A starved leader can need over a second to answer, and must not count as absent for that.
+			c, leads := s.clusterStatusWithin(ctx, api, dutyWindow)
 			led = led || leads
 			if leads && c.Term > term {
 				term = c.Term

@@ -52,7 +52,11 @@ func (s *testCluster) nodeIn(c wire.Cluster, member int) *wire.Node {
 
 // clusterStatus reads the cluster's status from a node. leads is true if the node is the leader.
 func (s *testCluster) clusterStatus(ctx context.Context, api string) (c wire.Cluster, leads bool) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	return s.clusterStatusWithin(ctx, api, time.Second)
+}
+
+func (s *testCluster) clusterStatusWithin(ctx context.Context, api string, limit time.Duration) (c wire.Cluster, leads bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if s.ask(ctx, api, "/v1/cluster", nil, &c) != nil {
 		return c, false
