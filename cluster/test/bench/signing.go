@@ -27,8 +27,7 @@ const (
 	slotDuties     = 625
 	signingWorkers = 64
 	signingPods    = 20
-	lockedKeyBytes = 32 // of a secret, outside the heap
-	secondsPerSlot = 3  // shorter than usual: each key attests once per epoch
+	secondsPerSlot = 3 // shorter than usual: each key attests once per epoch
 	slotsPerEpoch  = 32
 )
 
@@ -104,15 +103,11 @@ func signingFlags(k *local.Kubernetes) []string {
 	}
 }
 
-// prepare imports keys and gives them to pods, and measures the memory that this needs beyond that of free keys.
+// prepare imports keys and gives them to pods, and measures their first signatures.
 func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets []*validator.SecretKey) ([]figure, error) {
 	logProgress(fmt.Sprintf("  importing %d keys", s.signingKeys))
 	if err := importFree(ctx, s.api, secrets); err != nil {
 		return nil, fmt.Errorf("import keys: %w", err)
-	}
-	before, err := s.cluster.liveHeap(ctx)
-	if err != nil {
-		return nil, err
 	}
 	f, err := s.cluster.file()
 	if err != nil {
@@ -124,11 +119,7 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 		return nil, err
 	}
 	first.Name = "first signatures of keys"
-	after, err := s.cluster.liveHeap(ctx)
-	return []figure{first, {
-		Name: fmt.Sprintf("memory of a node per key with the remote signer, beyond a free key, %d keys", s.signingKeys), Unit: "B",
-		Value: (after-before)/float64(s.signingKeys) + lockedKeyBytes,
-	}}, err
+	return []figure{first}, nil
 }
 
 var heapAlloc = regexp.MustCompile(`(?m)^# HeapAlloc = ([0-9]+)$`)
