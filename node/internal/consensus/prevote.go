@@ -210,7 +210,12 @@ func (w *watch) stand(ctx context.Context, l *watchedLeader, cause verdict) {
 	defer cancel()
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.server.ID), Addr: []byte(l.server.Address)}
 	handled := r.trans.inject(ctx, &raft.AppendEntriesRequest{RPCHeader: header, Term: l.term})
-	if !handled || r.State() != raft.Follower || r.newestTerm() != l.term {
+	follows := handled && r.State() == raft.Follower
+	if r.newestTerm() != l.term {
+		return
+	}
+	if !follows {
+		w.withdraw(l)
 		return
 	}
 	r.trans.inject(ctx, &raft.TimeoutNowRequest{RPCHeader: header})
@@ -220,6 +225,14 @@ func (w *watch) stand(ctx context.Context, l *watchedLeader, cause verdict) {
 		r.cfg.Host.ReplacesLateLeader()
 		r.log.Warn("leader is silent or late: starting an election", "leader", l.server.ID, "term", l.term)
 	}
+}
+
+// withdraw lets a node whose election has not begun ask again, or support another voter. Otherwise it could block all elections: if
+// Raft still waits for the votes of an earlier attempt, the heartbeat leaves it a candidate that denies the library's pre-votes too.
+func (w *watch) withdraw(l *watchedLeader) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l.stoodAt = time.Time{}
 }
 
 func (r *Raft) tellToAbandon(term uint64) {

@@ -30,6 +30,7 @@ import (
 //	asking → abandoning      A majority of all voters shares the verdict, and can dial this node, which then tells all voters.
 //	any → abandoning         Another voter tells it that.
 //	abandoning → standing    A majority of all voters grants its pre-vote.
+//	standing → abandoning    Its Raft could not begin the election.
 //	abandoning → any other   4T has passed.
 //	any → content            The leader of a later term sends a request.
 //
