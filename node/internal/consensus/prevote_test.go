@@ -40,6 +40,6 @@ func TestLoserThatCannotStandAgainSupportsAnother(t *testing.T) {
 		winner.down()
 		c.isolate(loser, false)
 		timeout := third.cfg.HeartbeatTimeout
-		require.Eventually(t, func() bool { return third.State() == raft.Leader }, 100*timeout, timeout/10, "two of three members elect nobody")
+		require.Eventually(t, func() bool { return third.State() == raft.Leader }, 100*timeout, timeout/10, "no leader was elected")
 	})
 }
