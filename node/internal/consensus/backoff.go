@@ -9,7 +9,8 @@ import (
 
 // This file slows down elections that do not help. T stands for the configured heartbeat timeout.
 //
-//   - Each term without a leader doubles the library's timeouts, because storing a term and a vote can take longer than T.
+//   - Each term without a leader doubles the library's timeouts, because storing a term and a vote can take longer than T. A
+//     leader that cannot be reached counts as none, or it would keep winning against candidates with slower voters.
 //   - A slow leader that follows a slow leader doubles the patience of the verdict, because the load probably follows the leader.
 //     Patience is halved again 60T after its last change.
 //
@@ -134,13 +135,24 @@ func (b *backoff) observe(term uint64, hasLeader bool) int64 {
 	return b.factor
 }
 
+// hasReachableLeader reports whether the leader of a term has answered this node, or is this node and serves a majority.
+func (r *Raft) hasReachableLeader(term uint64) bool {
+	if r.State() == raft.Leader {
+		return r.servesMajority()
+	}
+	return r.watch.answeredTerm.Load() == term
+}
+
 // setRaftTimeouts gives Raft the timeouts for this node's patience, backoff, role and fitness to lead.
 func (r *Raft) setRaftTimeouts() {
 	r.reloading.Lock()
 	defer r.reloading.Unlock()
 	term := r.newestTerm()
-	leader, _ := r.LeaderWithID()
-	factor := max(r.Patience(), r.backoff.observe(term, leader != ""))
+	leads := r.State() == raft.Leader
+	factor := max(r.Patience(), r.backoff.observe(term, r.hasReachableLeader(term)))
+	if leads { // A leader's election timeout limits only transfers, during which it takes no entries.
+		factor = r.Patience()
+	}
 	old := r.ReloadableConfig()
 	next := old
 	// The heartbeat timeout grows too, or a voter would stand while its candidate still waits for other votes.
@@ -153,7 +165,7 @@ func (r *Raft) setRaftTimeouts() {
 	// transfer, which the same timeout limits.
 	storing := (4 * stableSyncs * r.SyncTime()).Round(r.cfg.HeartbeatTimeout)
 	next.ElectionTimeout += min(storing, 3*r.cfg.HeartbeatTimeout)
-	if r.State() == raft.Leader { // A leader derives the interval of its heartbeats from this timeout.
+	if leads { // A leader derives the interval of its heartbeats from this timeout.
 		next.HeartbeatTimeout = r.cfg.HeartbeatTimeout
 	}
 	if next == old {

@@ -63,6 +63,10 @@ func (w *watch) holdsLog() bool { return w.hasAbandoned() || w.wasJustRefused() 
 
 func (w *watch) wasJustRefused() bool { return time.Since(w.leader.refusedSince) < w.timeout }
 
+// awaitsSuccessor bridges the time from the end of wasJustRefused until the leader is abandoned. With one more entry, this node
+// would deny its vote to the candidate that has its pre-vote.
+func (w *watch) awaitsSuccessor() bool { return w.symptom() == refusing && w.yields() }
+
 // isStanding is true while this node may still be storing its term and vote. It keeps asking, so that the voters keep yielding.
 func (w *watch) isStanding() bool {
 	return time.Since(w.leader.stoodAt) < 2*w.timeout && w.raft.State() == raft.Candidate

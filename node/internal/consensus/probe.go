@@ -105,12 +105,16 @@ func (s *servedVoters) count(within time.Duration) (n int) {
 	return n
 }
 
-func (r *Raft) ownHealth() health {
+func (r *Raft) servesMajority() bool {
 	_, quorum := r.otherVoters("")
 	served := 1 + r.served.count(2*r.cfg.HeartbeatTimeout)
+	return served >= quorum
+}
+
+func (r *Raft) ownHealth() health {
 	since := r.leadsSince.Load()
 	established := since != nil && time.Since(*since) >= establishedAfter*r.cfg.HeartbeatTimeout
-	return health{disk: r.waits.delay(), servesMinority: served < quorum, established: established, commitWait: r.ownCommitWait()}
+	return health{disk: r.waits.delay(), servesMinority: !r.servesMajority(), established: established, commitWait: r.ownCommitWait()}
 }
 
 // probed is what the probes of one member have shown. The mutex of the [watch] guards all but server.
@@ -227,10 +231,13 @@ func (w *watch) noteAnswer(p *probed, h health) {
 	if !p.answered { // The time for connecting is no delay.
 		p.answers.last = now
 	}
-	p.answers.add(now, w.timeout)
+	w.noteArrival(&p.answers)
 	p.answered = true
 	p.health = h
 	p.refusedSince = time.Time{}
+	if p == w.leader.probed {
+		w.answeredTerm.Store(w.leader.term)
+	}
 	if p == w.leader.probed && !h.servesMinority {
 		w.leader.servedMajority = now
 	}

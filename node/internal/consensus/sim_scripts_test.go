@@ -123,9 +123,21 @@ var scripts = map[string]script{
 	},
 	"starved followers ignore late answers": {
 		3, pause(followers, mildLimit),
-		[]change{pause(theLeader, rhythm{runs: 400 * ms, paused: 450 * ms})},
+		[]change{pause(theLeader, rhythm{runs: 400 * ms, paused: 350 * ms})},
 		termsAtMost(0),
 		edit{"processorwaits.go", "return r.processor.starved()", "return false"},
+	},
+	"starved followers replace a leader that hardly runs": {
+		3, pause(followers, mildLimit),
+		[]change{pause(theLeader, rhythm{runs: 40 * ms, paused: 700 * ms})},
+		replacedWithin(3000 * ms),
+		edit{"verdict.go", "g.length-g.ownStalls >= w.patiently(w.timeout)", "false"},
+	},
+	"starved followers deduct their own stalls": {
+		3, pause(followers, rhythm{runs: 300 * ms, paused: 220 * ms}),
+		[]change{pause(theLeader, rhythm{runs: 350 * ms, paused: 320 * ms})},
+		termsAtMost(0),
+		edit{"verdict.go", "g.length-g.ownStalls", "g.length"},
 	},
 	"a verdict needs a majority": {
 		5, repair,
@@ -137,7 +149,7 @@ var scripts = map[string]script{
 		5, crash(follower4),
 		[]change{servesTwo},
 		replacedWithin(2500 * ms),
-		edit{"probe.go", "served < quorum", "served < quorum-1"},
+		edit{"probe.go", "served >= quorum", "served >= quorum-1"},
 	},
 	"a candidate must answer probes": {
 		5, firewall(everyone, follower1, rafttest.DropsNew),
@@ -150,6 +162,12 @@ var scripts = map[string]script{
 		[]change{firewall(followers, theLeader, rafttest.Drops)},
 		replacedWithin(2500 * ms),
 		edit{"watch.go", "!w.accepts(q)", "!w.accepts(q) && false"},
+	},
+	"a voter takes no entries that its candidate lacks": {
+		3, together(syncs(everyone, 100*ms), roundTrips(30*ms)),
+		[]change{firewall(followers, theLeader, rafttest.Rejects)},
+		replacedWithin(3500 * ms),
+		edit{"watch.go", " || w.awaitsSuccessor()", ""},
 	},
 	"a deposed leader does not win next": {
 		3, repair,
@@ -180,6 +198,12 @@ var scripts = map[string]script{
 		[]change{together(crash(theLeader), syncs(follower2, 250*ms)), unchanged, unchanged, unchanged},
 		servedAtLast,
 		edit{"backoff.go", "min(2*b.factor, maxBackoff)", "1"},
+	},
+	"an unreachable leader does not reset the timeouts": {
+		5, syncs(follower1|follower3, 400*ms),
+		[]change{firewall(followers, theLeader, rafttest.Drops)},
+		termsAtMost(6),
+		edit{"backoff.go", "r.hasReachableLeader(term))", `r.Leader() != "")`},
 	},
 	"a vote is stored in time": {
 		3, syncs(followers, 100*ms),

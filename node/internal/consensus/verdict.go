@@ -32,33 +32,43 @@ const lateWindow = 4
 // arrivals times messages that should come several times in a heartbeat timeout. Its times are those of [processorWaits.now].
 type arrivals struct {
 	last time.Duration
+	// stalled is the value of [processorWaits.stalled] at the last message.
+	stalled time.Duration
 	// gaps has the recent intervals of at least half a timeout.
 	gaps []gap
 }
 
-type gap struct{ ended, length time.Duration }
+// gap is an interval without a message. ownStalls is how long this node did not run in it.
+type gap struct{ ended, length, ownStalls time.Duration }
 
-func (a *arrivals) add(now, timeout time.Duration) {
-	a.gaps = slices.DeleteFunc(a.gaps, func(g gap) bool { return now-g.ended >= maxPatience*lateWindow*timeout })
-	if length := now - a.last; length >= timeout/2 {
-		a.gaps = append(a.gaps, gap{ended: now, length: length})
+func (w *watch) noteArrival(a *arrivals) {
+	now := w.now()
+	stalled := w.raft.processor.stalled()
+	a.gaps = slices.DeleteFunc(a.gaps, func(g gap) bool { return now-g.ended >= maxPatience*lateWindow*w.timeout })
+	if length := now - a.last; length >= w.timeout/2 {
+		a.gaps = append(a.gaps, gap{ended: now, length: length, ownStalls: stalled - a.stalled})
 	}
 	a.last = now
+	a.stalled = stalled
 }
 
 // delays counts the late messages within lateWindow.
 func (w *watch) delays(a *arrivals) (n int) {
 	since := w.now() - lateWindow*w.patiently(w.timeout)
 	for _, g := range a.gaps {
-		if g.ended > since && g.length >= w.lateAfter() {
+		if g.ended > since && w.isLate(g) {
 			n++
 		}
 	}
 	return n
 }
 
-// lateAfter is the time from which a message is late. A node that lacks processor time cannot tell whose delay it sees,
-// so it judges only silence.
+// isLate is always true if this node has run for a whole timeout of the gap, because its own stalls cannot explain that.
+func (w *watch) isLate(g gap) bool {
+	return g.length >= w.lateAfter() || g.length-g.ownStalls >= w.patiently(w.timeout)
+}
+
+// lateAfter is the time from which a message is late, whoever has caused the delay. It is longer on a node that lacks processor time.
 func (w *watch) lateAfter() time.Duration {
 	if w.raft.Starved() {
 		return w.silentAfter()

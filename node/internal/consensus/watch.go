@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -46,6 +47,8 @@ type watch struct {
 	raft    *Raft
 	timeout time.Duration
 	wake    chan struct{}
+	// answeredTerm is the last term whose leader has answered a probe of this node.
+	answeredTerm atomic.Uint64
 
 	mu     sync.Mutex
 	leader *watchedLeader
@@ -152,10 +155,10 @@ func (w *watch) accepts(q *raft.AppendEntriesRequest) bool {
 		w.raft.trans.inflow.noteEntry()
 	}
 	if isHeartbeat(q) {
-		w.leader.heartbeats.add(w.now(), w.timeout)
+		w.noteArrival(&w.leader.heartbeats)
 	}
 	if n := len(q.Entries); n > 0 {
-		if w.holdsLog() {
+		if w.holdsLog() || w.awaitsSuccessor() {
 			return false
 		}
 		last := position{q.Entries[n-1].Term, q.Entries[n-1].Index}
