@@ -51,8 +51,10 @@ type simProcess struct {
 	applied *raft.MockFSM
 	// session is the start of the leadership session, or nil.
 	session atomic.Pointer[time.Time]
-	running sync.WaitGroup
-	kill    func()
+	// proposals carries the channels on which the outcomes are expected.
+	proposals chan chan<- bool
+	running   sync.WaitGroup
+	kill      func()
 }
 
 func (m *simMember) machine() machine { return m.sim.phase.Load().machines[m.number] }
@@ -100,7 +102,7 @@ func (m *simMember) sessionStart() *time.Time {
 func (m *simMember) start() {
 	t := m.sim.t
 	address := string(m.server.Address)
-	p := &simProcess{member: m, link: rafttest.Link(t, address, "", nil), applied: &raft.MockFSM{}}
+	p := &simProcess{member: m, link: rafttest.Link(t, address, "", nil), applied: &raft.MockFSM{}, proposals: make(chan chan<- bool)}
 	p.link.Dialer = m.sim.fabric.Dialer(address)
 	var err error
 	p.Raft, err = New(Config{
@@ -110,7 +112,7 @@ func (m *simMember) start() {
 	})
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
-	for _, work := range []func(context.Context){p.Run, p.followLeadership, p.serveDecisions, p.keepAsking} {
+	for _, work := range []func(context.Context){p.Run, p.followLeadership, p.coalesce, p.serveDecisions, p.keepAsking} {
 		p.running.Go(func() { work(ctx) })
 	}
 	p.kill = func() {
@@ -180,9 +182,43 @@ func (p *simProcess) transfer(ctx context.Context) {
 	}
 }
 
-func (p *simProcess) decide() bool {
+func (p *simProcess) decide(ctx context.Context) bool {
 	defer p.member.awaitRunning()
-	return p.session.Load() != nil && p.Apply(p.member.sim.nextCommand(), askTimeout).Error() == nil
+	outcome := make(chan bool, 1)
+	select {
+	case p.proposals <- outcome:
+		return <-outcome
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// coalesce passes one entry at a time to Raft, as a node does. Otherwise the library's loop would choose at random between storing
+// new entries and committing earlier ones, which can delay a commit by many syncs.
+func (p *simProcess) coalesce(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case first := <-p.proposals:
+			batch := append(p.waitingProposals(), first)
+			decided := p.session.Load() != nil && p.Apply(p.member.sim.nextCommand(), askTimeout).Error() == nil
+			for _, outcome := range batch {
+				outcome <- decided
+			}
+		}
+	}
+}
+
+func (p *simProcess) waitingProposals() (waiting []chan<- bool) {
+	for {
+		select {
+		case outcome := <-p.proposals:
+			waiting = append(waiting, outcome)
+		default:
+			return waiting
+		}
+	}
 }
 
 func (s *simulation) nextCommand() []byte {
@@ -194,7 +230,7 @@ func (s *simulation) nextCommand() []byte {
 	return fmt.Append(padding, s.commands.Add(1))
 }
 
-func (p *simProcess) serveDecisions(context.Context) {
+func (p *simProcess) serveDecisions(ctx context.Context) {
 	for {
 		conn, err := p.link.PeerListener().Accept()
 		if err != nil {
@@ -202,7 +238,7 @@ func (p *simProcess) serveDecisions(context.Context) {
 		}
 		p.running.Go(func() {
 			defer conn.Close()
-			if p.decide() {
+			if p.decide(ctx) {
 				_, _ = conn.Write([]byte{1})
 			}
 		})
@@ -225,7 +261,7 @@ func (p *simProcess) keepAsking(ctx context.Context) {
 func (p *simProcess) getDecision(ctx context.Context) bool {
 	leader, _ := p.LeaderWithID()
 	if leader == "" || leader == p.member.server.Address {
-		return p.decide()
+		return p.decide(ctx)
 	}
 	conn, err := p.link.Dial(ctx, string(leader))
 	return err == nil && awaitDecision(conn)
