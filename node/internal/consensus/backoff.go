@@ -143,6 +143,13 @@ func (r *Raft) hasReachableLeader(term uint64) bool {
 	return r.watch.answeredTerm.Load() == term
 }
 
+// storingTime estimates how long an election or a leadership transfer waits for disks. First the candidate and then its voters make
+// two writes, probably on disks like this one.
+func (r *Raft) storingTime() time.Duration {
+	storing := (4 * stableSyncs * r.SyncTime()).Round(r.cfg.HeartbeatTimeout)
+	return min(storing, 3*r.cfg.HeartbeatTimeout)
+}
+
 // setRaftTimeouts gives Raft the timeouts for this node's patience, backoff, role and fitness to lead.
 func (r *Raft) setRaftTimeouts() {
 	r.reloading.Lock()
@@ -161,10 +168,7 @@ func (r *Raft) setRaftTimeouts() {
 	if r.shouldNotLead.Load() {
 		next.ElectionTimeout += (UnfitTimeoutFactor - 1) * r.cfg.ElectionTimeout
 	}
-	// First the candidate and then its voters make two writes, probably on disks like this one. That also delays a leadership
-	// transfer, which the same timeout limits.
-	storing := (4 * stableSyncs * r.SyncTime()).Round(r.cfg.HeartbeatTimeout)
-	next.ElectionTimeout += min(storing, 3*r.cfg.HeartbeatTimeout)
+	next.ElectionTimeout += r.storingTime()
 	if leads { // A leader derives the interval of its heartbeats from this timeout.
 		next.HeartbeatTimeout = r.cfg.HeartbeatTimeout
 	}

@@ -93,7 +93,8 @@ func (w *watch) allowsElectionBy(asker raft.ServerID) bool {
 	cannotVote := w.raft.waits.delay().pending >= w.timeout
 	hasChosen := w.yields() && w.leader.yieldedTo != asker && !w.isStuck()
 	noBetter := w.hasAbandoned() && asker == w.leader.server.ID
-	electing := w.isStanding() || w.raft.stable.wroteWithin(w.timeout/2)
+	// After this node has stored its vote, the other voters may still have to store theirs.
+	electing := w.isStanding() || w.raft.stable.wroteWithin(w.timeout/2+w.raft.storingTime()/2)
 	return !cannotVote && !hasChosen && !electing && !noBetter
 }
 

@@ -25,7 +25,7 @@ func TestElectionScriptsFailWithoutTheirRules(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(broken+".json", overlay, 0o600))
 			out, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", broken+".json",
-				"-cpu", "1", "-count", "30", "-failfast", "-run", "^TestElectionScripts$/^"+name+"$", ".").CombinedOutput()
+				"-cpu", "1", "-count", "100", "-failfast", "-run", "^TestElectionScripts$/^"+name+"$", ".").CombinedOutput()
 			found := regexp.MustCompile(`the judge objects: .*`).FindString(string(out))
 			require.NotEmpty(t, found, "%s", out)
 			t.Log(found)

@@ -187,6 +187,12 @@ var scripts = map[string]script{
 		oneCandidate,
 		edit{"grant.go", "p.yieldedAt = time.Now()", ""},
 	},
+	"a candidate supports no rival while its voters write": {
+		5, together(syncs(followers, 100*ms), roundTrips(30*ms)),
+		[]change{lose(theLeader, followers&^follower3, 1)},
+		termsAtMost(1),
+		edit{"grant.go", "+w.raft.storingTime()/2", ""},
+	},
 	"a candidate without a majority gives up": {
 		5, pause(followers, mildLimit),
 		[]change{together(crash(theLeader), lose(follower1, follower3|follower4, 1))},
