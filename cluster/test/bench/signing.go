@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -120,40 +117,6 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 	}
 	first.Name = "first signatures of keys"
 	return []figure{first}, nil
-}
-
-var heapAlloc = regexp.MustCompile(`(?m)^# HeapAlloc = ([0-9]+)$`)
-
-// liveHeap returns the largest live heap of a node in bytes.
-func (c *localCluster) liveHeap(ctx context.Context) (float64, error) {
-	f, err := c.file()
-	if err != nil {
-		return 0, err
-	}
-	var heaps []float64
-	for _, n := range f.Nodes {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.API+"/debug/pprof/heap?gc=1&debug=1", nil)
-		if err != nil {
-			return 0, fmt.Errorf("heap: %w", err)
-		}
-		req.Header.Set("Authorization", "Bearer "+c.token)
-		resp, err := c.http.Do(req)
-		if err != nil {
-			return 0, fmt.Errorf("heap: %w", err)
-		}
-		profile, err := io.ReadAll(resp.Body)
-		_ = resp.Body.Close()
-		found := heapAlloc.FindSubmatch(profile)
-		if err != nil || found == nil {
-			return 0, fmt.Errorf("heap: status %d: %w", resp.StatusCode, err)
-		}
-		heap, err := strconv.ParseFloat(string(found[1]), 64)
-		if err != nil {
-			return 0, fmt.Errorf("heap: %w", err)
-		}
-		heaps = append(heaps, heap)
-	}
-	return slices.Max(heaps), nil
 }
 
 // failovers kills the leader while attestations are due. Right after the kill it asks for a block, and for an allocation.
