@@ -229,6 +229,12 @@ var scripts = map[string]script{
 		termsAtMost(3),
 		edit{"backoff.go", "min(2*s.patience, maxPatience)", "1"},
 	},
+	"patience does not excuse a disk that is too slow for duties": {
+		3, loadOnLeader(rhythm{runs: 300 * ms, paused: 1200 * ms}),
+		[]change{unchanged, unchanged, repair, syncs(theLeader, 900*ms)},
+		replacedWithin(askTimeout),
+		edit{"verdict.go", "min(w.patiently(w.timeout)/2, w.timeout)", "w.patiently(w.timeout) / 2"},
+	},
 	"a patient leader extends its lease": {
 		3, repair,
 		[]change{pause(followers, rhythm{runs: 40 * ms, paused: 1440 * ms})},

@@ -76,7 +76,8 @@ func (w *watch) lateAfter() time.Duration {
 	return w.silentAfter() / 2
 }
 
-func (w *watch) slowWrite() time.Duration { return w.patiently(w.timeout) / 2 }
+// slowWrite grows less with patience than the other limits, because a signing request can wait for several writes in a row.
+func (w *watch) slowWrite() time.Duration { return min(w.patiently(w.timeout)/2, w.timeout) }
 
 func (w *watch) silentAfter() time.Duration {
 	if w.raft.Starved() {
