@@ -63,7 +63,7 @@ func (w *watch) delays(a *arrivals) (n int) {
 	return n
 }
 
-// isLate is always true if this node has run for a whole timeout of the gap, because its own stalls cannot explain that.
+// isLate reports whether a gap reaches lateAfter, or lasts a timeout (times the patience) even without this node's own stalls.
 func (w *watch) isLate(g gap) bool {
 	return g.length >= w.lateAfter() || g.length-g.ownStalls >= w.patiently(w.timeout)
 }
