@@ -82,7 +82,7 @@ type snapshot struct {
 	items  []item // items lists further attention items, in addition to those from the scan of the state (census.found).
 }
 
-// New creates the service and registers the metrics of the attention list.
+// New creates the service and registers the metrics of the attention list. Call it before cfg.Reports runs or serves requests.
 func New(cfg Config, server httpserver.Config) (*Service, error) {
 	s := &Service{cfg: cfg, node: server.Node, shares: server.Shares, last: &snapshot{census: &census{}}}
 	// Recompute the overview whenever the members' reports have been collected. Otherwise a problem would be noticed, and get

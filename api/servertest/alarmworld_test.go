@@ -81,7 +81,7 @@ func newImportingWorld(h *harness) *alarmWorld {
 		c.Overview = overview.Config{Reports: reports, Genesis: w.genesis, Epoch: simEpoch}
 		c.Validators.Queued = func(key []byte) (beacon.QueuePlace, bool) { return w.watcher.Load().Queued(key) }
 	})
-	go reports.Run(h.Context(), h.node.Status)
+	h.collectReports()
 	h.pass(time.Millisecond) // The steps of a slot must not race with the watcher's timers.
 	w.setAddress(poolAddress)
 	w.join("a")

@@ -24,7 +24,7 @@ func (h *harness) reporting() func(overview.Report) {
 	own.Store(&overview.Report{ID: "node-a"})
 	reports := overview.NewReports(func() overview.Report { return *own.Load() }, inProcess(http.NotFound))
 	h.change(func(c *api.Config) { c.Overview = overview.Config{Reports: reports} })
-	go reports.Run(h.Context(), h.node.Status)
+	h.collectReports()
 	h.pass(time.Second) // Items are sorted by time, so the first round must not race with the first report.
 	return func(r overview.Report) {
 		r.ID = "node-a"

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -62,6 +63,8 @@ type harness struct {
 	log     *logtest.Log
 	remote  string
 	visits  int
+	// stopReports is nil unless collectReports was called.
+	stopReports func()
 }
 
 func newHarness(t *testing.T, change ...func(*api.Config)) *harness {
@@ -83,6 +86,11 @@ func newHarness(t *testing.T, change ...func(*api.Config)) *harness {
 // change restarts the server on the same node.
 func (h *harness) change(change ...func(*api.Config)) {
 	h.Helper()
+	// A new server attaches itself to the reports, which must not be running at that time.
+	if h.stopReports != nil {
+		h.stopReports()
+		defer h.collectReports()
+	}
 	for _, f := range change {
 		f(&h.cfg)
 	}
@@ -91,6 +99,18 @@ func (h *harness) change(change ...func(*api.Config)) {
 	h.server, h.holders, err = api.NewWithHolders(h.cfg)
 	require.NoError(h, err)
 	h.Cleanup(h.server.Stop)
+}
+
+// collectReports collects the configured reports in the background, and returns after the first round. It needs fake time.
+func (h *harness) collectReports() {
+	ctx, cancel := context.WithCancel(h.Context())
+	var collecting sync.WaitGroup
+	collecting.Go(func() { h.cfg.Overview.Reports.Run(ctx, h.node.Status) })
+	h.stopReports = func() {
+		cancel()
+		collecting.Wait()
+	}
+	synctest.Wait()
 }
 
 func (h *harness) tokenFile() *access.Tokens {

@@ -194,7 +194,7 @@ func TestAttentionToMembers(t *testing.T) {
 			}
 		}))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
-		go reports.Run(h.Context(), h.node.Status)
+		h.collectReports()
 		h.pass(time.Minute)
 		h.needs("")
 		o := h.overview()
@@ -257,7 +257,7 @@ func TestAttentionToBeaconNodes(t *testing.T) {
 		}
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
-		go reports.Run(h.Context(), h.node.Status)
+		h.collectReports()
 		h.pass(10 * time.Second)
 		h.needs("")
 		h.pass(time.Minute)

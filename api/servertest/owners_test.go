@@ -139,7 +139,7 @@ func TestRefusedRequestOfTheEjectorNeedsAttention(t *testing.T) {
 			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(-24 * time.Hour), SecondsPerSlot: 12, SlotsPerEpoch: 32}
 			c.Overview.Reports = reports
 		})
-		go reports.Run(h.Context(), h.node.Status)
+		h.collectReports()
 		keys := h.held("web", "u1", 2).Keys
 		request := func(role access.Role, key string, index int) int {
 			body := fmt.Sprintf(`{"validatorIndex":"%d","validatorPubkey":%q,"blockNumber":15,"acknowledged":false,"later":[{}]}`, index, key)

@@ -204,7 +204,7 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		h.change(func(c *api.Config) {
 			c.Overview = overview.Config{Reports: reports, Genesis: began.Add(-100 * epoch), Epoch: epoch}
 		})
-		go reports.Run(h.Context(), h.node.Status)
+		h.collectReports()
 		h.pass(3*epoch - time.Second)
 		h.needs("")
 		h.pass(2 * time.Second)
@@ -265,7 +265,7 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 		}
 		reports := overview.NewReports(func() overview.Report { return report }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview = overview.Config{Reports: reports} })
-		go reports.Run(h.Context(), h.node.Status)
+		h.collectReports()
 		h.pass(5 * time.Second)
 		items := h.needs("block-lost")
 		require.Len(h, items, 1)

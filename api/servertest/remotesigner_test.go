@@ -241,7 +241,7 @@ func TestRefusedSigningRequestsAreShown(t *testing.T) {
 		}}
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
-		go reports.Run(h.Context(), h.node.Status)
+		h.collectReports()
 		h.pass(time.Minute)
 		require.Contains(h, h.needs("signing-failed")[0].Text, "type: missing")
 		require.Len(h, h.overview().SigningRefusals, 2)
@@ -258,7 +258,7 @@ func TestRefusalItemEndsWithItsCause(t *testing.T) {
 		}}
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
-		go reports.Run(h.Context(), h.node.Status)
+		h.collectReports()
 		h.pass(30 * time.Second)
 		h.needs("signing-failed")
 		h.pass(2 * time.Minute)
