@@ -15,6 +15,8 @@ func TestWhomAVoterPrefers(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		c, _ := stableLeader(t)
 		w := c.members[1].watch
+		// The leader's request for a vote can arrive after its first entry. The voter then yields to it for a while.
+		<-time.After(w.timeout)
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		own := w.lastEntry()
