@@ -83,8 +83,10 @@ func slow(m *member) {
 func (c *testCluster) electNow(from *raft.NetworkTransport, m *member) {
 	c.t.Helper()
 	eventually(c.t, "it is elected", func() bool {
-		_ = from.TimeoutNow(raft.ServerID(m.ID()), at(m.ID(), m.address), &raft.TimeoutNowRequest{RPCHeader: stranger()},
-			&raft.TimeoutNowResponse{})
+		_, leader := m.raft.LeaderWithID()
+		q := &raft.TimeoutNowRequest{RPCHeader: stranger()}
+		q.ID = []byte(leader)
+		_ = from.TimeoutNow(raft.ServerID(m.ID()), at(m.ID(), m.address), q, &raft.TimeoutNowResponse{})
 		for range 100 {
 			if m.raft.State() == raft.Leader && m.session.Load() != nil {
 				return true

@@ -6,7 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var errNotReplicated = errors.New("it has received no log entries since the last transfer to it failed")
+var (
+	errNotReplicated = errors.New("it has received no log entries since the last transfer to it failed")
+	errLateTransfer  = errors.New("another leader was elected before the transfer arrived")
+)
 
 // TransferTo transfers leadership to a voter. It refuses a transfer that could block the library: see [absences.mayTransferTo].
 func (r *Raft) TransferTo(to raft.Server) error {
@@ -21,6 +24,13 @@ func (r *Raft) TransferTo(to raft.Server) error {
 		absences.transferFailed(to.ID, term)
 	}
 	return err
+}
+
+// isLateTransfer reports whether the sender of a transfer has been replaced. The request has no term, so Raft would obey it, and
+// depose the successor.
+func (r *Raft) isLateTransfer(q *raft.TimeoutNowRequest) bool {
+	_, leader := r.LeaderWithID()
+	return leader != "" && leader != raft.ServerID(q.ID)
 }
 
 // AnswersHeartbeats reports whether a member has answered this leader within the heartbeat timeout.

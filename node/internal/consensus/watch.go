@@ -131,6 +131,11 @@ func (w *watch) intercept(rpc raft.RPC) (answered bool) {
 		}
 	case *raft.InstallSnapshotRequest:
 		w.raft.trans.inflow.noteSnapshot()
+	case *raft.TimeoutNowRequest:
+		if w.raft.isLateTransfer(q) {
+			rpc.Respond(nil, errLateTransfer)
+			return true
+		}
 	case *raft.RequestPreVoteRequest:
 		return w.interceptPreVote(rpc, q)
 	case *raft.RequestVoteRequest:
