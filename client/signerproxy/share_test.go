@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
+//nolint:paralleltest // Each of its many requests would wait for the simulations, which keep all processors busy.
 func TestClientFollowsItsShare(t *testing.T) {
-	t.Parallel()
 	var many []string
 	for i := range 2*maxKeysPerRound + 1 {
 		many = append(many, fmt.Sprintf("0x%04x", i))
