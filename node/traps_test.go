@@ -85,7 +85,7 @@ func (c *testCluster) electNow(from *raft.NetworkTransport, m *member) {
 	eventually(c.t, "it is elected", func() bool {
 		_, leader := m.raft.LeaderWithID()
 		q := &raft.TimeoutNowRequest{RPCHeader: stranger()}
-		q.ID = []byte(leader)
+		q.ID = []byte(leader) // A member refuses a transfer from any other node than its leader.
 		_ = from.TimeoutNow(raft.ServerID(m.ID()), at(m.ID(), m.address), q, &raft.TimeoutNowResponse{})
 		for range 100 {
 			if m.raft.State() == raft.Leader && m.session.Load() != nil {
