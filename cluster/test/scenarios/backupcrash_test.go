@@ -3,6 +3,7 @@
 package scenarios
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,10 +13,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/schedule"
 	"github.com/keysteward/keysteward/node/failpoint"
 )
+
+const backupInterval = time.Hour
 
 // backupTest is a cluster with scheduled backups whose leaders are killed.
 type backupTest struct {
@@ -31,7 +35,8 @@ type backupTest struct {
 func TestScheduledBackupsSurviveTheirLeaders(t *testing.T) {
 	t.Parallel()
 	d := &backupTest{t: t, points: failpoint.Folder(t.TempDir()), folder: t.TempDir()}
-	d.launcher = newLauncherWithFailpoints(t, 3, d.points, "--backup-every", "1h", "--backup-to", d.folder, "--backup-keep", "2")
+	d.launcher = newLauncherWithFailpoints(t, 3, d.points,
+		"--backup-every", backupInterval.String(), "--backup-to", d.folder, "--backup-keep", "2")
 	require.NoError(t, d.StartNodes(t.Context()))
 	require.NoError(t, d.InitSeed(t.Context())) // An empty cluster makes no backup.
 	first := d.awaitBackups(1)[0]
@@ -45,9 +50,8 @@ func TestScheduledBackupsSurviveTheirLeaders(t *testing.T) {
 		d.transferLeadership()
 		d.killAtFailpoint(t, d.points, point, d.awaitFailpoint(t, d.points, point))
 		require.NoError(t, d.AwaitReady(t.Context()))
-		after := d.verifiedBackups()
+		after := d.awaitBackups(len(before) + 1)
 		require.Subset(t, after, before, "%s: nothing is lost", point)
-		require.Len(t, after, len(before)+1, point)
 		d.ageBackups()
 		last := slices.Max(d.verifiedBackups())
 		d.transferLeadership()
@@ -83,14 +87,19 @@ func (d *backupTest) verifiedBackups() (names []string) {
 	return names
 }
 
-// awaitBackups waits until there are count backups, and returns them.
+// awaitBackups waits until the leader has nothing left to do in this interval, requires count backups, and returns them.
+// Counting files would not do: a backup appears before its leader has passed the failpoints, and a new leader that has not
+// listed the folder yet would act on the test's next change.
 func (d *backupTest) awaitBackups(count int) (names []string) {
 	d.t.Helper()
 	require.Eventually(d.t, func() bool {
-		list, err := filepath.Glob(filepath.Join(d.folder, "keysteward-*"))
-		return err == nil && len(list) == count
-	}, patience, pollTime, "there are not %d backups", count)
-	return d.verifiedBackups()
+		var status wire.Backups
+		answer, _ := d.read(0, "/v1/backups")
+		return json.Unmarshal(answer, &status) == nil && time.Until(status.Next) > backupInterval/2
+	}, patience, pollTime, "the leader does not schedule the next backup")
+	names = d.verifiedBackups()
+	require.Len(d.t, names, count)
+	return names
 }
 
 // ageBackups makes all backups two hours older, so that the next one is due.

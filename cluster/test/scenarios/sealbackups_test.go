@@ -17,7 +17,7 @@ import (
 func TestReplacedKeyIsStillNeededByOlderBackup(t *testing.T) {
 	t.Parallel()
 	d := &backupTest{t: t, launcher: newLauncher(t, 1), folder: t.TempDir()}
-	flags := []string{"--backup-every", "1h", "--backup-to", d.folder}
+	flags := []string{"--backup-every", backupInterval.String(), "--backup-to", d.folder}
 	d.Flags = func(int) []string { return flags }
 	require.NoError(t, d.StartNodes(t.Context()))
 	require.NoError(t, d.InitSeed(t.Context())) // An empty cluster makes no backup.
