@@ -30,6 +30,9 @@ type podState struct {
 	// waiting are the sorted UIDs that can have a request. It can be fulfilled at any time, which later
 	// reads show.
 	waiting string
+	// askedAgain is the last UID that asked while it could be waiting. Its earlier request may have been fulfilled unobserved, so
+	// that the later one waits for more keys.
+	askedAgain string
 }
 
 func (n podState) isWaiting(uid string) bool {
@@ -48,6 +51,9 @@ func (n podState) addWaiting(uid string) podState {
 func (n podState) removeWaiting(uid string) podState {
 	all := slices.DeleteFunc(strings.Fields(n.waiting), func(u string) bool { return u == uid })
 	n.waiting = strings.Join(all, " ")
+	if n.askedAgain == uid {
+		n.askedAgain = ""
+	}
 	return n
 }
 
@@ -59,13 +65,21 @@ func (n podState) step(o Op) (podState, bool) {
 	case Release:
 		return n.release(o)
 	case Read:
-		if o.Waiting != "" && !n.isWaiting(o.Waiting) {
-			return n, false
-		}
-		return n.observe(o.Held)
+		return n.read(o)
 	case StaleRead: // see CheckReads
 	}
 	return n, true
+}
+
+func (n podState) read(o Op) (podState, bool) {
+	if o.Waiting == "" {
+		return n.observe(o.Held)
+	}
+	next, ok := n.observe(o.Held)
+	if o.Waiting == n.askedAgain {
+		next = next.addWaiting(o.Waiting)
+	}
+	return next, ok && n.isWaiting(o.Waiting)
 }
 
 func (n podState) allocate(o Op) (podState, bool) {
@@ -73,6 +87,9 @@ func (n podState) allocate(o Op) (podState, bool) {
 	case o.Outcome == Refused:
 		return n, true
 	case o.Outcome == Unknown || o.Held == nil:
+		if n.isWaiting(o.UID) {
+			n.askedAgain = o.UID
+		}
 		return n.addWaiting(o.UID), true
 	case o.Held.UID != o.UID || o.Held.Resting:
 		return n, false

@@ -46,6 +46,10 @@ func (s *script) askUnknown(uid string) *script {
 
 func (s *script) see(h *Holding) *script { return s.add(Op{Kind: Read, Held: h}) }
 
+func (s *script) seeWaiting(h *Holding) *script {
+	return s.add(Op{Kind: Read, Held: h, Waiting: h.UID})
+}
+
 func (s *script) free(uid string, fence int64, confirmed bool) *script {
 	return s.add(Op{Kind: Release, UID: uid, Fence: fence, Confirmed: confirmed})
 }
@@ -96,6 +100,8 @@ func TestHistoriesThatCanBe(t *testing.T) {
 		"unknown release of nothing": new(script).freeUnknown("a", 1, true).see(nil),
 		"topped up, then refused": new(script).ask("a", hold("a", 1, "k")).ask("a", nil).refused("a", 1, StaleFence).see(hold("a", 4,
 			"k", "l")),
+		"tops up an unseen grant": new(script).ask("a", nil).ask("a", nil).seeWaiting(hold("a", 1, "k")).
+			seeWaiting(hold("a", 1, "k")).see(hold("a", 4, "k", "l")),
 		"a release without a quorum": new(script).ask("a", hold("a", 1, "k")).refused("a", 1, "no-leader").see(hold("a", 1, "k")),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,6 +114,8 @@ func TestHistoriesThatCanBe(t *testing.T) {
 func TestHistoriesThatCanNotBe(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]*script{
+		"waits after its grant":    new(script).ask("a", nil).seeWaiting(hold("a", 1, "k")).seeWaiting(hold("a", 1, "k")),
+		"request that returns":     new(script).ask("a", nil).ask("a", nil).see(hold("a", 1, "k")).seeWaiting(hold("a", 1, "k")),
 		"from nowhere":             new(script).see(hold("a", 1, "k")),
 		"two holders":              new(script).ask("a", hold("a", 1, "k")).ask("b", hold("b", 2, "k")),
 		"stale read":               new(script).ask("a", hold("a", 1, "k")).free("a", 1, false).see(hold("a", 1, "k")),
