@@ -56,8 +56,10 @@ func (w *watch) withoutProgress() time.Duration {
 }
 
 // stalledAfter is how long a leader may make no progress. That outlasts two retransmissions of a lost packet. It leaves a signing
-// request time for the election, also if this node lacks processor time.
-func (w *watch) stalledAfter() time.Duration { return w.silentAfter() + w.patiently(2*w.timeout) }
+// request time for the election, also if this node lacks processor time or has doubled its patience once.
+func (w *watch) stalledAfter() time.Duration {
+	return w.silentAfter() + max(2*w.timeout, w.patiently(w.timeout))
+}
 
 // smallRequest is a size in bytes that no heartbeat reaches.
 const smallRequest = 1 << 10

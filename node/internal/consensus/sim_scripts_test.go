@@ -235,6 +235,12 @@ var scripts = map[string]script{
 		replacedWithin(askTimeout),
 		edit{"verdict.go", "min(w.patiently(w.timeout)/2, w.timeout)", "w.patiently(w.timeout) / 2"},
 	},
+	"after two slow leaders, one that commits nothing is still replaced in time": {
+		3, repair,
+		[]change{loadOnLeader(rhythm{runs: 120 * ms, paused: 300 * ms}), unchanged, repair, loseLarge(theLeader, followers)},
+		replacedWithin(2500 * ms),
+		edit{"progress.go", "max(2*w.timeout, w.patiently(w.timeout))", "w.patiently(2*w.timeout)"},
+	},
 	"a patient leader extends its lease": {
 		3, repair,
 		[]change{pause(followers, rhythm{runs: 40 * ms, paused: 1440 * ms})},
