@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -116,5 +117,45 @@ func TestOwnPauseDoesNotCountAgainstTheLeader(t *testing.T) {
 			require.Equal(t, counted, w.now()-before)
 			w.tick(50*ms, time.Minute)
 		}
+	})
+}
+
+// slowSnapshots lets a test act while the library starts.
+type slowSnapshots struct {
+	raft.SnapshotStore
+
+	whileListing func()
+}
+
+func (s slowSnapshots) List() ([]*raft.SnapshotMeta, error) {
+	s.whileListing()
+	return s.SnapshotStore.List()
+}
+
+// The library would grant this pre-vote, because it knows no leader yet.
+func TestStartingVoterDoesNotFindAHealthyLeaderDown(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c, leader := stableLeader(t)
+		asker := c.members[1]
+		voter := c.members[2]
+		voter.down()
+		asker.trans.CloseStreams()
+		q := asker.markedRequest(leaderDownAddress, leader.CurrentTerm()+1)
+		q.LastLogTerm = leader.CurrentTerm()
+		q.LastLogIndex = leader.LastIndex()
+		var answers <-chan raft.RequestPreVoteResponse
+		voter.cfg.Snapshots = slowSnapshots{voter.cfg.Snapshots, sync.OnceFunc(func() {
+			answers = asker.startRequest(raft.Server{ID: raft.ServerID(voter.cfg.ID), Address: raft.ServerAddress(voter.address)}, q)
+			<-time.After(rafttest.HeartbeatTimeout / 2)
+		})}
+
+		voter.up()
+
+		answer, answered := <-answers
+		require.True(t, answered)
+		require.False(t, answer.Granted)
+		v, _ := verdictIn(answer)
+		require.Equal(t, well, v)
 	})
 }

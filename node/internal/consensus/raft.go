@@ -133,6 +133,7 @@ func New(cfg Config) (_ *Raft, err error) {
 		return nil, errors.Join(fmt.Errorf("start raft: %w", err), r.trans.Close())
 	}
 	r.started.Store(true)
+	r.trans.serve()
 	cfg.Link.ServeTerms(cfg.ID, r.log, r.answerTerms)
 	cfg.Link.Admit(r.memberAddresses)
 	return r, nil

@@ -30,10 +30,12 @@ func (m *member) actAsReleased(grants ...string) {
 		}
 		return true
 	})
+	fake.serve()
 	m.t.Cleanup(func() {
 		_ = m.cfg.Link.Close()
 		_ = fake.Close()
 	})
+	fake.serve()
 }
 
 func (m *member) isGranted(by *member, marker string, term uint64) bool {

@@ -89,9 +89,12 @@ func newTransport(cfg Config, waits *diskWaits, intercept func(raft.RPC) bool) *
 	t.absences.log = cfg.Logger
 	t.patience.Store(1)
 	t.stalledLately = func() bool { return false }
-	t.running.Go(t.forward)
 	return t
 }
+
+// serve begins to take the requests of other members. They wait until then, because the watch needs the running library, and none
+// may pass it unseen.
+func (t *transport) serve() { t.running.Go(t.forward) }
 
 // forward passes requests of other members to Raft. One that must wait for Raft holds up no other. That keeps the order on each
 // connection, because the library reads the next request only after it has answered the last.

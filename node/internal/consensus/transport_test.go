@@ -23,6 +23,7 @@ func twoTransports(t *testing.T) (from, to *transport, address raft.ServerAddres
 		k := rafttest.Link(t, rafttest.Address(), "", nil)
 		cfg := Config{ID: id, Link: k, Logger: slog.New(slog.DiscardHandler), RaftLogger: hclog.NewNullLogger(), HeartbeatTimeout: time.Second}
 		tr := newTransport(cfg, &diskWaits{}, func(raft.RPC) bool { return false })
+		tr.serve()
 		t.Cleanup(func() { _ = k.Close(); _ = tr.Close() })
 		return tr, k
 	}

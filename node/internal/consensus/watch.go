@@ -118,9 +118,6 @@ var errAbandoned = errors.New("this member has found the leader down and elects 
 
 // intercept sees each request before Raft does, and reports whether it has answered the request.
 func (w *watch) intercept(rpc raft.RPC) (answered bool) {
-	if !w.raft.started.Load() {
-		return false
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch q := rpc.Command.(type) {
