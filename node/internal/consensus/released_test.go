@@ -35,7 +35,6 @@ func (m *member) actAsReleased(grants ...string) {
 		_ = m.cfg.Link.Close()
 		_ = fake.Close()
 	})
-	fake.serve()
 }
 
 func (m *member) isGranted(by *member, marker string, term uint64) bool {
