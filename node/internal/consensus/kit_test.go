@@ -58,6 +58,8 @@ type member struct {
 	wires   *rafttest.Wires
 	journal *logtest.Log
 	machine *raft.MockFSM
+	// sendsNoProbes leaves elections to the library's timeouts.
+	sendsNoProbes bool
 	// down stops the member like a crash.
 	down func()
 }
@@ -73,7 +75,9 @@ func (m *member) up() {
 	m.Raft = r
 	ctx, stop := context.WithCancel(m.t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { r.Run(ctx) })
+	if !m.sendsNoProbes {
+		running.Go(func() { r.Run(ctx) })
+	}
 	running.Go(func() { watchDiskWhileLeading(ctx, r, &running) })
 	m.down = sync.OnceFunc(func() {
 		stop()

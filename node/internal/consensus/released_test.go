@@ -86,3 +86,29 @@ func TestReleasedMembersAreAskedInTheirOwnWay(t *testing.T) {
 		require.Empty(t, p.answers.gaps)
 	})
 }
+
+// Followers of version 0.5.0 or older never report that their leader serves them, so each of its terms counts as one without a leader.
+func TestFollowersWithoutProbesDoNotLengthenTimeouts(t *testing.T) {
+	t.Parallel()
+	rafttest.Run(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(m *member) { m.sendsNoProbes = m.cfg.ID != "n1" })
+		upgraded := c.members[0]
+		requireUsualTimeouts := func(role raft.RaftState) {
+			t.Helper()
+			<-time.After(rafttest.HeartbeatTimeout)
+			require.Equal(t, role, upgraded.State())
+			require.Equal(t, rafttest.HeartbeatTimeout, upgraded.ReloadableConfig().HeartbeatTimeout, role)
+			require.Equal(t, rafttest.ElectionTimeout, upgraded.ReloadableConfig().ElectionTimeout, role)
+		}
+		for range 4 {
+			c.electNow(upgraded)
+			<-time.After(successorWindow * rafttest.HeartbeatTimeout)
+			require.False(t, upgraded.servesMajority())
+			requireUsualTimeouts(raft.Leader)
+		}
+
+		c.electNow(c.members[1])
+
+		requireUsualTimeouts(raft.Follower)
+	})
+}
