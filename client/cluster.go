@@ -116,7 +116,7 @@ func (c *Client) Ready(ctx context.Context) (wire.Readiness, error) {
 	for _, server := range c.candidates() {
 		r, err := c.send(ctx, requestURL(server, q), q)
 		if err == nil && r.status != http.StatusOK && r.status != http.StatusServiceUnavailable {
-			err = decodeProblem(r)
+			err = c.decodeProblem(r)
 		}
 		var one wire.Readiness
 		if err == nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/outside"
 )
 
 // These are types of problems for [IsType]. The file openapi.yaml lists all types.
@@ -84,14 +85,24 @@ func IsType(err error, problemType string) bool {
 }
 
 // decodeProblem decodes an error answer. If the answer is not a problem document, the result has the type about:blank (RFC 9457).
-func decodeProblem(r reply) *Problem {
+func (c *Client) decodeProblem(r reply) *Problem {
 	var p Problem
 	if err := json.Unmarshal(r.body, &p); err != nil || p.Type == "" {
-		p = Problem{Type: typeBlank, Title: http.StatusText(r.status), Detail: "the server gave no reason"}
+		p = Problem{Type: typeBlank, Title: http.StatusText(r.status), Detail: c.pageText(r)}
 	}
 	p.Status = r.status
 	if p.RequestID == "" {
 		p.RequestID = r.header.Get("X-Request-Id")
 	}
 	return &p
+}
+
+// pageText quotes the error page of another program, such as an ingress. Such a page can repeat the request's token.
+func (c *Client) pageText(r reply) string {
+	token, _ := c.token()
+	text := outside.Secrets{string(token)}.Reason(r.body)
+	if text == "" {
+		return strings.TrimSpace("the server gave no reason for its answer " + http.StatusText(r.status))
+	}
+	return fmt.Sprintf("the server, or a proxy in front of it, answered %q", text)
 }

@@ -89,7 +89,7 @@ func (c *Client) checkStatus(r reply, q call) (reply, error) {
 	if succeeded || accepted {
 		return r, checkOurs(r, q)
 	}
-	return r, decodeProblem(r)
+	return r, c.decodeProblem(r)
 }
 
 // follow returns the base URL of the member to which a redirect points. Only the origin of the Location header is used, to
@@ -136,7 +136,7 @@ func (c *Client) fetchMembers(ctx context.Context, id string) error {
 		q := call{method: http.MethodGet, path: pathCluster, skipSilent: i < len(c.servers)-1}
 		r, err := c.sendReported(ctx, requestURL(server, q), q)
 		if err == nil && r.status != http.StatusOK {
-			err = fmt.Errorf("%s: %w", origin(server), decodeProblem(r))
+			err = fmt.Errorf("%s: %w", origin(server), c.decodeProblem(r))
 		}
 		var cluster wire.Cluster
 		if err == nil {

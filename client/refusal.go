@@ -28,6 +28,7 @@ const (
 
 // refusal is an answer that may be one server's own.
 type refusal struct {
+	server  string
 	reply   reply
 	problem *Problem
 }
@@ -113,10 +114,11 @@ func (c *Client) wasShared(class refusalClass) bool {
 func (c *Client) holdBack(t *callState, server *url.URL, r reply, err error) bool {
 	p, isProblem := errors.AsType[*Problem](err)
 	answered := r.status >= http.StatusMultipleChoices && r.status != http.StatusTemporaryRedirect
-	if !isProblem || !answered || !c.mayBeOwn(t.q, refusal{r, p}) {
+	f := refusal{origin(server), r, p}
+	if !isProblem || !answered || !c.mayBeOwn(t.q, f) {
 		return false
 	}
-	t.refusals = append(t.refusals, refusal{r, p})
+	t.refusals = append(t.refusals, f)
 	t.skipped[origin(server)] = true
 	if r.from != nil { // A leader that has refused after a redirect need not be asked again.
 		t.skipped[origin(r.from)] = true
@@ -140,7 +142,7 @@ func (c *Client) standingRefusal(t *callState) (best refusal, stands bool) {
 	}
 	left := t.order(c.candidates())
 	w := c.weigh(best)
-	stands = len(left) == 0 || w == ofHome || (w != ofStranger && !c.nameOtherCluster(left, best.reply.cluster()))
+	stands = c.isHopeless(t) || w == ofHome || (w != ofStranger && !c.nameOtherCluster(left, best.reply.cluster()))
 	if stands && same && len(t.refusals) > 1 {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -148,6 +150,13 @@ func (c *Client) standingRefusal(t *callState) (best refusal, stands bool) {
 		c.sharedAt = c.config.Clock.Now()
 	}
 	return best, stands
+}
+
+// isHopeless reports whether every configured server has refused the call for good. A member that the client has only learned may be
+// out of its reach, as behind an ingress, so the call waits for such a member only while that answers.
+func (c *Client) isHopeless(t *callState) bool {
+	answers := func(server *url.URL) bool { return isAnswer(t.reasons[origin(server)]) }
+	return len(t.order(c.servers)) == 0 && !slices.ContainsFunc(t.order(c.candidates()), answers)
 }
 
 func (c *Client) nameOtherCluster(servers []*url.URL, cluster string) bool {

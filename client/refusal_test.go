@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
 // canned is a server that gives its answers in turn, and then repeats the last.
@@ -112,4 +114,37 @@ func TestStrangerIsAskedLastAndReported(t *testing.T) {
 	_, err := c.do(t.Context(), change)
 	require.NoError(t, err, "its refusal does not end a call while the cluster elects")
 	require.ErrorIs(t, c.CompareServers(t.Context()), ErrClustersDiffer)
+}
+
+func TestRefusalOfAnIngressEndsTheCall(t *testing.T) {
+	t.Parallel()
+	const token = "a-secret-that-the-page-repeats"
+	for status, want := range map[int]string{
+		http.StatusRequestEntityTooLarge: `answered "No & never [redacted]" (413`,
+		http.StatusNotFound:              `answered "No & never [redacted]" (404`,
+		http.StatusFound:                 `answered "No & never [redacted]" (302`,
+		http.StatusOK:                    "did not answer with JSON",
+	} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			t.Parallel()
+			c := clientOfCanned(t, &canned{statuses: []int{status}, page: "<html><h1>No &amp; never</h1>\n" + token + "</html>"})
+			c.config.Token = token
+			c.members = []*url.URL{{Scheme: "http", Host: porttest.Reserve(t).String()}}
+			_, err := c.do(t.Context(), call{method: http.MethodPost, path: "/v1/x"})
+			require.NotErrorIs(t, err, ErrUnavailable, "the call has waited for a member that is out of reach")
+			require.ErrorContains(t, err, want)
+		})
+	}
+}
+
+func TestCallWaitsForALearnedMemberThatAnswers(t *testing.T) {
+	t.Parallel()
+	c := clientOfCanned(t, &canned{statuses: []int{404}, page: "no such site"}, says("own", 503, 503, 200))
+	c.members = c.servers[1:]
+	c.servers = c.servers[:1]
+	var last error
+	c.config.Trouble = func(err error) { last = err }
+	_, err := c.do(t.Context(), call{method: http.MethodPost, path: "/v1/x"})
+	require.NoError(t, err)
+	require.ErrorContains(t, last, "no such site", "each report names the refusal")
 }

@@ -86,6 +86,7 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 	t := &callState{q: q, since: c.config.Clock.Now(), skipped: map[string]bool{}, silent: map[string]bool{}}
 	t.pauses = sleep.Backoff{First: c.config.BackoffMin, Max: c.config.BackoffMax}
 	for {
+		earlier := t.earlierRefusals()
 		r, done, err := c.round(ctx, t)
 		r.uncertain = t.uncertain
 		if done {
@@ -96,12 +97,20 @@ func (c *Client) do(ctx context.Context, q call) (reply, error) {
 			continue
 		}
 		if report := c.failureReporter(q); report != nil {
-			report(errors.Join(t.failures...))
+			report(errors.Join(append(earlier, t.failures...)...))
 		}
 		if err := c.backoff(ctx, t); err != nil {
 			return r, err
 		}
 	}
+}
+
+// earlierRefusals returns why servers are no longer asked. Without that, a call that waits for the others would hide its cause.
+func (t *callState) earlierRefusals() (list []error) {
+	for _, f := range t.refusals {
+		list = append(list, fmt.Errorf("%s: %w", f.server, f.problem))
+	}
+	return list
 }
 
 // failureReporter returns the function that receives the reasons for retries; it may be nil.
@@ -156,7 +165,11 @@ func (c *Client) round(ctx context.Context, t *callState) (r reply, done bool, e
 	if f, stands := c.standingRefusal(t); stands {
 		return f.reply, true, f.problem
 	}
-	return r, len(t.order(c.candidates())) == 0, t.withOutcome(t.last)
+	if !c.isHopeless(t) {
+		return r, false, nil
+	}
+	lastGiven := origin(c.servers[len(c.servers)-1])
+	return r, true, t.withOutcome(t.reasons[lastGiven])
 }
 
 // endedByTimeout reports whether an attempt failed only because the caller's deadline passed.
@@ -286,14 +299,16 @@ func (t *callState) timeout(cause error) error {
 // failureToReport chooses among the failures of a call. A server that answered says more than one that the client cannot
 // reach, and behind a tunnel or a load balancer that is true of all members that the client has learned.
 func (t *callState) failureToReport() error {
-	answered := func(err error) bool {
-		_, isProblem := errors.AsType[*Problem](err)
-		return isProblem || errors.Is(err, ErrLeaderUnreachable)
-	}
-	if i := slices.IndexFunc(t.failures, answered); i >= 0 && !answered(t.last) {
+	if i := slices.IndexFunc(t.failures, isAnswer); i >= 0 && !isAnswer(t.last) {
 		return t.failures[i]
 	}
 	return t.last
+}
+
+// isAnswer reports whether a failure shows that the client has reached the server.
+func isAnswer(err error) bool {
+	_, isProblem := errors.AsType[*Problem](err)
+	return isProblem || errors.Is(err, ErrLeaderUnreachable) || errors.Is(err, errLoop)
 }
 
 // unavailableError matches ErrUnavailable. It is used when servers do answer, but lack a leader or a beacon node.

@@ -131,7 +131,7 @@ func askMember[T any](ctx context.Context, c *Client, member *url.URL, q call) (
 		return none, err
 	}
 	if r.status != http.StatusOK {
-		return none, decodeProblem(r)
+		return none, c.decodeProblem(r)
 	}
 	return decode[T](r)
 }
