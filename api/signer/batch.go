@@ -45,6 +45,7 @@ func (s *Server) signBatched(batch *http.Request, holder access.Holder, q wire.B
 	// Only the headers that are still needed are copied, because a caller can send hundreds.
 	r := batch.WithContext(batch.Context())
 	r.Header = http.Header{"Accept": {q.Accept}, "Authorization": batch.Header["Authorization"], "X-Request-Id": batch.Header["X-Request-Id"]}
+	r.Header[wire.SignerRepeatHeader] = batch.Header[wire.SignerRepeatHeader]
 	w := &recorder{BatchedAnswer: &answer, header: http.Header{}}
 	var f signer.Failure
 	var err error

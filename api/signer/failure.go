@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
@@ -79,6 +80,10 @@ func hasCredentials(r *http.Request) bool {
 }
 
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Holder, f signer.Failure, err error) {
+	if errors.Is(err, beacon.ErrAskAgain) { // The vote can still be signed, so it is not counted.
+		answerFailure(w, http.StatusAccepted, "", err)
+		return
+	}
 	if f.Pod == nil {
 		f.Pod = holder.Named()
 	}
@@ -111,7 +116,14 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 	if status == http.StatusUnauthorized { // Some clients send their password only after this challenge.
 		w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
 	}
-	answerJSON(w, status, wire.SignerFailure{Code: status, Message: err.Error(), Error: err.Error(), Reason: f.Reason})
+	answerFailure(w, status, f.Reason, err)
+}
+
+func answerFailure(w http.ResponseWriter, status int, reason string, err error) {
+	answerJSON(w, status, wire.SignerFailure{
+		Code: status, Message: err.Error(), Error: err.Error(), Reason: reason,
+		Unopposed: errors.Is(err, beacon.ErrUnopposed), Undecided: errors.Is(err, beacon.ErrUndecided),
+	})
 }
 
 // limitOf returns the name of the limit that a request has exceeded, or "" if it failed for another reason.

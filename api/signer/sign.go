@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -50,12 +53,22 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 	if err != nil {
 		return err
 	}
-	signature, err := s.cfg.Signer.Sign(r.Context(), signer.Requester{Pod: f.Pod, Credential: holder.Caller().Key()}, pubkey, m)
+	by := signer.Requester{Pod: f.Pod, Credential: holder.Caller().Key(), RepeatsUntil: repeatsUntil(r)}
+	signature, err := s.cfg.Signer.Sign(r.Context(), by, pubkey, m)
 	if err != nil {
 		return err
 	}
 	answerSignature(w, r, signature)
 	return nil
+}
+
+// repeatsUntil returns the zero time for a caller that does not offer to repeat its request.
+func repeatsUntil(r *http.Request) time.Time {
+	ms, err := strconv.ParseInt(r.Header.Get(wire.SignerRepeatHeader), 10, 32)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.Now().Add(time.Duration(ms) * time.Millisecond)
 }
 
 // parsed is a request body together with its parsed message. Several requests share it, so it must not be modified.

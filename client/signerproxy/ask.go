@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
@@ -73,139 +73,6 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m summary
 	}
 }
 
-// outcome is the result of asking one node.
-type outcome struct {
-	node   int64
-	answer *answer
-	err    error
-}
-
-// askAll asks each node at most once, and returns the first final answer (refusals.go). It begins with the current node, and goes
-// on to the next when one fails or refuses. After tryTime it asks all remaining nodes at once. It keeps waiting for the earlier
-// ones too, because it cannot tell a node that hangs from one that waits for an election. Under overload, an attestation
-// stays with its node for longer: see [window.patienceWith].
-func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	order := p.clusters.order(p.current.Load())
-	outcomes := make(chan outcome, len(order))
-	asked := 0
-	askUpTo := func(limit int) {
-		for ; asked < min(limit, len(order)); asked++ {
-			n := order[asked]
-			go func() {
-				a, err := p.attempt(ctx, n, r, body, m)
-				outcomes <- outcome{n, a, err}
-			}()
-		}
-	}
-	askUpTo(1)
-	slow := time.NewTimer(p.tryTime)
-	defer slow.Stop()
-	q := inquiry{proxy: p, request: r, summary: m, first: order[0]}
-	// A node that hangs does not delay a refusal that the others share for longer than tryTime.
-	for finished, late := 0, false; finished < asked; {
-		select {
-		case <-slow.C:
-			if wait := p.window.patienceWith(q.first); m.kind == attestationType && wait > 0 {
-				slow.Reset(wait)
-				continue
-			}
-			late = true
-			askUpTo(len(order))
-		case o := <-outcomes:
-			finished++
-			ended := ctx.Err() != nil
-			if q.isFinal(o, ended) {
-				return o.answer, nil
-			}
-			if !ended { // Otherwise the next node would still get the request as part of a batch.
-				askUpTo(asked + 1)
-			}
-		}
-		if late && q.refusals.areShared(len(order)) {
-			break
-		}
-	}
-	return q.result()
-}
-
-// inquiry has what the nodes have said so far about one request.
-type inquiry struct {
-	proxy   *Proxy
-	request *http.Request
-	summary summary
-	first   int64
-
-	refusals refusals
-	// failed is the last server error, and failures has the errors of the nodes that did not answer.
-	failed   *answer
-	failures error
-}
-
-// isFinal records an outcome, and reports whether it is the answer to the request.
-func (q *inquiry) isFinal(o outcome, requestEnded bool) bool {
-	p := q.proxy
-	switch {
-	case o.err != nil:
-		q.failures = errors.Join(q.failures, o.err)
-		// Send new requests to the next node from now on, even though it has not answered yet. Otherwise they would all try
-		// the failed node first, for as long as an election takes.
-		if !requestEnded {
-			p.current.CompareAndSwap(o.node, (o.node+1)%int64(len(p.nodes)))
-		}
-		return false
-	case o.answer.status >= http.StatusInternalServerError:
-		q.failed = o.answer
-		p.cfg.Logger.Debug("signer failed", "signer", p.nodes[o.node].Host, "status", o.answer.status, "answer", string(o.answer.body))
-		return false
-	}
-	w := worthOf(q.request, o.answer)
-	s := p.clusters.standingOf(o.answer.cluster())
-	// A stranger may have a pool of the same name, and let any pod join it.
-	if s == stranger && (w == final || q.request.URL.Path == sharePath) {
-		w = min(w, refusedByOne)
-	}
-	if w == knowsPod && s != atHome && o.answer.cluster() != "" {
-		p.clusters.setHome(o.answer.cluster())
-	}
-	if w >= final {
-		q.accept(o.node)
-		return true
-	}
-	q.refusals.add(o.answer, w, s)
-	isCredible := w != unintelligible && s != stranger
-	return isCredible && q.refusals.count == 1 && p.shared.accepts(classOf(q.summary, o.answer))
-}
-
-func (q *inquiry) accept(node int64) {
-	if q.refusals.best != nil {
-		q.proxy.shared.forget()
-		q.failures = errors.Join(q.failures, q.refusals.asError())
-	}
-	if node != q.first {
-		q.proxy.switchTo(node, q.failures)
-	}
-}
-
-// result returns what is left if no answer was final: a refusal that is probably the cluster's, or else the last server error, or
-// else an error, after which the request is repeated.
-func (q *inquiry) result() (*answer, error) {
-	f := &q.refusals
-	switch {
-	case f.areShared(len(q.proxy.nodes)):
-		q.proxy.shared.remember(classOf(q.summary, f.best))
-		return f.best, nil
-	case f.standing == atHome:
-		return f.best, nil
-	case q.failed != nil:
-		return q.failed, nil
-	case f.best != nil:
-		return nil, errors.Join(q.failures, f.asError())
-	}
-	return nil, q.failures
-}
-
 // switchTo makes later requests begin with node n.
 func (p *Proxy) switchTo(n int64, failures error) {
 	p.current.Store(n)
@@ -240,6 +107,9 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 		}
 	}
 	request.Close = r.Close && r.RequestURI == "" // A validator client's wish concerns only its own connection.
+	if deadline, limited := ctx.Deadline(); limited {
+		request.Header.Set(wire.SignerRepeatHeader, strconv.FormatInt(time.Until(deadline).Milliseconds(), 10))
+	}
 	if err := p.authenticate(request); err != nil {
 		return nil, err
 	}

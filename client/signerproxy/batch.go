@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"runtime"
 	"sync"
+	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
 )
@@ -54,6 +55,8 @@ type pendingBatch struct {
 	// callers counts the requests that still wait for the batch. cancel is nil until the batch is sent.
 	callers int
 	cancel  context.CancelFunc
+	// deadline is the latest one of the requests.
+	deadline time.Time
 	// done is closed once answers and err are set.
 	done    chan struct{}
 	answers []*answer
@@ -76,6 +79,7 @@ func (l *lane) add(r *http.Request, body []byte) (own *pendingBatch, place int) 
 	return own, len(own.requests) - 1
 }
 
+// ask needs a context with a deadline.
 func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m summary) (*answer, error) {
 	b.mu.Lock()
 	l := b.lanes[m]
@@ -97,6 +101,9 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m summa
 		l.busy--
 	}
 	own, place := l.add(r, body)
+	if deadline, _ := ctx.Deadline(); deadline.After(own.deadline) {
+		own.deadline = deadline
+	}
 	if first || len(own.requests) == wire.MaxSignerBatch {
 		b.flush(ctx, m)
 	}
@@ -147,7 +154,7 @@ func (b *batcher) flush(ctx context.Context, m summary) {
 	next := l.waiting
 	l.waiting = nil
 	l.busy++
-	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	sending, cancel := context.WithDeadline(context.WithoutCancel(ctx), next.deadline)
 	next.cancel = cancel
 	go func() {
 		defer cancel()

@@ -40,6 +40,12 @@ func (c *clusters) note(node int, cluster string) (changed bool) {
 	return changed
 }
 
+func (c *clusters) namedBy(node int64) string {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.named[node]
+}
+
 func (c *clusters) setHome(cluster string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -108,4 +109,22 @@ func TestBusyProxyLeavesNodeThatHangs(t *testing.T) {
 		time.AfterFunc(time.Second, func() { nodes.firstHangs.Store(true) })
 		require.Equal(t, 4*600, nodes.attest(t, 1, 600, 4))
 	})
+}
+
+func TestProxyGetsPastTheLargestMinorityThatHangs(t *testing.T) {
+	t.Parallel()
+	for hanging := 1; hanging <= 4; hanging++ {
+		timetest.Run(t, func(t *testing.T) {
+			urls := slices.Repeat([]string{"https://first"}, hanging)
+			urls = append(urls, slices.Repeat([]string{"https://second"}, hanging+1)...)
+			p, err := New(Config{Client: client.Config{Servers: urls}, Logger: slog.New(slog.DiscardHandler)})
+			require.NoError(t, err)
+			nodes := newBusyNodes(2000)
+			nodes.firstHangs.Store(true)
+			p.transport = nodes
+			began := time.Now()
+			require.Equal(t, http.StatusOK, send(p, http.MethodPost, signPath, aBlock).Code)
+			require.Less(t, time.Since(began), 2*tryTime)
+		})
+	}
 }

@@ -2,7 +2,7 @@
 //
 // Validator clients send no credentials, know only one signer URL, and do not retry a failed request. The proxy adds the
 // credentials, and tries another node if one fails. Retrying is safe, because the cluster signs an identical message again
-// but refuses a conflicting one.
+// but refuses a conflicting one. A refusal that protects a stake is never tried at another node.
 //
 // With a [ShareConfig], the proxy also manages which keys the validator client has. The keys that the cluster currently
 // assigns to the pod are called its share.
@@ -39,7 +39,7 @@ const (
 	maxAnswer = 16 << 20
 	// totalTime bounds a request with all of its attempts. It is shorter than Nimbus's own timeout of 3 s.
 	totalTime = 2500 * time.Millisecond
-	// tryTime is how long the proxy waits for an answer before it sends the request to all remaining nodes. It is longer than
+	// tryTime is how long the proxy waits for an answer before it sends the request to the next node too. It is longer than
 	// most elections, because asking another node does not help while all nodes wait for a new leader.
 	tryTime = time.Second
 	// dialTime bounds connecting to a node, and the TLS handshake.

@@ -13,12 +13,25 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// This file decides whether one node's answer counts as the cluster's. A result does, and so does a decision that every member would
-// repeat. Any other answer may be that node's own: it may have other tokens or flags, belong to another cluster, or be no node at all.
-// Such a refusal is returned only if the other nodes have nothing better.
+// This file decides whether one node's answer counts as the cluster's. A refusal is final, because some guards are each member's
+// own: each asks its own beacon nodes. Asking on after a refusal would find the one member that cannot see the danger.
 
-// clusterDecisions has the reasons that only a cluster gives which knows the pod and its key. A new reason is not final.
-var clusterDecisions = []string{"slashable", "low-watermark", "history-unknown", "paused", wire.ReasonLostRace}
+// ownReasons has the exceptions: the refusals of a node that has not judged the message, and may have other tokens or flags than the
+// rest. Such a refusal is returned only if the other nodes have nothing better. A reason that is not listed is final.
+var ownReasons = []string{
+	// The node does not know the caller.
+	"unauthenticated", "no-credentials", "expired-token",
+	// It does not know the key, or that the pod has it.
+	"unknown-key", "not-holder", "no-share",
+	// It has another chain.
+	"invalid", "malformed",
+	// It does not know the route or the type, or has not received the whole request.
+	"unknown-path", "not-signed", "interrupted",
+	// It has another clock.
+	"clock-differs",
+	// It is at a limit.
+	"too-much-at-once", "too-many-decisions", "too-many-reports", "too-many-changes", "too-many-requests",
+}
 
 const (
 	publicKeysPath = "/api/v1/eth2/publicKeys"
@@ -28,19 +41,25 @@ const (
 	signatureDigits = 192
 )
 
-// worth orders the answers below status 500.
+// worth says what an answer means for its request. Of two answers that are not final, the one with the higher worth is returned.
 type worth int
 
 const (
+	// askAgain means that the node waits for its beacon nodes, and expects the request again.
+	askAgain worth = iota
+	// unable is a node's failure, such as having no leader, or no answer from its beacon nodes.
+	unable
 	// unintelligible is no answer of a Keysteward node.
-	unintelligible worth = iota
+	unintelligible
 	// tokenRefused says less than any other refusal.
 	tokenRefused
-	// refusedByOne includes an empty list of keys.
+	// refusedByOne is any other of the ownReasons.
 	refusedByOne
-	// final is an answer that says nothing about whose cluster it is.
+	// noKeys is an empty list of keys.
+	noKeys
+	// final is a refusal, or a result that says nothing about whose cluster it is.
 	final
-	// knowsPod is a final answer of a cluster in which the pod has keys.
+	// knowsPod is a result from a cluster in which the pod has keys.
 	knowsPod
 )
 
@@ -49,10 +68,17 @@ func worthOf(r *http.Request, a *answer) worth {
 		return worthOfResult(r, a)
 	}
 	f := failureIn(a.body)
-	decided := isLostRace(f) || slices.Contains(clusterDecisions, f.Reason)
+	// Status 412 needs no reason, because nodes up to version 0.5.0 name none. Other programs, such as Kubernetes, have reasons too.
+	mayProtect := a.status == http.StatusPreconditionFailed || (a.isOurs() && f.Reason != "")
 	switch {
-	case a.status == http.StatusPreconditionFailed && decided:
-		return knowsPod
+	case f.Undecided && a.status == http.StatusAccepted:
+		return askAgain
+	case f.Undecided:
+		return final
+	case f.Unopposed, a.status >= http.StatusInternalServerError:
+		return unable
+	case mayProtect && !slices.Contains(ownReasons, f.Reason):
+		return final
 	case f.Code == 0 && !a.isOurs():
 		return unintelligible
 	case a.status == http.StatusUnauthorized:
@@ -85,7 +111,7 @@ func worthOfShare(body []byte) worth {
 	case json.Unmarshal(body, &share) != nil, share.SecondsPerSlot < 1:
 		return unintelligible
 	case share.ShareVersion == noKeysVersion:
-		return refusedByOne
+		return noKeys
 	case len(share.Keys) > 0:
 		return knowsPod
 	}
@@ -98,7 +124,7 @@ func worthOfList(body []byte) worth {
 	case json.Unmarshal(body, &keys) != nil:
 		return unintelligible
 	case len(keys) == 0:
-		return refusedByOne
+		return noKeys
 	}
 	return knowsPod
 }
@@ -137,9 +163,10 @@ func (f *refusals) add(a *answer, w worth, s standing) {
 	}
 }
 
-// areShared reports whether the refusal is that of the pod's cluster, as far as the proxy can tell.
+// areShared reports whether the refusal is that of the pod's cluster, as far as the proxy can tell after it has tried all nodes.
 func (f *refusals) areShared(nodes int) bool {
-	return f.count == nodes || (f.count > nodes/2 && f.standing != stranger)
+	suffices := f.count > nodes/2 || f.worth == noKeys
+	return f.count == nodes || (suffices && f.standing != stranger)
 }
 
 func (f *refusals) asError() error {

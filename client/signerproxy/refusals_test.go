@@ -57,13 +57,13 @@ func proxyOf(t *testing.T, answers ...http.HandlerFunc) (p *Proxy, requests func
 func TestAnswerThatMayBeOneNodesOwnIsTriedAtTheOthers(t *testing.T) {
 	t.Parallel()
 	for name, wrong := range map[string]http.HandlerFunc{
-		"token":        refuses(http.StatusUnauthorized, "unauthenticated"),
-		"key":          of("other", refuses(http.StatusNotFound, "unknown-key")),
-		"pod":          of("other", refuses(http.StatusPreconditionFailed, "not-holder")),
-		"chain":        of("own", refuses(http.StatusPreconditionFailed, "invalid")),
-		"a new reason": of("own", refuses(http.StatusPreconditionFailed, "of-a-later-version")),
-		"redirect":     status(http.StatusFound, ""),
-		"web page":     status(http.StatusOK, "<html>"),
+		"token":      refuses(http.StatusUnauthorized, "unauthenticated"),
+		"key":        of("other", refuses(http.StatusNotFound, "unknown-key")),
+		"pod":        of("other", refuses(http.StatusPreconditionFailed, "not-holder")),
+		"chain":      of("own", refuses(http.StatusPreconditionFailed, "invalid")),
+		"Kubernetes": refuses(http.StatusForbidden, "Forbidden"),
+		"redirect":   status(http.StatusFound, ""),
+		"web page":   status(http.StatusOK, "<html>"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -76,9 +76,9 @@ func TestAnswerThatMayBeOneNodesOwnIsTriedAtTheOthers(t *testing.T) {
 	}
 }
 
-func TestDecisionOfTheClusterIsFinal(t *testing.T) {
+func TestRefusalWithoutDeclaredExceptionIsFinal(t *testing.T) {
 	t.Parallel()
-	for _, reason := range clusterDecisions {
+	for _, reason := range []string{"slashable", "of-a-later-version", ""} {
 		p, requests := proxyOf(t, refuses(http.StatusPreconditionFailed, reason), status(http.StatusOK, aSignature))
 		require.Equal(t, http.StatusPreconditionFailed, send(p, http.MethodPost, signPath, aBlock).Code)
 		require.Equal(t, []int64{1, 0}, requests(), reason)
@@ -166,4 +166,45 @@ func TestEmptyShareOfAStrangerUnloadsNoClient(t *testing.T) {
 	got, err = p.postReport(t.Context(), wire.PoolPodReport{})
 	require.NoError(t, err)
 	require.Equal(t, noKeysVersion, got.ShareVersion, "a pod can have no keys")
+}
+
+func TestPodWithoutKeysNeedsOnlyOneAddress(t *testing.T) {
+	t.Parallel()
+	own := of("own", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == sharePath {
+			status(http.StatusOK, `{"secondsPerSlot":12,"slotsPerEpoch":32,"shareVersion":"0","ready":true}`)(w, r)
+		} else {
+			status(http.StatusOK, "[]")(w, r)
+		}
+	})
+	for name, other := range map[string]http.HandlerFunc{
+		"down":     down,
+		"hangs":    silent,
+		"sealed":   of("own", refuses(http.StatusInternalServerError, "unavailable")),
+		"web page": http.NotFound,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for _, nodes := range [][]http.HandlerFunc{{own, other}, {other, own}} {
+				p, _ := proxyOf(t, nodes...)
+				p.tryTime = 10 * time.Millisecond
+				require.JSONEq(t, "[]", send(p, http.MethodGet, publicKeysPath, "").Body.String())
+				share, err := p.postReport(t.Context(), wire.PoolPodReport{})
+				require.NoError(t, err)
+				require.True(t, share.Ready)
+			}
+		})
+	}
+}
+
+func TestRefusalBindsANewClusterAtTheSameAddresses(t *testing.T) {
+	t.Parallel()
+	refuse := of("restored", refuses(http.StatusPreconditionFailed, "unconfirmed"))
+	p, requests := proxyOf(t, refuse, down, of("restored", status(http.StatusOK, aSignature)))
+	p.clusters.setHome("lost")
+	for range 3 {
+		p.current.Store(0)
+		require.Equal(t, http.StatusPreconditionFailed, send(p, http.MethodPost, signPath, aVote).Code)
+	}
+	require.EqualValues(t, 1, requests()[2], "the last member is asked only until its cluster is known")
 }

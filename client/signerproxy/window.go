@@ -12,7 +12,7 @@ import (
 
 const (
 	// slowAnswer is the time from which an answer shows that requests queue at the node. It is well below tryTime, after which
-	// each request would go to all nodes.
+	// each request would go to other nodes too.
 	slowAnswer = 500 * time.Millisecond
 	// windowWait is how long an attestation waits in the proxy. That leaves the nodes enough of totalTime to sign it.
 	windowWait = 1500 * time.Millisecond
@@ -163,7 +163,7 @@ func (w *window) signedBy(node int64) {
 }
 
 // patienceWith returns how much longer a slow attestation should wait for this node alone. A node that has many in flight and
-// still signs does not hang, and sending its requests to all other nodes too would multiply the load. While the window sheds, a
+// still signs does not hang, and sending its requests to other nodes too would multiply the load. While the window sheds, a
 // node may even let all requests in flight time out once.
 func (w *window) patienceWith(node int64) time.Duration {
 	w.mu.Lock()

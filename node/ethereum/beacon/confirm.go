@@ -43,10 +43,12 @@ const (
 	ViewNotAsked = confirm.ViewNotAsked
 )
 
-// These errors mean that a message must not be signed. Only after ErrUndecided is it useful to repeat the request.
+// These errors mean that a message must not be signed. Only after ErrUndecided is it useful to repeat the request at this node.
 var (
 	ErrUnconfirmed = confirm.ErrUnconfirmed
+	ErrUnopposed   = confirm.ErrUnopposed
 	ErrUndecided   = confirm.ErrUndecided
+	ErrAskAgain    = confirm.ErrAskAgain
 	ErrSuperseded  = confirm.ErrSuperseded
 )
 

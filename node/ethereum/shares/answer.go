@@ -109,7 +109,7 @@ func versionOf(keys []validator.PublicKey) string {
 }
 
 // turnWait is how long a report waits for a processor to choose the pod's keys. It is shorter than the second after which a
-// proxy sends its report to all other nodes too.
+// proxy sends its report to another node too.
 const turnWait = 500 * time.Millisecond
 
 // answer returns the pod's share. Choosing its keys takes time in proportion to their number, so that waits behind all duties.

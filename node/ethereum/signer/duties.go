@@ -189,7 +189,7 @@ func (s *Signer) Duties() ([]DutyHour, []Refusals) { return s.duties.recent(time
 // Failed counts and logs a failed request. The failure may come from [Signer.Sign] or from its caller. The log matters
 // because some validator clients do not show the reason to their operator.
 func (s *Signer) Failed(f Failure) {
-	// A proxy asks all nodes for a vote that waits, and cancels the other requests once one is answered.
+	// A proxy that has asked several nodes for a vote cancels the other requests once one is answered.
 	if errors.Is(f.Err, beacon.ErrUndecided) && errors.Is(f.Err, context.Canceled) {
 		return
 	}

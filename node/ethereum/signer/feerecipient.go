@@ -9,7 +9,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-func checkFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.Message) error {
+func refuseFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.Message) *fsm.Refusal {
 	if m.FeeRecipient == nil {
 		return nil
 	}
@@ -18,6 +18,6 @@ func checkFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.Me
 	if len(want) == 0 || bytes.Equal(want, m.FeeRecipient[:]) {
 		return nil
 	}
-	return refusedError(&fsm.Refusal{Code: WrongRecipient, Detail: fmt.Sprintf("key %s is of pool %s, whose fee recipient is %s, not %s",
-		pubkey, pool.GetName(), validator.FormatAddress([20]byte(want)), validator.FormatAddress(*m.FeeRecipient))})
+	return &fsm.Refusal{Code: WrongRecipient, Detail: fmt.Sprintf("key %s is of pool %s, whose fee recipient is %s, not %s",
+		pubkey, pool.GetName(), validator.FormatAddress([20]byte(want)), validator.FormatAddress(*m.FeeRecipient))}
 }

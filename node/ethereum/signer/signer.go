@@ -144,6 +144,8 @@ type Requester struct {
 	Pod *fsmpb.Pod
 	// Credential identifies the token or certificate, for the limits that apply to each credential.
 	Credential string
+	// RepeatsUntil is when the caller gives up, if it repeats a request after [beacon.ErrAskAgain]. Otherwise it is zero.
+	RepeatsUntil time.Time
 }
 
 // Sign signs the message for the pod with one of its keys. Errors wrap [ErrUnknownKey],
@@ -151,6 +153,9 @@ type Requester struct {
 func (s *Signer) Sign(ctx context.Context, by Requester, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
 	began := time.Now()
 	signature, err := s.sign(ctx, by, pubkey, m)
+	if errors.Is(err, beacon.ErrAskAgain) {
+		return signature, err
+	}
 	s.metrics.took.WithLabelValues(string(m.Type)).Observe(time.Since(began).Seconds())
 	s.forkWatch.saw(began, by.Pod, m.Type, err == nil)
 	if err != nil {
@@ -188,7 +193,7 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if err := s.checkForkVersion(ctx, access, m); err != nil {
 		return validator.Signature{}, err
 	}
-	if err := s.confirm(ctx, m.Attestation, now); err != nil {
+	if err := s.confirm(ctx, by, m.Attestation, now); err != nil {
 		return validator.Signature{}, err
 	}
 	slot := s.chain.slot(s.clock.now())
@@ -201,7 +206,8 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if err := s.decideAndRecord(access, decide); err != nil {
 		return validator.Signature{}, s.explain(p, pubkey, err)
 	}
-	if err := checkFeeRecipient(s.node.View(), pubkey, m); err != nil {
+	checkRecipient := func(view *fsm.View) *fsm.Refusal { return refuseFeeRecipient(view, pubkey, m) }
+	if err := s.refuseIfCurrent(ctx, checkRecipient); err != nil {
 		return validator.Signature{}, err
 	}
 	if signature, again := s.repeats.get(pubkey, m); again {

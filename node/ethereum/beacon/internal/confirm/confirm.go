@@ -35,8 +35,13 @@ const (
 var (
 	// ErrUnconfirmed means that too few beacon nodes confirm the vote. The request should not be repeated.
 	ErrUnconfirmed = errors.New("attestation not confirmed")
+	// ErrUnopposed is the ErrUnconfirmed of a vote that no beacon node is against. Another member may get more answers.
+	ErrUnopposed = fmt.Errorf("%w", ErrUnconfirmed)
 	// ErrUndecided means that beacon nodes still wait for the slot's block, so the request can be repeated.
 	ErrUndecided = errors.New("attestation not confirmed yet")
+	// ErrAskAgain is the ErrUndecided of a vote that has not failed yet, because its caller repeats it. To get this error, the
+	// caller makes it the cause with which its context ends.
+	ErrAskAgain = fmt.Errorf("%w: the beacon nodes have not judged it", ErrUndecided)
 )
 
 const (
@@ -219,10 +224,14 @@ func (c *Confirmer) Confirm(ctx context.Context, v Vote, now time.Time) error {
 			c.metrics.undecided.Inc()
 			return nil
 		}
-		if sleep.For(ctx, pollInterval) != nil {
-			c.metrics.undecided.Inc()
-			return fmt.Errorf("%w: the beacon nodes have no block of slot %d, and its attestations are not due: %w", err, v.Slot, ctx.Err())
+		if sleep.For(ctx, pollInterval) == nil {
+			continue
 		}
+		if errors.Is(context.Cause(ctx), ErrAskAgain) {
+			return ErrAskAgain
+		}
+		c.metrics.undecided.Inc()
+		return fmt.Errorf("%w: the beacon nodes have no block of slot %d, and its attestations are not due: %w", err, v.Slot, ctx.Err())
 	}
 }
 
@@ -235,8 +244,11 @@ func (c *Confirmer) attempt(ctx context.Context, v Vote, now time.Time) error {
 	for changed := c.awaited(v, present); changed != nil; changed = c.awaited(v, present) {
 		select {
 		case <-changed:
-		case <-ctx.Done():
-			return ErrUndecided
+		case <-ctx.Done(): // Several short requests must lead to the same decision as a long one.
+			if c.giveUpWaiting() {
+				return ErrUndecided
+			}
+			return c.decide(v, present, now)
 		case <-deadline.C:
 			c.giveUpWaiting()
 			return c.decide(v, present, now)
@@ -357,6 +369,8 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 		c.unconfirmed.add(now, detail, c.doubtMemory())
 	case c.Mode == Warn:
 		c.disputed.add(now, detail, c.doubtMemory())
+	case opposed == 0:
+		return fmt.Errorf("%w: %s", ErrUnopposed, detail)
 	default:
 		return fmt.Errorf("%w: %s", ErrUnconfirmed, detail)
 	}

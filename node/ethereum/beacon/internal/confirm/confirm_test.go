@@ -2,6 +2,7 @@ package confirm
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -85,7 +86,11 @@ func (j *jury) questions() []time.Duration {
 	return slices.Clone(j.asked)
 }
 
-func (j *jury) become(nodes ...string) { j.set(func() { j.nodes = nodes }) }
+// become first lets the queries that have begun meet the former behaviors.
+func (j *jury) become(nodes ...string) {
+	synctest.Wait()
+	j.set(func() { j.nodes = nodes })
+}
 
 func (j *jury) RoundTrip(r *http.Request) (*http.Response, error) {
 	i, _ := strconv.Atoi(r.URL.Host)
@@ -202,6 +207,7 @@ func TestVoteIsJudgedByTheAnswersAndTheMode(t *testing.T) {
 					refused := (mode == Enforce && tc.want == dispute) || (mode == Strict && tc.want != confirmed)
 					if refused {
 						require.ErrorIs(j.t, err, ErrUnconfirmed)
+						require.Equal(j.t, tc.want == silence, errors.Is(err, ErrUnopposed))
 					} else {
 						require.NoError(j.t, err)
 					}
@@ -359,6 +365,29 @@ func TestLastAnswerStandsWhileABeaconNodeAwaitsTheBlock(t *testing.T) {
 		j.goTo(10, 5)
 		j.requireSigned(right, 0)
 		j.requireError(wrong, ErrUnconfirmed)
+	})
+}
+
+func TestShortRequestsReachTheDecisionOfALongOne(t *testing.T) {
+	t.Parallel()
+	repeat := func(j *jury, chain string) (err error) {
+		for range 3 {
+			ctx, cancel := context.WithTimeoutCause(j.t.Context(), 200*time.Millisecond, ErrAskAgain)
+			err = j.Confirm(ctx, j.voteFor(chain), time.Now())
+			cancel()
+			if !errors.Is(err, ErrAskAgain) {
+				break
+			}
+		}
+		return err
+	}
+	withJury(t, twoOfThree, []string{right, hangs, hangs}, func(j *jury) {
+		j.set(func() { j.delays = map[int]time.Duration{0: 220 * time.Millisecond} })
+		require.ErrorIs(j.t, repeat(j, wrong), ErrUnconfirmed, "a slow beacon node is heard")
+		require.NoError(j.t, repeat(j, right))
+		j.set(func() { j.blockAfter = confirmSlot })
+		j.goTo(10, 5)
+		require.ErrorIs(j.t, repeat(j, wrong), ErrUnconfirmed, "the block cannot bring enough confirmations")
 	})
 }
 

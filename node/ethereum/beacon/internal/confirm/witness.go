@@ -79,22 +79,33 @@ func (c *Confirmer) askAll(now time.Time) {
 }
 
 // giveUpWaiting marks the beacon nodes that have not answered within maxWait as silent, so that later calls of
-// [Confirmer.Confirm] do not wait for them.
-func (c *Confirmer) giveUpWaiting() {
-	c.change(func() {
-		for _, w := range c.witnesses {
-			if w.asking && !w.awaitsBlock() && time.Since(w.askedAt) >= maxWait {
-				w.silent = true
-			}
+// [Confirmer.Confirm] do not wait for them. It reports whether a beacon node still has time to answer.
+func (c *Confirmer) giveUpWaiting() (answerIsDue bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range c.witnesses {
+		switch {
+		case !w.asking, w.silent, w.awaitsBlock():
+		case time.Since(w.askedAt) < maxWait:
+			answerIsDue = true
+		default:
+			w.silent = true
+			c.wake()
 		}
-	})
+	}
+	return answerIsDue
 }
 
-// change runs do under the lock, and then wakes all calls of [Confirmer.Confirm] that are waiting for beacon nodes.
+// change runs do under the lock, and then wakes the waiting requests.
 func (c *Confirmer) change(do func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	do()
+	c.wake()
+}
+
+// wake lets all calls of [Confirmer.Confirm] that wait for beacon nodes check again. The caller holds the lock.
+func (c *Confirmer) wake() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
