@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Keysteward
-  version: 0.6.0
+  version: 0.7.0
   license: {name: Apache-2.0, url: "https://www.apache.org/licenses/LICENSE-2.0"}
 servers:
   - {url: /}
@@ -853,6 +853,12 @@ paths:
         - name: next
           in: query
           schema: {type: string}
+        - name: cloud
+          in: query
+          schema: {type: string}
+        - name: choose
+          in: query
+          schema: {type: boolean}
       responses:
         "303": {}
         default: {$ref: "#/components/responses/Problem"}
@@ -869,6 +875,57 @@ paths:
             text/html:
               schema: {type: string}
         "303": {}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/suspensions:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listSuspensions
+      tags: [cluster]
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Suspensions"}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: suspendPerson
+      tags: [cluster]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Person"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SuspensionResult"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/suspensions/lift:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: resumePerson
+      tags: [cluster]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Person"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Suspension"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/audit:
     parameters:
@@ -1157,6 +1214,9 @@ paths:
         - name: dryRun
           in: query
           schema: {type: boolean}
+        - name: keepRemovedKeks
+          in: query
+          schema: {type: boolean}
       requestBody:
         required: true
         content:
@@ -1209,6 +1269,9 @@ paths:
           in: query
           schema: {type: boolean}
         - name: dryRun
+          in: query
+          schema: {type: boolean}
+        - name: keepRemovedKeks
           in: query
           schema: {type: boolean}
       responses:
@@ -1265,6 +1328,25 @@ paths:
         "204":
           headers:
             X-Request-Id: {$ref: "#/components/headers/RequestId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/cluster/network:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    put:
+      operationId: setNetwork
+      tags: [cluster]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Network"}
+      responses:
+        "200":
+          headers:
+            X-Request-Id: {$ref: "#/components/headers/RequestId"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Network"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/cluster/transfer:
     parameters:
@@ -3043,10 +3125,25 @@ components:
         feeRecipient: {type: string}
         gasLimit: {type: integer, format: int64}
         graffiti: {type: string}
+        builders:
+          type: array
+          items: {$ref: "#/components/schemas/Builder"}
+          x-go-type-skip-optional-pointer: false
+        builderBoostFactor: {type: integer, format: int64, x-go-type-skip-optional-pointer: false}
+        minBidGwei: {type: integer, format: int64}
         maxKeys: {type: integer, format: int64}
         shared: {$ref: "#/components/schemas/PoolSharing"}
         pauseOnSlashing: {type: boolean}
         keystores: {type: boolean, x-go-type-skip-optional-pointer: false}
+    Builder:
+      type: object
+      additionalProperties: false
+      required: [url]
+      properties:
+        url: {type: string}
+        authData: {type: string}
+        pubkeys: {type: array, items: {type: string}}
+        maxExecutionPaymentGwei: {type: integer, format: int64}
     PoolSharing:
       type: object
       additionalProperties: false
@@ -3071,7 +3168,11 @@ components:
         unservedKeys: {type: integer, format: int64}
         keysLackingCopies: {type: integer, format: int64}
         keysInOneGroup: {type: integer, format: int64}
+        credentials: {$ref: "#/components/schemas/CredentialCounts"}
         exitsToday: {type: integer}
+        backupSpec:
+          allOf: [{$ref: "#/components/schemas/PoolSpec"}]
+          x-go-type-skip-optional-pointer: false
         warnings: {type: array, items: {type: string}}
     PoolPod:
       type: object
@@ -3202,6 +3303,17 @@ components:
           type: string
           format: byte
         attested: {type: boolean}
+        client: {$ref: "#/components/schemas/ClientFindings"}
+    ClientFindings:
+      type: object
+      additionalProperties: false
+      required: [checked]
+      properties:
+        checked: {type: boolean}
+        registers: {type: boolean}
+        hasBuilders: {type: boolean}
+        lacksBuilderConfig: {type: boolean}
+        buildersError: {type: string}
     PoolShare:
       type: object
       additionalProperties: false
@@ -3213,6 +3325,7 @@ components:
         feeRecipient: {type: string}
         gasLimit: {type: integer, format: int64}
         graffiti: {type: string}
+        builderConfig: {type: string}
         ready: {type: boolean}
         reason: {type: string}
         covered: {type: boolean}
@@ -3226,6 +3339,8 @@ components:
         pool: {type: string}
         external: {type: boolean}
         withdrawalCredentials: {type: string}
+        currentCredentials: {type: string}
+        exit: {$ref: "#/components/schemas/KeyExit"}
         pubkey: {type: string}
         state: {$ref: "#/components/schemas/KeyState"}
         index: {type: integer, format: int64}
@@ -3312,6 +3427,7 @@ components:
         maxKeys: {type: integer}
         expired: {type: boolean}
         suspended: {type: boolean}
+        revoked: {type: boolean}
     Restore:
       type: object
       additionalProperties: false
@@ -3356,6 +3472,23 @@ components:
         unpaidOrders:
           type: array
           items: {$ref: "#/components/schemas/UnpaidOrder"}
+        disputes:
+          type: array
+          items: {$ref: "#/components/schemas/RestoreChange"}
+        feeRecipientsDiffer: {type: boolean}
+        feeRecipients:
+          type: object
+          additionalProperties: {type: string}
+    RestoreChange:
+      type: object
+      additionalProperties: false
+      required: [operation, kind, name]
+      properties:
+        operation: {type: string}
+        kind: {type: string}
+        name: {type: string}
+        details: {type: array, items: {type: string}}
+        action: {type: string}
     PodWithPausedKeys:
       type: object
       additionalProperties: false
@@ -3412,6 +3545,8 @@ components:
         noDeposits:
           type: boolean
         holdDeposits:
+          type: boolean
+        keepFeeRecipients:
           type: boolean
     TokenExtension:
       type: object
@@ -3739,6 +3874,7 @@ components:
         balanceGwei: {type: integer, format: int64}
         withdrawalCredentials: {type: string}
         exitsAt: {type: string, format: date-time}
+        syncDutyEndsAt: {type: string, format: date-time}
         withdrawableAt: {type: string, format: date-time}
         obstacle: {type: string}
     ExitRequest:
@@ -3854,6 +3990,7 @@ components:
         status: {type: string}
         balanceGwei: {type: integer, format: int64}
         warnings: {type: array, items: {type: string}}
+        requestFeeWei: {type: integer, format: int64}
         byCluster: {type: boolean}
         transaction: {$ref: "#/components/schemas/WalletTransaction"}
     WalletTransaction:
@@ -3948,6 +4085,10 @@ components:
           type: array
           x-go-type-skip-optional-pointer: false
           items: {type: string}
+        changes:
+          type: array
+          x-go-type-skip-optional-pointer: false
+          items: {$ref: "#/components/schemas/RestoreChange"}
         discardedSeed: {type: string}
     ScheduledBackup:
       type: object
@@ -4032,6 +4173,7 @@ components:
         featureLevel:
           type: integer
         restore: {$ref: "#/components/schemas/Restore"}
+        network: {$ref: "#/components/schemas/Network"}
         nodes:
           type: array
           items: {$ref: "#/components/schemas/Node"}
@@ -4070,6 +4212,12 @@ components:
         id: {type: string}
         raft: {type: string}
         voter: {type: boolean}
+    Network:
+      type: object
+      additionalProperties: false
+      properties:
+        chainId: {type: integer, format: int64}
+        genesisValidatorsRoot: {type: string}
     Transfer:
       type: object
       additionalProperties: false
@@ -4577,6 +4725,7 @@ components:
       properties:
         ready: {type: boolean}
         node: {type: string}
+        disk: {$ref: "#/components/schemas/DiskState"}
         checks:
           type: array
           items:
@@ -4587,6 +4736,14 @@ components:
               name: {type: string}
               ok: {type: boolean}
               detail: {type: string}
+    DiskState:
+      type: object
+      x-go-type-skip-optional-pointer: false
+      additionalProperties: false
+      required: [low, hangs]
+      properties:
+        low: {type: boolean}
+        hangs: {type: boolean}
     Severity:
       type: string
       enum: [critical, warning]
@@ -4671,6 +4828,28 @@ components:
         keys: {type: integer}
         length: {type: integer}
         lastExpected: {type: string, format: date-time}
+    KeyExit:
+      type: object
+      additionalProperties: false
+      required: [state, submittedAt]
+      properties:
+        state: {type: string}
+        submittedAt: {type: string, format: date-time}
+    CredentialCounts:
+      type: object
+      additionalProperties: false
+      required: [kinds, addresses]
+      properties:
+        kinds: {type: object, additionalProperties: {type: integer, format: int64}}
+        addresses: {type: array, items: {$ref: "#/components/schemas/AddressCount"}}
+        otherAddresses: {type: integer}
+    AddressCount:
+      type: object
+      additionalProperties: false
+      required: [address, keys]
+      properties:
+        address: {type: string}
+        keys: {type: integer, format: int64}
     QueuePlace:
       type: object
       additionalProperties: false
@@ -4731,6 +4910,7 @@ components:
         podUid: {type: string}
         reason: {type: string}
         detail: {type: string}
+        corrected: {type: boolean}
         count: {type: integer, format: int64}
         first: {type: string, format: date-time}
         last: {type: string, format: date-time}
@@ -4830,6 +5010,7 @@ components:
         why: {$ref: "#/components/schemas/MissReason"}
         refusal: {type: string}
         paidTo: {type: string}
+        paidBy: {type: string}
         owedTo: {type: string}
     KeyDuties:
       type: object
@@ -4974,6 +5155,7 @@ components:
         email: {type: string}
         subject: {type: string}
         contact: {type: string}
+        omittedGroups: {type: integer}
     OwnCloud:
       type: object
       additionalProperties: false
@@ -4984,6 +5166,8 @@ components:
         user: {type: string}
         namespace: {type: string}
         references: {type: array, items: {type: string}}
+        group: {type: string}
+        unavailable: {type: array, items: {type: string}}
         inactive: {type: boolean}
     CloudIdentity:
       type: object
@@ -4991,4 +5175,49 @@ components:
       properties:
         email: {type: string}
         subject: {type: string}
+        group: {type: string}
         suspended: {type: boolean}
+    Person:
+      type: object
+      additionalProperties: false
+      properties:
+        email: {type: string}
+        subject: {type: string}
+        reason: {type: string}
+    Suspension:
+      type: object
+      additionalProperties: false
+      required: [by, since]
+      properties:
+        email: {type: string}
+        subject: {type: string}
+        reason: {type: string}
+        by: {type: string}
+        since: {type: string, format: date-time}
+    Suspensions:
+      type: object
+      additionalProperties: false
+      required: [suspensions]
+      properties:
+        suspensions:
+          type: array
+          items: {$ref: "#/components/schemas/Suspension"}
+    SuspensionResult:
+      type: object
+      additionalProperties: false
+      required: [suspension, deletedAccounts]
+      properties:
+        suspension: {$ref: "#/components/schemas/Suspension"}
+        deletedAccounts: {type: integer}
+        subjects: {type: array, items: {type: string}}
+        pending:
+          type: array
+          items: {$ref: "#/components/schemas/PendingCluster"}
+    PendingCluster:
+      type: object
+      additionalProperties: false
+      required: [provider, cluster, reason]
+      properties:
+        provider: {type: string}
+        cluster: {type: string}
+        reason: {type: string}
