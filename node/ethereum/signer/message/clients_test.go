@@ -51,3 +51,29 @@ func TestRequestsOfOtherClientsGiveTheRecordedRoots(t *testing.T) {
 		require.Len(t, types, 9, client)
 	}
 }
+
+func TestPayloadVoteHasOneRootUnderAllItsNames(t *testing.T) {
+	t.Parallel()
+	root := fmt.Sprintf("0x%064x", 7)
+	vote := `{"beacon_block_root":"` + root + `","slot":"9","payload_present":true,"blob_data_available":false}`
+	fork := `{"fork":{"previous_version":"0x06000000","current_version":"0x07000000","epoch":"0"},"genesis_validators_root":"` + root + `"}`
+	ask := func(name Type, fields string) (*Message, error) {
+		return Parse(fmt.Appendf(nil, `{"type":%q,"fork_info":%s,%s}`, name, fork, fields), recordedFork)
+	}
+	standard, err := ask(TypePayloadAttestationMessage, `"payload_attestation_message":{"version":"GLOAS","data":`+vote+"}")
+	require.NoError(t, err)
+	for _, name := range []Type{TypePayloadAttestation, TypePayloadAttestationMessage} {
+		for _, field := range []string{
+			`"payload_attestation":`, `"payload_attestation_data":`, `"payload_attestation_message":`,
+			`"payload_attestation_data":null,"payload_attestation":`,
+		} {
+			m, err := ask(name, field+vote)
+			require.NoError(t, err, field)
+			require.Equal(t, standard.Root, m.Root, field)
+			_, err = ask(name, field+vote+`,"signingRoot":"`+root+`"`)
+			require.ErrorContains(t, err, "differs from the payload's signing root")
+		}
+		_, err = ask(name, `"vote":`+vote)
+		require.ErrorContains(t, err, "payload_attestation_message")
+	}
+}

@@ -54,7 +54,7 @@ func parse(body []byte, network Network) (*Message, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	spec := specs[name]
+	spec := specs[name].namedAsIn(body)
 	message, err := spec.read(body, name, spec.schema, network)
 	if err != nil && err.Kind == WrongRoot && spec.alternative != nil {
 		if other, wrong := spec.read(body, name, spec.alternative, network); wrong == nil {

@@ -1,6 +1,9 @@
 package message
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // Type is the type of a signing request.
 type Type string
@@ -22,7 +25,7 @@ const (
 	TypeProposerPreferences               Type = "PROPOSER_PREFERENCES"
 	TypeExecutionPayloadEnvelope          Type = "EXECUTION_PAYLOAD_ENVELOPE"
 	TypeBuilderRequestAuth                Type = "BUILDER_REQUEST_AUTH"
-	// TypePayloadAttestation is what early Gloas builds of Lighthouse send for PAYLOAD_ATTESTATION_MESSAGE.
+	// TypePayloadAttestation is what Grandine and early Gloas builds of Lighthouse send for PAYLOAD_ATTESTATION_MESSAGE.
 	TypePayloadAttestation Type = "PAYLOAD_ATTESTATION"
 )
 
@@ -37,7 +40,9 @@ var notSigned = map[Type]string{
 // spec tells how the messages of a type are signed.
 type spec struct {
 	payload string // payload is the name of the payload's field in the request.
-	domain  [4]byte
+	// otherNames are what some clients call that field.
+	otherNames []string
+	domain     [4]byte
 	// epoch says which value of the message determines its fork: the epoch, the target epoch, or the slot. A slot is
 	// converted to its epoch.
 	epoch  kept
@@ -67,8 +72,8 @@ var specs = map[Type]*spec{
 	TypeValidatorRegistration: {
 		payload: "validator_registration", domain: [4]byte{0, 0, 0, 1}, schema: registration, genesis: true,
 	},
-	TypePayloadAttestationMessage: {payload: "payload_attestation_message", domain: [4]byte{12}, schema: versioned(payloadVote)},
-	TypePayloadAttestation:        {payload: "payload_attestation_data", domain: [4]byte{12}, schema: versioned(payloadVote)},
+	TypePayloadAttestationMessage: payloadVotes,
+	TypePayloadAttestation:        payloadVotes,
 	TypeProposerPreferences:       {payload: "proposer_preferences", domain: [4]byte{13}, schema: versioned(proposerPreferences)},
 	TypeExecutionPayloadEnvelope:  {payload: "execution_payload_envelope", domain: [4]byte{11}, schema: versioned(payloadEnvelope)},
 	TypeBuilderRequestAuth: {
@@ -77,6 +82,34 @@ var specs = map[Type]*spec{
 }
 
 var aggregates = &spec{payload: "aggregate_and_proof", domain: [4]byte{6}, schema: anyAggregate, alternative: laterAggregate}
+
+var payloadVotes = &spec{
+	payload: "payload_attestation_message", otherNames: []string{"payload_attestation", "payload_attestation_data"},
+	domain: [4]byte{12}, schema: versioned(payloadVote),
+}
+
+// namedAsIn returns the spec with the name that the payload has in a request. Of several names, the request's first counts.
+func (s *spec) namedAsIn(body []byte) *spec {
+	if len(s.otherNames) == 0 {
+		return s
+	}
+	r := reader{data: body}
+	for name, err := range r.members() {
+		if err != nil {
+			break
+		}
+		isPayload := string(name) == s.payload || slices.Contains(s.otherNames, string(name))
+		if isPayload && r.peek() != 'n' {
+			named := *s
+			named.payload = string(name)
+			return &named
+		}
+		if r.skip() != nil {
+			break
+		}
+	}
+	return s // Reading the request reports what is wrong with it.
+}
 
 // parseType parses the name of a type, in upper or lower case.
 func parseType(text []byte) (Type, *Error) {
