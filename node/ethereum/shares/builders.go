@@ -1,8 +1,11 @@
 package shares
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
+	"net/netip"
 	"net/url"
 	"strings"
 
@@ -30,7 +33,21 @@ func AuthDataOf(b *fsmpb.Builder) []byte {
 	if len(b.GetAuthData()) > 0 || err != nil {
 		return b.GetAuthData()
 	}
-	return []byte(strings.ToLower(u.Hostname()))
+	return []byte(canonicalHost(u.Hostname()))
+}
+
+// canonicalHost spells a host as the URL standard does, because a builder compares it byte for byte. An IPv6 address has its
+// short form in brackets, and only hexadecimal groups.
+func canonicalHost(host string) string {
+	address, err := netip.ParseAddr(host)
+	if err != nil || address.Is4() {
+		return strings.ToLower(host)
+	}
+	if address.Is4In6() {
+		v4 := address.As4()
+		return fmt.Sprintf("[::ffff:%x:%x]", binary.BigEndian.Uint16(v4[:2]), binary.BigEndian.Uint16(v4[2:]))
+	}
+	return "[" + address.WithZone("").String() + "]"
 }
 
 // builderConfigOf returns the JSON of a [builderConfig], or "" if b is nil.
