@@ -182,6 +182,7 @@ func TestExitIsFollowedUntilTheChainShowsIt(t *testing.T) {
 		exit(`{"submit":true}`)
 		require.Equal(h, "overdue", state())
 		require.Contains(h, h.needs("exit-overdue")[0].Text, key)
+		require.Contains(h, h.needs("exit-overdue")[0].Action, "--print, and submit it elsewhere")
 
 		exiting := &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, key), Status: "active_exiting"}}}
 		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: exiting}})
