@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"math"
 	"net/http"
 	"reflect"
 	"sync/atomic"
@@ -37,6 +38,7 @@ func TestEveryPoolFieldIsAppliedAndShown(t *testing.T) {
 	}
 	sh := at(cluster)
 	full := apitest.FullPool(owner, fees)
+	(*full.Builders)[0].MaxExecutionPaymentGwei = math.MaxInt64
 
 	for _, form := range []string{"yaml", "json"} {
 		stored.Store(&full)
@@ -44,9 +46,11 @@ func TestEveryPoolFieldIsAppliedAndShown(t *testing.T) {
 		stored.Store(&wire.PoolSpec{})
 		sh.prints(t, "apply -f "+file)
 		require.Equal(t, full, *stored.Load(), "package poolfile must read every field")
+		require.Regexp(t, "caution: pool full: .* is missing for localhost", sh.run(t, "apply", "-f", file).err)
 	}
 
 	table := sh.prints(t, "pools get full")
+	require.Contains(t, table, "without a limit")
 	for _, field := range reflect.VisibleFields(reflect.TypeOf(full)) {
 		without := full
 		reflect.ValueOf(&without).Elem().FieldByIndex(field.Index).SetZero()

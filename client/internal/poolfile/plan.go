@@ -15,6 +15,8 @@ type Plan struct {
 	Changes []document.Change `json:"changes"`
 	// Warnings are about settings that are valid, but can be mistakes.
 	Warnings []string `json:"warnings,omitempty"`
+	// Cautions are those of the [Pool].
+	Cautions []string `json:"cautions,omitempty"`
 }
 
 // Name returns "pool NAME".
@@ -32,7 +34,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 func NewPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error) {
 	name := wanted.Metadata.Name
 	pool := c.Pool(name)
-	plan := &Plan{Pool: name, Changes: []document.Change{}}
+	plan := &Plan{Pool: name, Changes: []document.Change{}, Cautions: wanted.Cautions}
 	old, err := pool.Get(ctx)
 	exists := err == nil
 	if !exists && !client.IsType(err, client.TypeNotFound) {

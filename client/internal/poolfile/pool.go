@@ -13,6 +13,8 @@ import (
 const (
 	fieldAmountGwei = "amountGwei"
 	fieldAmountETH  = "amountEth"
+	fieldCap        = "maxExecutionPaymentGwei"
+	fieldBoost      = "builderBoostFactor"
 )
 
 var syntax = document.Syntax{Name: "the pool", ShortForm: shortForm, SetValue: setValue, UnsafeIfEmpty: map[string]string{
@@ -38,6 +40,8 @@ type Pool struct {
 
 	// Warnings are about fields of the file that have no effect.
 	Warnings []string `json:"-"`
+	// Cautions are about choices that the file leaves to a default that can cost fees.
+	Cautions []string `json:"-"`
 }
 
 // Export returns the document of a pool.
@@ -65,6 +69,8 @@ type poolFile struct {
 
 		// OtherAmountGwei holds the field amountEth. The file states it in ETH, and the decoder converts it to gwei.
 		OtherAmountGwei int64 `json:"amountEth"`
+		// Builders shadows the same field of wire.PoolSpec.
+		Builders *[]builder `json:"builders"`
 	} `json:"spec"`
 	Status any `json:"status"`
 }
@@ -83,7 +89,11 @@ func Decode(doc document.Document) (*Pool, error) {
 	p := &Pool{APIVersion: file.APIVersion, Kind: file.Kind, Metadata: file.Metadata, Spec: file.Spec.PoolSpec}
 	p.Spec.AmountGwei = cmp.Or(p.Spec.AmountGwei, file.Spec.OtherAmountGwei)
 	p.Warnings = warnings
-	return p, p.checkZeros(doc.SpecFields())
+	fields := doc.SpecFields()
+	if file.Spec.Builders != nil {
+		p.setBuilders(*file.Spec.Builders, fields["builders"].Line)
+	}
+	return p, p.checkZeros(fields)
 }
 
 // checkZeros warns of fields whose value means the same as their absence, which is rarely what was meant. It refuses such an
@@ -108,7 +118,7 @@ func (p *Pool) checkZeros(spec map[string]document.Field) error {
 		{spec["shared"], "shared.copies", "the pool is not shared", p.Spec.Shared == wire.PoolSharing{}},
 		{spec["graffiti"], "graffiti", "validator clients use their own", p.Spec.Graffiti == ""},
 		{spec["builders"], "builders", "validator clients use their own", p.Spec.Builders == nil},
-		{spec["builderBoostFactor"], "builderBoostFactor", "it is 100", p.Spec.BuilderBoostFactor == nil},
+		{spec[fieldBoost], fieldBoost, "it is 100", p.Spec.BuilderBoostFactor == nil},
 	} {
 		if f.written.HasValue && f.zero {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: %s is empty or zero, so %s: give it a value, or remove the field",
@@ -116,13 +126,4 @@ func (p *Pool) checkZeros(spec map[string]document.Field) error {
 		}
 	}
 	return nil
-}
-
-// shortForm reads a builder that is written as its URL alone.
-func shortForm(text string, target any) bool {
-	builder, ok := target.(*wire.Builder)
-	if ok {
-		builder.URL = text
-	}
-	return ok
 }

@@ -51,7 +51,8 @@ func TestValuesOfAPoolInEveryUsualSpelling(t *testing.T) {
 			"builders: [{url: a, maxExecutionPaymentGwei: 0.5 ETH}]",
 		}},
 		{wire.PoolSpec{BuilderBoostFactor: new(int64(0))}, []string{"builderBoostFactor: 0", `builderBoostFactor: "0"`}},
-		{wire.PoolSpec{MinBidGwei: 5e7}, []string{"minBidGwei: 0.05 ETH", "minBidGwei: 50_000_000"}},
+		{wire.PoolSpec{MinBidGwei: 5e7}, []string{"minBidGwei: 0.05 ETH", "minBidGwei: 50_000_000", "minBidGwei: 5e16 wei"}},
+		{wire.PoolSpec{BuilderBoostFactor: new(int64(Unlimited))}, []string{"builderBoostFactor: 18446744073709551615"}},
 		{wire.PoolSpec{Compounding: true}, []string{"compounding: true", `compounding: "true"`, "compounding: Yes"}},
 	} {
 		c.want.Payer = wire.PoolSpecPayerPayerCluster
@@ -73,6 +74,8 @@ func TestDoubtfulValuesOfAPoolAreRefused(t *testing.T) {
 		"amountEth: 32\n  amountGwei: 32000000000", "keystores:", `keystores: ""`, "keystores: never", "keystores: [false]",
 		"shared:", "shared: {}", "feeRecipient:", `feeRecipient: ""`, "feeRecipient: ~", "maxKeys:", "amountGwei:", "pauseOnSlashing:",
 		"<<: {maxKeys: }", "builders: [{url: https://relay.example.org, pubkeys: []}]",
+		"minBidGwei: unlimited", "minBidGwei: 18446744073709551615", "minBidGwei: 5 wei", "maxKeys: 1e9 wei",
+		"builders: [{maxExecutionPaymentGwei: 1e19}]", "builders: [{maxExecutionPaymentGwei: none}]", `builders: [{maxExecutionPaymentGwei: ""}]`,
 	} {
 		_, err := parsePool(line)
 		require.ErrorContains(t, err, "line 6: ", line)
@@ -89,4 +92,26 @@ func TestEmptyFieldsOfAPoolGetAWarning(t *testing.T) {
 		require.Len(t, p.Warnings, 1, line)
 		require.Contains(t, p.Warnings[0], "line 6: ")
 	}
+}
+
+func TestUnlimitedCapInEveryUsualSpelling(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{
+		"unlimited", "Unlimited", "18446744073709551615", `"18446744073709551615"`, "0xffffffffffffffff", "1.8446744073709552e+19",
+		"9223372036854775807", "9223372036854776000",
+	} {
+		p, err := parsePool("builders: [{url: a, maxExecutionPaymentGwei: " + text + "}]")
+		require.NoError(t, err, text)
+		require.Equal(t, &[]wire.Builder{{URL: "a", MaxExecutionPaymentGwei: 1<<63 - 1}}, p.Spec.Builders, text)
+		require.Empty(t, p.Cautions, text)
+	}
+}
+
+func TestOnlyAnOmittedCapGetsACaution(t *testing.T) {
+	t.Parallel()
+	p, err := parsePool(`builders: [https://0xab@a, {url: "https://b"}, {url: "https://c", maxExecutionPaymentGwei: ~},
+    &d {url: "https://d", maxExecutionPaymentGwei: 0}, {<<: *d, url: "https://e"}]`)
+	require.NoError(t, err)
+	require.Len(t, p.Cautions, 1)
+	require.Contains(t, p.Cautions[0], "line 6: maxExecutionPaymentGwei is missing for a, b, c, so")
 }

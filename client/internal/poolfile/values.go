@@ -2,6 +2,7 @@ package poolfile
 
 import (
 	"errors"
+	"math"
 	"math/big"
 	"regexp"
 	"strings"
@@ -18,11 +19,16 @@ var (
 	decimalNumber  = regexp.MustCompile(`^[+-]?(0|[1-9][0-9_]*)(\.[0-9]+)?([eE][+-]?[0-9]{1,2})?$`)
 	hexNumber      = regexp.MustCompile(`^0[xX][0-9a-fA-F]{1,16}$`)
 	dotOrSeparator = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3}$`)
-	numberWithUnit = regexp.MustCompile(`(?i)^(.*[0-9]) ?(eth|ether|gwei|k|m)$`)
+	numberWithUnit = regexp.MustCompile(`(?i)^(.*[0-9]) ?(eth|ether|gwei|wei|k|m)$`)
 )
 
 // maxNumberLength limits the characters in a number, so that arithmetic on it stays cheap.
 const maxNumberLength = 60
+
+// Unlimited is how the API carries a cap or a boost factor without a limit.
+const Unlimited = math.MaxInt64
+
+const weiPerGwei = 1_000_000_000
 
 // setValue parses a numeric or boolean field of a pool into target. The value may be quoted in the file.
 func setValue(text, field string, target any) error {
@@ -55,6 +61,10 @@ func parseBool(text string) (bool, error) {
 
 // parseNumber parses the value of a numeric field. Amounts of money are converted to gwei.
 func parseNumber(text, field string) (int64, error) {
+	canBeUnlimited := field == fieldCap || field == fieldBoost
+	if canBeUnlimited && meansUnlimited(text) {
+		return Unlimited, nil
+	}
 	digits := text
 	unit := ""
 	if m := numberWithUnit.FindStringSubmatch(text); m != nil {
@@ -67,24 +77,41 @@ func parseNumber(text, field string) (int64, error) {
 	if known && value != nil {
 		value.Mul(value, big.NewRat(factor, 1))
 	}
+	if unit == "wei" && value != nil {
+		value.Quo(value, big.NewRat(weiPerGwei, 1))
+	}
 	switch {
 	case known && value != nil && value.IsInt() && value.Num().IsInt64():
 		return value.Num().Int64(), nil
 	case field == fieldAmountETH:
 		return 0, errors.New("expected ETH with at most 9 digits after a decimal point, such as 32 or 1.5")
+	case field == fieldCap:
+		return 0, errors.New(`expected unlimited, a whole number of gwei, or an amount such as "0.5 ETH"`)
 	case strings.HasSuffix(field, "Gwei"):
 		return 0, errors.New(`expected a whole number, such as 32000000000, or an amount such as "32 ETH"`)
 	}
 	return 0, errors.New("expected a whole number, such as 60000 or 60_000")
 }
 
-// factorOf returns the multiplier for a unit, such as 1,000 for "k", and whether the field allows that unit.
+// meansUnlimited also accepts the largest signed and unsigned 64-bit numbers. It compares them as floating-point numbers, because
+// Helm and jq round them in that way.
+func meansUnlimited(text string) bool {
+	value := readNumber(text, false)
+	if value == nil {
+		return strings.EqualFold(text, "unlimited")
+	}
+	rounded, _ := value.Float64()
+	return rounded == math.MaxInt64 || rounded == math.MaxUint64
+}
+
+// factorOf returns the multiplier for a unit, such as 1,000 for "k", and whether the field allows that unit. The caller
+// divides an amount in wei.
 func factorOf(field, unit string) (factor int64, known bool) {
 	isAmount := field == fieldAmountETH || strings.HasSuffix(field, "Gwei")
 	switch {
 	case unit == "eth", unit == "ether", unit == "" && field == fieldAmountETH:
 		return int64(validator.GweiPerETH), isAmount
-	case unit == "gwei":
+	case unit == "gwei", unit == "wei":
 		return 1, isAmount
 	case unit == "k":
 		return 1_000, !isAmount

@@ -102,6 +102,9 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 		if err == nil {
 			r.start(ctx, plan, poolHeading(plan), plan.Changes)
 			warnOf(cmd, plan.Name(), plan.Warnings)
+			for _, caution := range plan.Cautions {
+				printNotes(cmd, "caution: "+plan.Name()+": "+caution)
+			}
 		}
 		if endsRun(ctx, err) {
 			return errors.Join(r.failed, ctx.Err())

@@ -77,12 +77,19 @@ func builderRows(g *kit.Grid, s wire.PoolSpec) {
 		g.Row("builders", "none: only bids from gossip")
 	}
 	for _, b := range *s.Builders {
-		g.Row("builder", fmt.Sprintf("%s, whose promises count up to %d gwei", b.URL, b.MaxExecutionPaymentGwei))
+		g.Row("builder", b.URL+", whose promises "+capText(b.MaxExecutionPaymentGwei))
 	}
 	if s.BuilderBoostFactor != nil {
 		g.Row("builder boost factor", *s.BuilderBoostFactor)
 	}
 	g.Row("minimum bid in gwei", s.MinBidGwei)
+}
+
+func capText(gwei int64) string {
+	if gwei == poolfile.Unlimited {
+		return "count without a limit"
+	}
+	return fmt.Sprintf("count up to %d gwei", gwei)
 }
 
 func sharing(g *kit.Grid, p wire.Pool) {
