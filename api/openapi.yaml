@@ -4179,9 +4179,9 @@ components:
       description: A builder or a relay. None of these values is kept secret.
       properties:
         url: {type: string}
-        authData: {type: string, description: "What a proposer signs to authenticate: text, or 0x and hexadecimal digits. The URL's host name if absent."}
+        authData: {type: string, description: "What a proposer signs to authenticate: text, or 0x and hexadecimal digits. If absent, the URL's host name, or the short form of its IPv6 address in brackets."}
         pubkeys: {type: array, items: {type: string}, description: "The builders whose bids are accepted from this URL; all if absent."}
-        maxExecutionPaymentGwei: {type: integer, format: int64, description: "How much of a payment that is only promised counts toward a bid. 0 if absent."}
+        maxExecutionPaymentGwei: {type: integer, format: int64, description: "How much of a payment that is only promised counts toward a bid. 0 if absent, so that a relay that only promises never wins. 9223372036854775807 means no limit."}
 
     PoolSharing:
       type: object
@@ -4380,6 +4380,7 @@ components:
         hasBuilders: {type: boolean, description: "Its `builder_config` lists a builder."}
         lacksBuilderConfig: {type: boolean, description: "Its keymanager API does not serve `builder_config`, which came with Gloas."}
         buildersError: {type: string, description: "Why the pool's builders cannot be set."}
+        gloasEpoch: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read, and before 0.8.0."}
 
     PoolShare:
       type: object
@@ -5976,6 +5977,7 @@ components:
         network: {type: string, description: "The server's --network."}
         seeded: {type: boolean, description: "Whether the cluster has a seed."}
         attention: {$ref: "#/components/schemas/Attention"}
+        notes: {type: array, items: {type: string}, description: "Sentences on settings that can cost fees, and on what is not checked. They raise no alert."}
         keys: {$ref: "#/components/schemas/KeyFigures"}
         deposits: {$ref: "#/components/schemas/DepositFigures"}
         money: {$ref: "#/components/schemas/Money"}

@@ -66,7 +66,7 @@ func (s *snapshot) gloasCauses(view *fsm.View) []forkCause {
 	}
 	builders := forkCause{
 		problem: "Pools that register with relays but have no builders, and would get no bids from relays",
-		remedy:  "Add builders to these pools.",
+		remedy:  "Add builders to these pools, and choose maxExecutionPaymentGwei for each: with 0, a relay that only promises never wins.",
 	}
 	gas := forkCause{
 		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's %d", s.scheduledGasLimit()),
@@ -117,6 +117,7 @@ func poolsWithOtherGasLimit(view *fsm.View, gas uint64) (names []string) {
 func (s *snapshot) uncheckedForGloas(view *fsm.View) string {
 	unchecked := []string{
 		"execution clients", "beacon nodes that are not in --beacon-api", "pods without the proxy's --keymanager-url",
+		"the fork schedule of validator clients, except Lighthouse's with proxy and nodes from version 0.8.0 on",
 		"whether a client signs the fork's messages remotely",
 	}
 	var silent []string
@@ -182,7 +183,8 @@ func (s *snapshot) builderItems() (items []item) {
 		it.grace = buildersGrace
 		it.title = it.object + " lacks the builders of pool " + n.Pool
 		it.text = withReason("It keeps signing, but from Gloas on its blocks can earn less", n.BuildersError)
-		it.action = "Update its validator client and its signer-proxy, or change what the client refuses."
+		it.action = "Update its validator client and its signer-proxy, or change what the client refuses. " +
+			"Lodestar refuses all builders if one has a cap above 0, unless it runs with --allowDangerousTrustedPayments."
 		items = append(items, it)
 	}
 	return items

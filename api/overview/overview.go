@@ -179,6 +179,10 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	o.Deposits.Queue = last.queueFigures(&c)
 	o.Chain = last.chainFigures()
 	o.ChainDuties = last.chainDuties(view, &c)
+	o.Notes = last.poolNotes(o.Keys.Pools)
+	if o.Keys.Pods > 0 {
+		o.Notes = append(o.Notes, last.gloasNotes(view, &c)...)
+	}
 	if c.Limited() {
 		o.Cluster = withoutDetails(o.Cluster)
 		return o

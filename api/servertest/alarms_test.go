@@ -237,6 +237,16 @@ var alarmScenarios = map[string]struct {
 		w.noteClient(signer.ClientNote{})
 		w.needs("")
 	}},
+	"an empty list of builders, a cap of 0 and what is unchecked are only noted": {"", func(w *alarmWorld) {
+		require.Empty(w, w.overview().Notes)
+		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
+		w.changePool(func(s *fsmpb.PoolSettings) { s.Bidding = &fsmpb.Bidding{} })
+		w.run(1)
+		require.Regexp(w, "empty list of builders: main.*Not checked: .*fork schedule of validator clients", w.overviewPage())
+		w.changePool(func(s *fsmpb.PoolSettings) { s.Bidding.Builders = []*fsmpb.Builder{{Url: "https://a.example"}} })
+		w.run(1)
+		require.Contains(w, w.overviewPage(), "maxExecutionPaymentGwei is 0: main")
+	}},
 	"a gas limit overrides the schedule": {"", func(w *alarmWorld) {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
 		w.changePool(func(s *fsmpb.PoolSettings) { s.GasLimit = 60e6 })

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
 func TestEmptyListOfBuildersDiffersFromNone(t *testing.T) {
@@ -48,6 +50,12 @@ func TestInvalidBuildersAreRefused(t *testing.T) {
 		{`"builders":[{"url":"https://a.example","pubkeys":["0x12"]}]`, "builders[0].pubkeys"},
 		{`"builders":[{"url":"https://a.example","maxExecutionPaymentGwei":-1}]`, "builders[0].maxExecutionPaymentGwei"},
 		{`"builders":[{"url":"https://a.example"},{"url":"https://a.example","authData":"a.example"}]`, "builders[1]"},
+		{`"builders":[{"url":"https://0xa1@a.example,https://0xb2@b.example"}]`, "builders[0].url"},
+		{`"builders":[{"url":"https://0xa1@a.example,0xb2@b.example"}]`, "builders[0].url"},
+		{`"builders":[{"url":"https://a.example/;https://b.example/"}]`, "builders[0].url"},
+		{`"builders":[{"url":"https://a.example?id=1,https://b.example"}]`, "builders[0].url"},
+		{`"builders":[{"url":"https://a.examplehttps://b.example"}]`, "builders[0].url"},
+		{`"builders":[{"url":"https://a.example,"}]`, "builders[0].url"},
 		{many(65, 0), "builders"},
 		{many(20, 1000), "builders"},
 	} {
@@ -55,4 +63,40 @@ func TestInvalidBuildersAreRefused(t *testing.T) {
 		require.NotContains(t, w.Body.String(), "hunter2")
 		requireProblem(t, w, http.StatusBadRequest, problem.InvalidField, c[1])
 	}
+}
+
+func TestDoubtfulBuildersGetAWarningAndANote(t *testing.T) {
+	t.Parallel()
+	h := withPools(t)
+	const capped = `"builders":[{"url":"https://a.example/?ids=1,2","maxExecutionPaymentGwei":`
+	const nothing = "^$"
+	const mistakes = "can be mistakes: a"
+	for _, c := range []struct{ fields, warning, note string }{
+		{capped + `9223372036854775807}],"minBidGwei":50000000`, nothing, nothing},
+		{capped + `1000000000}]`, nothing, nothing},
+		{capped + `0}]`, nothing, "maxExecutionPaymentGwei is 0: a"},
+		{capped + `0}],"minBidGwei":50000000000000000`, "minBidGwei is 50000000 ETH", mistakes},
+		{capped + `500000000000000000}]`, "is 500000000 ETH", mistakes},
+		{capped + `1}]`, "almost nothing", mistakes},
+		{capped + `10000000}],"minBidGwei":50000000`, "below minBidGwei", mistakes},
+		{`"builders":[]`, "Prysm stops registering with MEV-Boost", nothing},
+	} {
+		for _, path := range []string{"/v1/pools/a?dryRun=true", "/v1/pools/a"} {
+			pool := read[wire.Pool](t, h.admin(http.MethodPut, path, external+","+c.fields+"}", http.StatusOK))
+			require.Regexp(t, c.warning, strings.Join(pool.Warnings, "\n"), c.fields)
+		}
+		require.Regexp(t, c.note, strings.Join(h.overview().Notes, "\n"), c.fields)
+	}
+}
+
+func TestPoolWithAStoredListOfURLsCanBeChanged(t *testing.T) {
+	t.Parallel()
+	const list = "https://a.example,https://b.example"
+	h := withPools(t)
+	h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK)
+	settings := proto.CloneOf(h.node.View().Pool("a").GetSettings())
+	settings.Bidding = &fsmpb.Bidding{Builders: []*fsmpb.Builder{{Url: list}}}
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "a", Settings: settings}}})
+	w := h.admin(http.MethodPut, "/v1/pools/a", external+`,"graffiti":"new","builders":[{"url":"`+list+`"}]}`, http.StatusOK)
+	require.Contains(t, w.Body.String(), "looks like a list of URLs")
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -128,6 +129,27 @@ func builderOf(entry wire.Builder, field string) (*fsmpb.Builder, error) {
 		builder.Pubkeys = append(builder.Pubkeys, key[:])
 	}
 	return builder, nil
+}
+
+// urlList matches a list of URLs, or a piece of one, which a parser can take for one URL. Before the query, any separator, quote
+// or second scheme counts. Within it, a separator counts only before the start of another URL or at the end.
+var urlList = regexp.MustCompile(`^[^?]*([,;|"']|://[^?]*://)|[,;|](\w+://|\w+@|$)`)
+
+const urlListAdvice = "it looks like a list of URLs: give each relay its own entry, without separators or quotes"
+
+// checkSingleURLs accepts a list of URLs only if the pool has it already, so that the pool's other settings can still be changed.
+func checkSingleURLs(spec wire.PoolSpec, pool *fsmpb.Pool) error {
+	if spec.Builders == nil {
+		return nil
+	}
+	stored := slices.Concat(pool.GetSettings().GetBidding().GetBuilders(), pool.GetDisputed().GetBackup().GetBidding().GetBuilders())
+	for i, entry := range *spec.Builders {
+		isStored := slices.ContainsFunc(stored, func(b *fsmpb.Builder) bool { return b.GetUrl() == entry.URL })
+		if !isStored && urlList.MatchString(entry.URL) {
+			return problem.BadField(fmt.Sprintf("builders[%d].url", i), "%s; if it is one URL, percent-encode those characters", urlListAdvice)
+		}
+	}
+	return nil
 }
 
 // checkBuilderURL never repeats the URL, because a refused one can contain a password.

@@ -99,7 +99,7 @@ func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, al
 		}
 		return w
 	}
-	w.Warnings = amountWarnings(pool.GetSettings())
+	w.Warnings = settingWarnings(pool.GetSettings())
 	var known shares.Coverage
 	if i := slices.IndexFunc(coverage, func(c shares.Coverage) bool { return c.Pool == w.Name }); i >= 0 {
 		known = coverage[i]
@@ -178,6 +178,9 @@ func (s *Service) putPool(c *httpserver.Call, body wire.PoolSpec) (httpserver.An
 	if err := checkPoolName(name); err != nil {
 		return httpserver.Answer{}, err
 	}
+	if err := checkSingleURLs(body, view.Pool(name)); err != nil {
+		return httpserver.Answer{}, err
+	}
 	settings, err := settingsOf(body)
 	if err != nil {
 		return httpserver.Answer{}, err
@@ -188,7 +191,7 @@ func (s *Service) putPool(c *httpserver.Call, body wire.PoolSpec) (httpserver.An
 	warnings := changeWarnings(view, view.Pool(name), settings)
 	cmd := &fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: name, Settings: settings}}}
 	if dryRun {
-		warnings = append(amountWarnings(settings), warnings...)
+		warnings = append(settingWarnings(settings), warnings...)
 		return httpserver.OK(wire.Pool{Name: name, Spec: specOf(settings), Keys: map[string]int64{}, Warnings: warnings}), view.Accepts(cmd)
 	}
 	if _, err := c.Propose(cmd); err != nil {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math"
+	"math/big"
 	"slices"
 	"strings"
 
@@ -13,6 +15,50 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
+
+// Outside these bounds, in gwei, an amount was probably meant in another unit.
+const (
+	highestUsualMinBid = 10 * validator.GweiPerETH
+	highestUsualCap    = 100_000 * validator.GweiPerETH
+	lowestUsualCap     = 10_000
+)
+
+// settingWarnings names the settings that are valid, but can be mistakes.
+func settingWarnings(s *fsmpb.PoolSettings) []string {
+	return slices.Concat(amountWarnings(s), biddingWarnings(s.GetBidding()))
+}
+
+func biddingWarnings(b *fsmpb.Bidding) (warnings []string) {
+	wrongUnit := func(field string, gwei uint64, effect string) {
+		eth := format.Decimal(new(big.Int).SetUint64(gwei), format.ETHDigits-format.GweiDigits)
+		warnings = append(warnings, fmt.Sprintf(`%s is %s ETH, so %s: a plain number is in gwei, not in wei or ETH; `+
+			`write the unit, as in "0.05 ETH"`, field, eth, effect))
+	}
+	if b.GetMinBidGwei() > highestUsualMinBid {
+		wrongUnit("minBidGwei", b.GetMinBidGwei(), "hardly any bid counts")
+	}
+	for i, builder := range b.GetBuilders() {
+		field := fmt.Sprintf("builders[%d]", i)
+		if urlList.MatchString(builder.GetUrl()) {
+			warnings = append(warnings, field+".url: "+urlListAdvice)
+		}
+		switch gwei := builder.GetMaxExecutionPaymentGwei(); {
+		case gwei == 0, gwei == math.MaxInt64:
+		case gwei > highestUsualCap:
+			wrongUnit(field+".maxExecutionPaymentGwei", gwei, "promises count as if it were unlimited")
+		case gwei < lowestUsualCap:
+			wrongUnit(field+".maxExecutionPaymentGwei", gwei, "promises count as almost nothing")
+		case gwei < b.GetMinBidGwei():
+			warnings = append(warnings, field+".maxExecutionPaymentGwei is below minBidGwei, so no bid counts that is only promised: "+
+				"raise the cap, or lower the minimum")
+		}
+	}
+	return warnings
+}
+
+func hasEmptyBuilders(s *fsmpb.PoolSettings) bool {
+	return s.GetBidding() != nil && len(s.GetBidding().GetBuilders()) == 0
+}
 
 // amountWarnings warns if a deposit is too small to activate a validator. There is one exception: a deposit of 1 ETH with
 // compounding credentials that another party pays. Lido's stVaults start with such a deposit, and add the rest as a top-up.
@@ -27,10 +73,14 @@ func amountWarnings(s *fsmpb.PoolSettings) []string {
 
 // changeWarnings describes how new settings affect the existing keys and pods of a pool. The pool is nil if it is new.
 func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
-	if pool == nil {
-		return nil
+	if hasEmptyBuilders(s) && !hasEmptyBuilders(pool.GetSettings()) {
+		warnings = append(warnings, "with an empty list of builders, Prysm stops registering with MEV-Boost at once, even before Gloas: "+
+			"to keep its relays until the fork, remove builders or list the relays, and apply the empty list afterwards")
 	}
-	warnings = formerCredentialsWarnings(view, pool, s)
+	if pool == nil {
+		return warnings
+	}
+	warnings = append(warnings, formerCredentialsWarnings(view, pool, s)...)
 	if pool.GetSettings().GetNoKeystores() && !s.GetNoKeystores() {
 		warnings = append(warnings, "this allows keystores and exports again: to keep the secrets in the cluster, set keystores to false")
 	}

@@ -1823,10 +1823,10 @@ type BeaconNodeView struct {
 
 // Builder A builder or a relay. None of these values is kept secret.
 type Builder struct {
-	// AuthData What a proposer signs to authenticate: text, or 0x and hexadecimal digits. The URL's host name if absent.
+	// AuthData What a proposer signs to authenticate: text, or 0x and hexadecimal digits. If absent, the URL's host name, or the short form of its IPv6 address in brackets.
 	AuthData string `json:"authData,omitempty,omitzero"`
 
-	// MaxExecutionPaymentGwei How much of a payment that is only promised counts toward a bid. 0 if absent.
+	// MaxExecutionPaymentGwei How much of a payment that is only promised counts toward a bid. 0 if absent, so that a relay that only promises never wins. 9223372036854775807 means no limit.
 	MaxExecutionPaymentGwei int64 `json:"maxExecutionPaymentGwei,omitempty,omitzero"`
 
 	// Pubkeys The builders whose bids are accepted from this URL; all if absent.
@@ -1918,6 +1918,9 @@ type ClientFindings struct {
 
 	// Checked Always true.
 	Checked bool `json:"checked"`
+
+	// GloasEpoch The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read, and before 0.8.0.
+	GloasEpoch *int64 `json:"gloasEpoch,omitempty"`
 
 	// HasBuilders Its `builder_config` lists a builder.
 	HasBuilders bool `json:"hasBuilders,omitempty,omitzero"`
@@ -3332,6 +3335,9 @@ type Overview struct {
 
 	// Node ID of the answering node.
 	Node string `json:"node"`
+
+	// Notes Sentences on settings that can cost fees, and on what is not checked. They raise no alert.
+	Notes []string `json:"notes,omitempty,omitzero"`
 
 	// Seeded Whether the cluster has a seed.
 	Seeded bool `json:"seeded"`

@@ -90,3 +90,9 @@ func TestStatusShowsForksTheQueueAndLostBlocks(t *testing.T) {
 	require.Regexp(t, `(?s)16 shared by 0 of 5 pods.*3 keys in the chain's queue of 900 deposits.*Gloas; not finalizing since epoch 7`+
 		`.*Heze on .* epoch 99: this version does not.*lost the payload of slot 5 .*refused:\s+fee-recipient`, sh.prints(t, "status"))
 }
+
+func TestNotesLeaveTheStatusHealthy(t *testing.T) {
+	t.Parallel()
+	sh := at(withOverviews(t, wire.Overview{Cluster: wire.ClusterFigures{Leader: "a"}, Notes: []string{"A cap is 0."}}))
+	require.Regexp(t, `(?s)^Healthy.*Note: A cap is 0`, sh.prints(t, "status"))
+}

@@ -49,6 +49,7 @@ type statusView struct {
 func (v *statusView) draw() string {
 	v.headline()
 	v.attention()
+	v.notes()
 	v.text.WriteString("\n")
 	v.members()
 	v.keys()
@@ -151,6 +152,13 @@ func (v *statusView) attention() {
 		fmt.Fprintf(&v.text, "\n%d more of these kinds.\n", omitted)
 	case omitted > 0:
 		fmt.Fprintf(&v.text, "\n%d more of these kinds: see --output wide.\n", omitted)
+	}
+}
+
+func (v *statusView) notes() {
+	for _, note := range v.Notes {
+		v.text.WriteString("\n")
+		v.paragraph("Note: ", styleNone, note)
 	}
 }
 

@@ -1,0 +1,55 @@
+package overview
+
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+)
+
+// A note says what an operator should know, but may have chosen or cannot change. Unlike an item, it raises no alert.
+
+// poolNotes is about the pools that the caller sees.
+func (s *snapshot) poolNotes(pools []wire.Pool) (notes []string) {
+	note := func(applies func(wire.Pool) bool, subject, advice string) {
+		var names []string
+		for _, pool := range pools {
+			if applies(pool) {
+				names = append(names, pool.Name)
+			}
+		}
+		if len(names) > 0 {
+			notes = append(notes, subject+": "+someOf(names)+". "+advice)
+		}
+	}
+	note(hasZeroCap, "Pools with builders whose maxExecutionPaymentGwei is 0",
+		"Their promised payments do not count, so a relay that promises its whole bid never wins.")
+	if s.gloas.At.After(s.at) {
+		note(hasEmptyBuilders, "Pools with an empty list of builders", "Prysm does not register their keys with MEV-Boost, even before Gloas.")
+	}
+	note(hasWarnings, "Pools with settings that can be mistakes", "Run keysteward pools get NAME to see them.")
+	return notes
+}
+
+func hasZeroCap(p wire.Pool) bool {
+	isZero := func(b wire.Builder) bool { return b.MaxExecutionPaymentGwei == 0 }
+	return p.Spec.Builders != nil && slices.ContainsFunc(*p.Spec.Builders, isZero)
+}
+
+func hasEmptyBuilders(p wire.Pool) bool { return p.Spec.Builders != nil && len(*p.Spec.Builders) == 0 }
+
+func hasWarnings(p wire.Pool) bool { return len(p.Warnings) > 0 }
+
+// gloasNotes says what is unchecked, so that the absence of an item is not taken for readiness.
+func (s *snapshot) gloasNotes(view *fsm.View, c *access.Caller) (notes []string) {
+	if !s.isGloasNear() {
+		return nil
+	}
+	saidByItem := slices.ContainsFunc(s.items, func(it item) bool { return it.kind == attention.ForkUnprepared })
+	if !saidByItem && !c.Limited() {
+		notes = append(notes, "Part of the checklist for Gloas in docs/validators/forks.md is unchecked. "+s.uncheckedForGloas(view))
+	}
+	return notes
+}
