@@ -70,8 +70,8 @@ func lacksRoute(err error) bool {
 	return slices.Contains(statuses, statusOf(err)) || errors.Is(err, errNoValue)
 }
 
-// examineBuilders records for the pod's reports what the client knows of builders. It also asks if the pool has none, because the
-// answer is the only sign before Gloas that the client knows the fork.
+// examineBuilders records for the pod's reports what the client knows of builders. It also asks if the pool has none, because a
+// client without the route lacks Gloas. One with the route can still lack the date.
 func (c *configurer) examineBuilders(ctx context.Context) {
 	s := &c.states[builders]
 	c.mu.Lock()

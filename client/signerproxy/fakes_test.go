@@ -95,7 +95,7 @@ func (c *prysm) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case route == "GET gas_limit":
 		fmt.Fprint(w, `{"data":{"gas_limit":"45000000"}}`)
 		return
-	case strings.HasSuffix(route, "builder_config"):
+	case strings.HasSuffix(route, "builder_config"), route == "GET spec":
 		return // It answers 200 to every route that it lacks.
 	default:
 		fail(http.StatusInternalServerError, "Gas limit changes only apply when builder is enabled")

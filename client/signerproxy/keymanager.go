@@ -38,6 +38,8 @@ type keymanager interface {
 	setSetting(ctx context.Context, key string, s setting, value string) error
 	// deleteSetting makes the client use its default.
 	deleteSetting(ctx context.Context, key string, s setting) error
+	// gloasEpoch returns the epoch of that fork in the client's own schedule, or unscheduled. It is not part of the standard.
+	gloasEpoch(ctx context.Context) (int64, error)
 }
 
 // statusError is a client's answer with an error status.
@@ -156,11 +158,16 @@ func settingPath(key string, s setting) string {
 
 var errNoValue = errors.New("the client's answer has no value")
 
+// isNotJSON recognizes Prysm's answer to a route that it lacks: 200, with nothing or its web page.
+func isNotJSON(err error) bool {
+	_, is := errors.AsType[*json.SyntaxError](err)
+	return is
+}
+
 func (k *httpKeymanager) getSetting(ctx context.Context, key string, s setting) (string, error) {
 	var answer struct{ Data map[string]any }
 	err := k.call(ctx, http.MethodGet, settingPath(key, s), nil, &answer)
-	// Prysm answers a route that it lacks with 200, and with nothing or its web page.
-	if _, notJSON := errors.AsType[*json.SyntaxError](err); err != nil && !notJSON {
+	if err != nil && !isNotJSON(err) {
 		return "", err
 	}
 	if s == builders && answer.Data != nil {

@@ -103,6 +103,8 @@ func (c *memoryClient) deleteSetting(_ context.Context, key string, s setting) e
 	return nil
 }
 
+func (c *memoryClient) gloasEpoch(context.Context) (int64, error) { return 0, errNoValue }
+
 var (
 	errClientRefuses = &statusError{http.StatusInternalServerError, "not now"}
 	errClientSilent  = errors.New("no answer")

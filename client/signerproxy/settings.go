@@ -75,6 +75,8 @@ type configurer struct {
 	rounds int
 	// probeAt is the round in which the client is next asked whether it knows builders.
 	probeAt int
+	// scheduleAt is the round in which it is next asked for its schedule of forks.
+	scheduleAt int
 	// inherited is true for each key that already had the pool's fee recipient when it was checked. The client may have
 	// stored nothing for such a key, and merely have returned its default.
 	inherited map[string]bool
@@ -185,6 +187,7 @@ func (c *configurer) checkRefused() {
 // checkAll queues all keys, because the client may have restarted and lost their settings.
 func (c *configurer) checkAll() {
 	c.probeAt = 0
+	c.scheduleAt = 0
 	for i := range c.states {
 		s := &c.states[i]
 		s.retryAt = 0
@@ -226,6 +229,7 @@ func (c *configurer) configure(ctx context.Context, share wire.PoolShare) (progr
 		}
 	}
 	c.examineBuilders(ctx)
+	c.examineSchedule(ctx)
 	return progress, err
 }
 

@@ -46,11 +46,12 @@ type Report struct {
 
 // ClientFindings is what a proxy has found out about its validator client, as in openapi.yaml.
 type ClientFindings struct {
-	Checked            bool   `json:"checked"`
-	Registers          bool   `json:"registers,omitempty"`
-	HasBuilders        bool   `json:"hasBuilders,omitempty"`
-	LacksBuilderConfig bool   `json:"lacksBuilderConfig,omitempty"`
-	BuildersError      string `json:"buildersError,omitempty"`
+	Checked            bool    `json:"checked"`
+	Registers          bool    `json:"registers,omitempty"`
+	HasBuilders        bool    `json:"hasBuilders,omitempty"`
+	LacksBuilderConfig bool    `json:"lacksBuilderConfig,omitempty"`
+	BuildersError      string  `json:"buildersError,omitempty"`
+	GloasEpoch         *uint64 `json:"gloasEpoch,omitempty"`
 }
 
 // PoolOfPod returns the pool whose keys a pod serves, as a pod of a shared pool or with an allocation.

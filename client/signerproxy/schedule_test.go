@@ -1,0 +1,79 @@
+package signerproxy
+
+import (
+	"context"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/test/timetest"
+)
+
+func TestScheduleAsClientsAnswer(t *testing.T) {
+	t.Parallel()
+	const unread = -1
+	for body, want := range map[string]int64{
+		`{"data":{"GLOAS_FORK_EPOCH":"505600","BLOB_SCHEDULE":[]}}`: 505600,
+		`{"data":{"GLOAS_FORK_EPOCH":"0"}}`:                         0,
+		`{"data":{"GLOAS_FORK_EPOCH":"18446744073709551615"}}`:      unscheduled,
+		`{"data":{"ALTAIR_FORK_EPOCH":"74240"}}`:                    unscheduled,
+		`{"data":{}}`:                                               unread,
+		`<html>`:                                                    unread,
+		``:                                                          unread,
+	} {
+		routes := http.NewServeMux()
+		routes.Handle("GET /lighthouse/spec", status(http.StatusOK, body))
+		epoch, err := openKeymanager(t, start(t, routes.ServeHTTP).URL, "").gloasEpoch(t.Context())
+		if want == unread {
+			require.True(t, lacksRoute(err), body)
+			continue
+		}
+		require.NoError(t, err, body)
+		require.Equal(t, want, epoch, body)
+	}
+}
+
+type scheduledClient struct {
+	*memoryClient
+
+	epoch int64
+	hangs bool
+}
+
+func (c *scheduledClient) gloasEpoch(ctx context.Context) (int64, error) {
+	if c.hangs {
+		<-ctx.Done()
+	}
+	return c.epoch, ctx.Err()
+}
+
+func TestScheduleIsReportedAndOutlastsAFailedRequest(t *testing.T) {
+	t.Parallel()
+	timetest.Run(t, func(t *testing.T) {
+		l := newSteppedLoader(t, "0xa")
+		c := &scheduledClient{memoryClient: l.client, epoch: unscheduled, hangs: true}
+		l.keymanager = c
+		began := time.Now()
+		l.steps(10)
+		require.Equal(t, scheduleTime, time.Since(began))
+		require.Equal(t, wire.PoolPodReportStateClientUp, l.nextReport().State)
+		require.Nil(t, l.nextReport().Client.GloasEpoch)
+
+		c.hangs = false
+		l.steps(scheduleRetryRounds)
+		c.hangs = true
+		l.steps(probeEvery)
+		require.Equal(t, new(int64(unscheduled)), l.nextReport().Client.GloasEpoch)
+
+		c.failCalls(errClientSilent, "") // The client is updated.
+		l.steps(1)
+		c.fail = nil
+		c.hangs = false
+		c.epoch = 505600
+		l.steps(1)
+		require.Equal(t, new(int64(505600)), l.nextReport().Client.GloasEpoch)
+	})
+}
