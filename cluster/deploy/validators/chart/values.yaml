@@ -19,7 +19,8 @@ beaconNode: ""
 # Several beacon nodes, in place of `beaconNode`. The client switches to another one if one fails; Vero needs most of them to agree.
 beaconNodes: []
 # Registers the validators with builders and proposes their blocks. The beacon nodes need MEV-Boost for that.
-# From Gloas on this reaches no relay: name them in the pool's `builders` too.
+# From Gloas on this reaches no relay: name them in the pool's `builders` too, each with its maxExecutionPaymentGwei.
+# For a cap above 0, Lodestar first needs --allowDangerousTrustedPayments in `extraArgs`.
 builder: false
 # Used for a key until the proxy has set the pool's, and if the pool has none. Required.
 feeRecipient: ""
@@ -53,6 +54,7 @@ networkPolicy:
   # Further allowed traffic to the pods, such as to the client's metrics: a list of NetworkPolicyIngressRule.
   ingress: []
   # Allowed destinations, which must include DNS, the signers and the beacon nodes: a list of NetworkPolicyEgressRule. Default: all.
+  # From Gloas on, Vero must also reach the pool's builders.
   egress: []
 
 # More than four epochs (1536 s): a stopping pod signs that long if no other pod takes its keys.
