@@ -44,12 +44,14 @@ func declarations(message protoreflect.MessageDescriptor, levels map[string]uint
 	return levels
 }
 
-// misdeclared lists the released fields that have changed, and the new ones that lack the newest level.
+// misdeclared lists the released fields that have changed, and the new ones that lack an unreleased level. It logs the
+// other new ones, for the next release.
 func misdeclared(t *testing.T, file protoreflect.FileDescriptor) (wrong []string) {
 	t.Helper()
 	text, err := os.ReadFile(releasedFieldsFile)
 	require.NoError(t, err)
 	levels := declarations(file.Messages().ByName("Command"), map[string]uint32{})
+	unreleased := uint32(FeatureLevel)
 	for line := range strings.Lines(string(text)) {
 		var name string
 		var released uint32
@@ -58,12 +60,15 @@ func misdeclared(t *testing.T, file protoreflect.FileDescriptor) (wrong []string
 		if level, exists := levels[name]; !exists || level != released {
 			wrong = append(wrong, fmt.Sprintf("%s was released with level %d", name, released))
 		}
+		unreleased = max(unreleased, released+1)
 		delete(levels, name)
 	}
 	for name, level := range levels {
-		if level != FeatureLevel {
-			wrong = append(wrong, fmt.Sprint(name, " ", level))
+		if level == FeatureLevel && level == unreleased {
+			fmt.Fprintln(t.Output(), name, level)
+			continue
 		}
+		wrong = append(wrong, fmt.Sprint(name, " ", level))
 	}
 	slices.Sort(wrong)
 	return wrong
@@ -72,8 +77,8 @@ func misdeclared(t *testing.T, file protoreflect.FileDescriptor) (wrong []string
 func TestEveryNewFieldDeclaresItsLevel(t *testing.T) {
 	t.Parallel()
 	if wrong := misdeclared(t, fsmpb.File_fsm_fsmpb_fsm_proto); len(wrong) > 0 {
-		t.Fatalf("declare [(level) = %d] or [(value_level) = %[1]d] in fsm.proto; add to %s only what a release has:\n%s",
-			FeatureLevel, releasedFieldsFile, strings.Join(wrong, "\n"))
+		t.Fatalf("declare [(level) = %d] or [(value_level) = %[1]d] in fsm.proto, or begin the next level if that one is released; "+
+			"add to %s only what a release has:\n%s", FeatureLevel, releasedFieldsFile, strings.Join(wrong, "\n"))
 	}
 }
 
