@@ -39,6 +39,7 @@ var releases = []release{
 	{"7522602779675fa61cab9948a35ed82748521b15", 6, "196"},
 	{"9ee6356034038794bce9f02a5993548ea654364a", 7, "197"},
 	{"b2fd4dd47b9fbf6db1d33b12a6acec2a61b7ad14", 8, "198"},
+	{"c203c9f7033926cd3d99b5d6294f50cd760b978b", 9, "199"},
 }
 
 func (r release) name() string { return r.commit[:7] }
@@ -52,6 +53,8 @@ func (r release) hasPools() bool { return r.level >= 5 }
 func (r release) carriesBlocks() bool { return r.level >= 7 }
 
 func (r release) holdsPayments() bool { return r.level >= 8 }
+
+func (r release) keepsRevocations() bool { return r.level >= 9 }
 
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Helper()

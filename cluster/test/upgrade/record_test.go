@@ -45,6 +45,10 @@ func TestRecord(t *testing.T) {
 	r.createPools()
 	r.createPauses()
 	r.createSafeguards()
+	r.createBuilders()
+	r.createSuspensions()
+	r.setNetwork()
+	r.useBeaconNode()
 	r.restoreOverBlocks()
 	r.must("deposits", "resume")
 	r.createPoolTokens("-suspended")
@@ -56,6 +60,7 @@ func TestRecord(t *testing.T) {
 	r.restoreBackup("--hold-deposits")
 	r.must("deposits", "resume")
 	r.writeAnswers(restoredFile)
+	r.narrowCloud()
 	r.restoreOverOffers()
 	r.allocateDespitePause("treasury", "treasury", 2)
 	r.allocateFrom("customer", "customer", 1)
@@ -270,7 +275,7 @@ func named(name string) wire.ObjectMetadata {
 }
 
 // createClouds creates a logical cloud that is not instantiated, one that waits for an unreachable
-// Kubernetes, and one that has an identity and keeps its namespace.
+// Kubernetes, and one that has an identity and a team, and keeps its namespace.
 func (r *recording) createClouds() {
 	t := r.t
 	ctx := r.t.Context()
@@ -289,7 +294,7 @@ func (r *recording) createClouds() {
 	r.createCloud("waiting", "us")
 	_, err = c.LogicalClouds("shop").Create(ctx, wire.LogicalCloud{Metadata: named("kept"), Spec: wire.LogicalCloudSpec{
 		Namespace: "kept", User: wire.CloudUser{UserName: "alice"}, KeepNamespace: new(true), Annotations: map[string]string{"owner": "shop"},
-		Identities: map[string]wire.CloudIdentity{"alice": {Email: "alice@example.org"}},
+		Users: []string{"web"}, Identities: map[string]wire.CloudIdentity{"alice": {Email: "alice@example.org"}, "web": {Group: "team-web"}},
 	}})
 	require.NoError(t, err)
 	_, err = c.Act(ctx, "shop", "waiting", client.Instantiate)

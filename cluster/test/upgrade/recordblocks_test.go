@@ -14,14 +14,15 @@ import (
 // blockedPool keeps these keys from the pods of other pools.
 const blockedPool = "blocked"
 
-// restoreOverBlocks blocks keys after a backup, and restores that backup. It comes before the recorded backup, which
-// therefore has the pauses that stand in for the blocks.
+// restoreOverBlocks blocks keys and revokes grants after a backup, and restores that backup. It comes before the recorded
+// backup, which therefore has the disputes, and the pauses that stand in for the blocks.
 func (r *recording) restoreOverBlocks() {
 	t := r.t
 	t.Helper()
 	r.putPool(blockedPool, externalPool())
 	r.importFree(retiredAfterBackup)
 	r.importFree(exportedAfterBackup)
+	revoke := r.grant()
 	file := filepath.Join(t.TempDir(), backupFile)
 	r.must("backup", "--output", file)
 
@@ -30,8 +31,9 @@ func (r *recording) restoreOverBlocks() {
 	r.export(numberedSecret(t, exportedAfterBackup).PublicKey().String())
 	r.export(r.importFree(importedAndExportedAfterBackup).String())
 	r.importKey(importedAfterBackup)
+	revoke()
 	r.must("restore", file, "--force-older", "--yes")
-	r.confirmRestore()
+	r.confirmRestore("--keep-fee-recipients")
 }
 
 func (r *recording) importKey(number byte) validator.PublicKey {

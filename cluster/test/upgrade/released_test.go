@@ -58,6 +58,10 @@ func TestReleasedFoldersOpen(t *testing.T) {
 		if from.holdsPayments() {
 			c.requireHeldPayments()
 		}
+		if from.keepsRevocations() {
+			c.requireRevocations("shop/waiting")
+			c.requireNetwork()
+		}
 		c.requireSecrets()
 		if from.hasSigner() {
 			c.requireSigningHistory()
@@ -107,6 +111,10 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	c.must("audit", "verify")
 	if from.carriesBlocks() {
 		c.requireCarriedBlocks()
+	}
+	if from.keepsRevocations() {
+		c.requireRevocations()
+		c.requireNetwork()
 	}
 	c.requireSecrets()
 }
