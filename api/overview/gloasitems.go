@@ -64,6 +64,10 @@ func (s *snapshot) gloasCauses(view *fsm.View) []forkCause {
 		problem: "Pods whose validator client does not serve builder_config, and so seems to lack the fork and would miss every duty",
 		remedy:  "Update the image of these pods.",
 	}
+	dates := forkCause{
+		problem: "Pods whose validator client has no date for the fork, or another one, and would miss every duty",
+		remedy:  "Give these pods an image whose release notes name this date.",
+	}
 	builders := forkCause{
 		problem: "Pools that register with relays but have no builders, and would get no bids from relays",
 		remedy:  "Add builders to these pools, and choose maxExecutionPaymentGwei for each: with 0, a relay that only promises never wins.",
@@ -78,7 +82,9 @@ func (s *snapshot) gloasCauses(view *fsm.View) []forkCause {
 		}
 	}
 	for _, n := range s.clientNotes() {
-		if n.LacksBuilderConfig {
+		if n.GloasEpoch != nil && *n.GloasEpoch != s.gloas.Epoch {
+			dates.names = append(dates.names, n.Namespace+"/"+n.Pod)
+		} else if n.LacksBuilderConfig {
 			pods.names = append(pods.names, n.Namespace+"/"+n.Pod)
 		}
 		if n.NeedsBuilders {
@@ -91,7 +97,7 @@ func (s *snapshot) gloasCauses(view *fsm.View) []forkCause {
 	if scheduled := s.scheduledGasLimit(); scheduled != 0 {
 		gas.names = poolsWithOtherGasLimit(view, scheduled)
 	}
-	return slices.DeleteFunc([]forkCause{nodes, pods, builders, gas}, func(c forkCause) bool { return len(c.names) == 0 })
+	return slices.DeleteFunc([]forkCause{nodes, dates, pods, builders, gas}, func(c forkCause) bool { return len(c.names) == 0 })
 }
 
 // scheduledGasLimit returns 0 if no beacon node with the fork knows one.

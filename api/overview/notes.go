@@ -47,6 +47,16 @@ func (s *snapshot) gloasNotes(view *fsm.View, c *access.Caller) (notes []string)
 	if !s.isGloasNear() {
 		return nil
 	}
+	var pods []string
+	for _, n := range s.clientNotes() {
+		if n.ScheduleUnread && c.Sees(n.Namespace, n.Pod) {
+			pods = append(pods, n.Namespace+"/"+n.Pod)
+		}
+	}
+	if len(pods) > 0 {
+		notes = append(notes, "Pods whose validator client's schedule cannot be read, and is unchecked: "+someOf(pods)+
+			". Make sure that the client's release notes name Gloas on "+s.gloas.At.Format(forkTimeLayout)+".")
+	}
 	saidByItem := slices.ContainsFunc(s.items, func(it item) bool { return it.kind == attention.ForkUnprepared })
 	if !saidByItem && !c.Limited() {
 		notes = append(notes, "Part of the checklist for Gloas in docs/validators/forks.md is unchecked. "+s.uncheckedForGloas(view))

@@ -247,6 +247,21 @@ var alarmScenarios = map[string]struct {
 		w.run(1)
 		require.Contains(w, w.overviewPage(), "maxExecutionPaymentGwei is 0: main")
 	}},
+	"a client has the route of Gloas, but not its date": {"fork-unprepared", func(w *alarmWorld) {
+		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
+		w.run(1)
+		epoch := uint64(w.overview().Chain.ScheduledForks[0].Epoch)
+		for _, other := range []uint64{1<<63 - 1, epoch - 1, 0} {
+			w.noteClient(signer.ClientNote{GloasEpoch: &other})
+			w.requireForkCause("no date for the fork.*: ns/a")
+		}
+		w.noteClient(signer.ClientNote{GloasEpoch: &epoch})
+		w.needs("")
+		require.NotContains(w, w.overviewPage(), "unchecked: ns/a")
+		w.noteClient(signer.ClientNote{ScheduleUnread: true})
+		w.needs("")
+		require.Contains(w, w.overviewPage(), "unchecked: ns/a")
+	}},
 	"a gas limit overrides the schedule": {"", func(w *alarmWorld) {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
 		w.changePool(func(s *fsmpb.PoolSettings) { s.GasLimit = 60e6 })

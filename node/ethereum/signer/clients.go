@@ -2,6 +2,7 @@ package signer
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -32,6 +33,9 @@ type ClientNote struct {
 	LacksBuilderConfig bool `json:"lacksBuilderConfig,omitempty"`
 	// BuildersError says why it does not have its pool's builders.
 	BuildersError string `json:"buildersError,omitempty"`
+	// GloasEpoch is the epoch of that fork in the client's own schedule. ScheduleUnread is true if its proxy reports none.
+	GloasEpoch     *uint64 `json:"gloasEpoch,omitempty"`
+	ScheduleUnread bool    `json:"scheduleUnread,omitempty"`
 	// NamedRecipient is when it last had a registration or its preferences signed.
 	NamedRecipient time.Time `json:"namedRecipient,omitzero"`
 }
@@ -95,6 +99,8 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	n.NeedsBuilders = (c.registered || c.findings.Registers) && !c.findings.HasBuilders && !poolHasBuilders
 	n.LacksBuilderConfig = c.findings.LacksBuilderConfig
 	n.BuildersError = c.findings.BuildersError
+	n.GloasEpoch = c.findings.GloasEpoch
+	n.ScheduleUnread = reports && n.GloasEpoch == nil
 	if poolHasBuilders && reports && !c.findings.Checked {
 		n.BuildersError = "its signer-proxy is older than version 0.7.0"
 	}
@@ -143,6 +149,9 @@ func mostTelling(notes []ClientNote) []ClientNote {
 			fits(n.LacksBuilderConfig, "route", maxNotesOfKind),
 			fits(n.BuildersError != "", "error", maxNotesOfKind),
 			fits(!n.NamedRecipient.IsZero(), "recipient", maxNotesOfKind),
+			fits(n.ScheduleUnread, "unread", maxNotesOfKind),
+			// Each date is a kind of its own, so that updated clients cannot displace an outdated one.
+			n.GloasEpoch != nil && fits(true, fmt.Sprint("epoch ", *n.GloasEpoch), maxNotesOfKind),
 		}
 		if slices.Contains(reasons, true) {
 			kept = append(kept, n)

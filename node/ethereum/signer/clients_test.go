@@ -22,17 +22,22 @@ func TestWhatIsNotedOfAClient(t *testing.T) {
 		"it registered without a proxy": {client{registered: true}, false, ClientNote{NeedsBuilders: true}},
 		"its pool has builders":         {client{registered: true}, true, ClientNote{}},
 		"it registered before this node started": {
-			client{reported: now, findings: findings{Checked: true, Registers: true}}, false, ClientNote{NeedsBuilders: true},
+			client{reported: now, findings: findings{Checked: true, Registers: true}}, false, ClientNote{NeedsBuilders: true, ScheduleUnread: true},
 		},
 		"it has builders of its own": {
-			client{registered: true, reported: now, findings: findings{Checked: true, HasBuilders: true}}, false, ClientNote{},
+			client{registered: true, reported: now, findings: findings{Checked: true, HasBuilders: true}}, false, ClientNote{ScheduleUnread: true},
 		},
 		"its proxy now reports to another node": {
 			client{registered: true, reported: now.Add(-time.Minute), findings: findings{Checked: true, LacksBuilderConfig: true}},
 			false,
 			ClientNote{},
 		},
-		"its proxy is old": {client{reported: now}, true, ClientNote{BuildersError: "its signer-proxy is older than version 0.7.0"}},
+		"its proxy is old": {
+			client{reported: now}, true, ClientNote{BuildersError: "its signer-proxy is older than version 0.7.0", ScheduleUnread: true},
+		},
+		"it shows its schedule": {
+			client{reported: now, findings: findings{Checked: true, GloasEpoch: new(uint64(7))}}, false, ClientNote{GloasEpoch: new(uint64(7))},
+		},
 	} {
 		require.Equal(t, tc.want, tc.client.note(now, tc.poolHasBuilders), name)
 	}
@@ -47,4 +52,16 @@ func TestManyNotesHideNoPool(t *testing.T) {
 	kept := mostTelling(notes)
 	require.Len(t, kept, maxNotesOfKind+1)
 	require.Equal(t, "small", kept[maxNotesOfKind].Pool)
+}
+
+func TestUpdatedClientsHideNoOutdatedOne(t *testing.T) {
+	t.Parallel()
+	outdated := ClientNote{UID: "last", GloasEpoch: new(uint64(7))}
+	notes := []ClientNote{outdated}
+	for i := range 1000 {
+		notes = append(notes, ClientNote{UID: strconv.Itoa(i), GloasEpoch: new(uint64(9))})
+	}
+	kept := mostTelling(notes)
+	require.Len(t, kept, maxNotesOfKind+1)
+	require.Contains(t, kept, outdated)
 }
