@@ -63,8 +63,9 @@ func misdeclared(t *testing.T, file protoreflect.FileDescriptor) (wrong []string
 		unreleased = max(unreleased, released+1)
 		delete(levels, name)
 	}
+	takesNewFields := unreleased == FeatureLevel
 	for name, level := range levels {
-		if level == FeatureLevel && level == unreleased {
+		if takesNewFields && level == FeatureLevel {
 			fmt.Fprintln(t.Output(), name, level)
 			continue
 		}

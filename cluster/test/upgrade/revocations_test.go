@@ -21,7 +21,7 @@ const (
 
 func (c *cluster) network() wire.Network {
 	return wire.Network{
-		ChainID:               int64(c.chain.ChainID()), //nolint:gosec // small
+		ChainID:               int64(c.chain.ChainID()),
 		GenesisValidatorsRoot: c.nodes.Beacon().GenesisValidatorsRoot,
 	}
 }
