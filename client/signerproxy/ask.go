@@ -107,7 +107,8 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 		}
 	}
 	request.Close = r.Close && r.RequestURI == "" // A validator client's wish concerns only its own connection.
-	if deadline, limited := ctx.Deadline(); limited {
+	// A single address may be a load balancer, which would take each repeat to another member.
+	if deadline, limited := ctx.Deadline(); limited && len(p.nodes) > 1 {
 		request.Header.Set(wire.SignerRepeatHeader, strconv.FormatInt(time.Until(deadline).Milliseconds(), 10))
 	}
 	if err := p.authenticate(request); err != nil {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -117,16 +118,17 @@ func TestVoteThatWaitsInVainIsCountedOnce(t *testing.T) {
 	})
 }
 
-func TestMemberHoldsTheVoteOfACallerThatDoesNotRepeat(t *testing.T) {
+func TestWaitingVoteStaysWithItsMemberBehindALoadBalancer(t *testing.T) {
 	t.Parallel()
-	withCluster(t, "enforce", beacon.Enforce, [3]beaconState{late, late, late}, func(c *cluster) {
-		m := c.members[0]
-		m.replaceBy(func(w http.ResponseWriter, r *http.Request) {
-			r.Header.Del(wire.SignerRepeatHeader)
-			m.api.ServeHTTP(w, r)
+	withCluster(t, "enforce", beacon.Enforce, [3]beaconState{late, late, unreachable}, func(c *cluster) {
+		var requests atomic.Int64
+		c.members[0].replaceBy(func(w http.ResponseWriter, r *http.Request) {
+			turn := requests.Add(1) - 1
+			c.members[turn%3].api.ServeHTTP(w, r)
 		})
-		c.pod(func(cfg *signerproxy.Config) { cfg.Client.Servers = cfg.Client.Servers[:1] }).mustSign(c.rightVote())
-		require.EqualValues(c, 1, m.asked.Load())
+		p := c.pod(func(cfg *signerproxy.Config) { cfg.Client.Servers = cfg.Client.Servers[:1] })
+		require.Equal(c, http.StatusPreconditionFailed, p.sign(c.voteForInvalidChain()).Code)
+		require.EqualValues(c, 1, requests.Load())
 	})
 }
 
