@@ -47,6 +47,9 @@ var (
 const (
 	// maxWait is how long a beacon node may take to answer before it counts as silent.
 	maxWait = 500 * time.Millisecond
+	// maxWaitWithoutBlock replaces maxWait once the beacon node has said that it lacks the slot's block. It may have rejected that
+	// block, and computing an epoch's first vote without one can be slow.
+	maxWaitWithoutBlock = time.Second
 	// earlySlots is the number of slots at the start of an epoch in which a late block can make honest nodes see different targets.
 	earlySlots = 2
 )
@@ -244,7 +247,7 @@ func (c *Confirmer) attempt(ctx context.Context, v Vote, now time.Time) error {
 	for changed := c.awaited(v, present); changed != nil; changed = c.awaited(v, present) {
 		select {
 		case <-changed:
-		case <-ctx.Done(): // Several short requests must lead to the same decision as a long one.
+		case <-ctx.Done(): // A vote that is repeated in short requests never reaches the other deadline.
 			if c.giveUpWaiting() {
 				return ErrUndecided
 			}

@@ -368,10 +368,10 @@ func TestLastAnswerStandsWhileABeaconNodeAwaitsTheBlock(t *testing.T) {
 	})
 }
 
-func TestShortRequestsReachTheDecisionOfALongOne(t *testing.T) {
+func TestShortRequestsReachADecision(t *testing.T) {
 	t.Parallel()
 	repeat := func(j *jury, chain string) (err error) {
-		for range 3 {
+		for range 10 {
 			ctx, cancel := context.WithTimeoutCause(j.t.Context(), 200*time.Millisecond, ErrAskAgain)
 			err = j.Confirm(ctx, j.voteFor(chain), time.Now())
 			cancel()
@@ -388,6 +388,14 @@ func TestShortRequestsReachTheDecisionOfALongOne(t *testing.T) {
 		j.set(func() { j.blockAfter = confirmSlot })
 		j.goTo(10, 5)
 		require.ErrorIs(j.t, repeat(j, wrong), ErrUnconfirmed, "the block cannot bring enough confirmations")
+	})
+	withJury(t, Confirmation{1, Enforce}, []string{right}, func(j *jury) {
+		j.set(func() { j.blockAfter = confirmSlot })
+		<-time.After(2500 * time.Millisecond)
+		// Its last two answers, when attestations are due, take 0.8 s together.
+		slowDown := func() { j.delays = map[int]time.Duration{0: 400 * time.Millisecond} }
+		time.AfterFunc(475*time.Millisecond, func() { j.set(slowDown) })
+		require.ErrorIs(j.t, repeat(j, wrong), ErrUnconfirmed)
 	})
 }
 

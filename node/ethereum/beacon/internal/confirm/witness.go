@@ -53,7 +53,7 @@ type question struct {
 
 // awaitsBlock reports whether the beacon node responds but still lacks the slot's block, so it is too early to ask for its vote.
 func (w *witness) awaitsBlock() bool {
-	return w.asking && !w.silent && time.Since(w.lackedBlockAt) < maxWait
+	return w.asking && !w.silent && time.Since(w.lackedBlockAt) < maxWaitWithoutBlock
 }
 
 // askAll asks each beacon node, in the background, what it would vote for in the current slot. It skips nodes that have a
