@@ -6115,6 +6115,7 @@ components:
         reason: {type: string, description: "As in the metric keysteward_signatures_refused_total."}
         detail: {type: string, description: "The last answer."}
         corrected: {type: boolean, description: "Only for `fee-recipient`: the pod has since named the pool's address for each refused key."}
+        unjudged: {type: integer, format: int64, description: "How many of them were votes that failed only because a member's beacon nodes were silent or lacked the block."}
         count: {type: integer, format: int64}
         first: {type: string, format: date-time}
         last: {type: string, format: date-time}

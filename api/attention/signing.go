@@ -57,7 +57,7 @@ var (
 		code: "attestation-unconfirmed", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
 		when: "a member has signed attestations for 30 seconds while too few beacon nodes answered, or has signed disputed ones " +
-			"with `--confirm-mode warn`",
+			"with `--confirm-mode warn`, or fails votes because its beacon nodes are silent or repeatedly lack the block",
 	})
 	BeaconNodeDiffers = declare(Kind{
 		code: "beacon-node-differs", severity: warning, area: wire.AreaKeys,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -103,3 +104,46 @@ func doubtItems(member string, r beacon.ConfirmReport) (items []item) {
 	}
 	return items
 }
+
+// unjudgedItems names the members that fail votes because their beacon nodes say nothing about them.
+func (s *snapshot) unjudgedItems(view *fsm.View, epoch time.Duration) (items []item) {
+	isTelling := func(r wire.SigningRefusals) bool {
+		isOneLateBlock := r.Reason == "unavailable" && r.Last.Sub(r.First) < conflictGrace
+		return 2*r.Unjudged > r.Count && !isOneLateBlock && !s.isOver(view, r, epoch)
+	}
+	for _, m := range s.cluster.Members {
+		refusals := s.reports[m.ID].Refusals
+		i := slices.IndexFunc(refusals, isTelling)
+		if i < 0 || m.State == wire.MemberStateUnreachable {
+			continue
+		}
+		items = append(items, item{
+			kind: attention.AttestationUnconfirmed, object: m.Name, title: m.Name + " cannot confirm attestations", since: refusals[i].First,
+			text:   withReason("Its beacon nodes are silent, or lack the blocks that pods vote for", refusals[i].Detail),
+			action: "Repair its beacon nodes. If they lack blocks, first find out whether those blocks are valid.",
+		})
+	}
+	return items
+}
+
+// wentToAnotherMember reports whether only members without beacon nodes have refused a pod's votes, and only briefly, while another
+// member can confirm them. The proxy then takes them there.
+func (s *snapshot) wentToAnotherMember(r wire.SigningRefusals) bool {
+	if !allUnjudged(r) || r.Last.Sub(r.First) >= conflictGrace {
+		return false
+	}
+	for _, report := range s.signers() {
+		agreeing := 0
+		for _, v := range report.Views {
+			if v.State == beacon.ViewAgrees {
+				agreeing++
+			}
+		}
+		if report.Needed > 0 && agreeing >= report.Needed {
+			return true
+		}
+	}
+	return false
+}
+
+func allUnjudged(r wire.SigningRefusals) bool { return r.Unjudged > 0 && r.Unjudged == r.Count }

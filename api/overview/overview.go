@@ -142,7 +142,8 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		overdueExitItems(view, now, s.cfg.Epoch), next.blsDepositItems(view, s.cfg),
 		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(),
 		next.certificateItems(s.cfg.Gate.ExpiringCertificates(now)), ignoredEntryItems(s.cfg.Gate.IgnoredEntries()),
-		next.mispaidItems(), next.confirmationItems(), next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
+		next.mispaidItems(), next.confirmationItems(), next.unjudgedItems(view, s.cfg.Epoch),
+		next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
 		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.builderItems(),
 	))
 	next.blameCluster(s.cfg.Epoch)

@@ -33,6 +33,7 @@ func (s *snapshot) refusals() []wire.SigningRefusals {
 				}
 				r.First = slices.MinFunc([]time.Time{r.First, other.First}, time.Time.Compare)
 				r.Count += other.Count
+				r.Unjudged += other.Unjudged
 				r.Corrected = r.Corrected && other.Corrected
 			}
 			sums[key] = r
@@ -115,7 +116,7 @@ func (s *snapshot) followsRecipientChange(view *fsm.View, r wire.SigningRefusals
 func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []item) {
 	for _, r := range s.refusals() {
 		rule, raisesItem := refusalRules[r.Reason]
-		if !raisesItem || r.Last.Sub(r.First) < rule.grace || s.isOver(view, r, epoch) {
+		if !raisesItem || r.Last.Sub(r.First) < rule.grace || s.isOver(view, r, epoch) || s.wentToAnotherMember(r) {
 			continue
 		}
 		it := podItem(attention.SigningFailed, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod}, r.First)
@@ -156,7 +157,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 func (s *snapshot) blameCluster(epoch time.Duration) {
 	unserved := map[string]bool{}
 	for _, r := range s.refusals() {
-		if r.Reason == "unavailable" && s.at.Sub(r.Last) < 2*epoch {
+		if r.Reason == "unavailable" && !allUnjudged(r) && s.at.Sub(r.Last) < 2*epoch {
 			unserved[r.Namespace+"/"+r.Pod] = true
 		}
 	}

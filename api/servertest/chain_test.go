@@ -113,3 +113,37 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 		h.needs("")
 	})
 }
+
+func TestVotesThatNoBeaconNodeHasJudgedAreBlamedOnTheMember(t *testing.T) {
+	t.Parallel()
+	const both = "attestation-refused attestation-unconfirmed"
+	for name, c := range map[string]struct {
+		reason, view string
+		unjudged     int64
+		lasting      time.Duration
+		want         string
+	}{
+		"the pod has moved on":  {"unconfirmed", beacon.ViewAgrees, 3, 0, "attestation-unconfirmed"},
+		"the pod stays":         {"unconfirmed", beacon.ViewAgrees, 3, 2 * time.Minute, both},
+		"no member confirms":    {"unconfirmed", beacon.ViewSilent, 3, 0, both},
+		"one vote was disputed": {"unconfirmed", beacon.ViewAgrees, 2, 0, both},
+		"one late block":        {"unavailable", beacon.ViewAgrees, 3, 0, ""},
+		"a beacon node lags":    {"unavailable", beacon.ViewAgrees, 3, 2 * time.Minute, "attestation-unconfirmed"},
+		"elections":             {"unavailable", beacon.ViewAgrees, 0, 2 * time.Minute, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withFakeTime(t, func(h *harness) {
+				report := h.reporting()
+				now := time.Now()
+				report(overview.Report{
+					Confirmation: beacon.ConfirmReport{Needed: 1, Mode: beacon.Strict, Views: []beacon.View{{Host: "a", State: c.view}}},
+					Refusals: []wire.SigningRefusals{
+						{Namespace: "ns", Pod: "web", Reason: c.reason, Count: 3, Unjudged: c.unjudged, First: now.Add(-c.lasting), Last: now},
+					},
+				})
+				h.needs(c.want)
+			})
+		})
+	}
+}

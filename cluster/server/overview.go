@@ -101,7 +101,7 @@ func (c *components) reportDuties(r *overview.Report) {
 	for _, k := range refusals {
 		r.Refusals = append(r.Refusals, wire.SigningRefusals{
 			Namespace: k.Namespace, Pod: k.Pod, PodUID: k.UID, Reason: k.Reason, Detail: k.Detail, Count: k.Count, First: k.First, Last: k.Last,
-			Corrected: k.Corrected,
+			Corrected: k.Corrected, Unjudged: k.Unjudged,
 		})
 		slashable := k.Reason == string(fsm.Slashable)
 		dutyWithoutKey := k.Duty && k.Reason == string(fsm.NotHolder)

@@ -115,6 +115,8 @@ func TestVoteThatWaitsInVainIsCountedOnce(t *testing.T) {
 	withCluster(t, "enforce", beacon.Enforce, [3]beaconState{lacksBlock, healthy, healthy}, func(c *cluster) {
 		require.Contains(c, c.pod().sign(c.rightVote()).Body.String(), "the beacon nodes have no block of slot 400")
 		require.Equal(c, map[string]int64{"unavailable": 1}, c.members[0].counted())
+		_, refusals := c.members[0].Duties()
+		require.EqualValues(c, 1, refusals[0].Unjudged)
 	})
 }
 
@@ -156,5 +158,9 @@ func TestStrictModeSignsNothingUnconfirmed(t *testing.T) {
 	withCluster(t, "the second objects", beacon.Strict, [3]beaconState{unreachable, healthy, healthy}, func(c *cluster) {
 		require.Equal(c, refused, c.pod().signWithAll(c.voteForInvalidChain()))
 		require.Zero(c, c.members[2].asked.Load())
+		_, ofBlind := c.members[0].Duties()
+		require.Equal(c, ofBlind[0].Count, ofBlind[0].Unjudged)
+		_, ofObjector := c.members[1].Duties()
+		require.Zero(c, ofObjector[0].Unjudged)
 	})
 }

@@ -52,6 +52,8 @@ type Refusals struct {
 	Namespace, Pod, UID, Reason string
 	Key, Detail                 string
 	Count                       int64
+	// Unjudged counts the votes among them that failed only because this node's beacon nodes were silent or lacked the block.
+	Unjudged int64
 	// Duty is true if one of the failed requests was for a block or an attestation.
 	Duty        bool
 	First, Last time.Time
@@ -117,6 +119,9 @@ func (d *duties) failed(now time.Time, f Failure) (sum Refusals, log bool) {
 	r.Last = now
 	r.Duty = r.Duty || isDuty(f.Type)
 	r.Count++
+	if errors.Is(f.Err, beacon.ErrUnopposed) || errors.Is(f.Err, beacon.ErrUndecided) {
+		r.Unjudged++
+	}
 	if f.Reason == string(WrongRecipient) {
 		d.noteWrongKey(r, f.Key)
 	}

@@ -63,8 +63,10 @@ A second signal ends the proxy at once.
 
 Whoever reaches --listen can sign with the pod's keys. So it must be a loopback address,
 unless you give --listen-any-address.`,
-		Example: `  keysteward signer-proxy --signer https://keysteward:9000 --token-file /var/run/secrets/keysteward/token --ca-file ca.crt
-  keysteward signer-proxy --signer https://keysteward:9000 --token-file token --pool lido --pod validator-1 \
+		Example: `  keysteward signer-proxy --signer https://n1:9000,https://n2:9000,https://n3:9000 \
+    --token-file /var/run/secrets/keysteward/token --ca-file ca.crt
+  keysteward signer-proxy --signer https://n1:9000,https://n2:9000,https://n3:9000 \
+    --token-file token --pool lido --pod validator-1 \
     --keymanager-url http://127.0.0.1:5062 --keymanager-token-file api-token.txt`,
 		Args: kit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
