@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// inquiry is one request's way through the nodes. The next node is asked only when each earlier one has answered, or has been silent
+// inquiry tracks the attempts of one request. The next node is asked only when each earlier one has answered, or has been silent
 // for too long. So no signature overtakes the refusal of a node that works. The silent nodes are still heard, because the proxy cannot
 // tell one that hangs from one that waits for an election.
 type inquiry struct {
@@ -72,7 +72,8 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m summ
 	}
 }
 
-// hasEnded also reads the deadline, because a batch with the same deadline can notice it first.
+// hasEnded reports whether the request was canceled or has timed out. Checking ctx.Err is not enough, because a batch with the same
+// deadline can fail before this context's timer fires.
 func hasEnded(ctx context.Context) bool {
 	deadline, limited := ctx.Deadline()
 	return ctx.Err() != nil || (limited && time.Until(deadline) <= 0)

@@ -197,7 +197,7 @@ func TestPodWithoutKeysNeedsOnlyOneAddress(t *testing.T) {
 	}
 }
 
-func TestRefusalBindsANewClusterAtTheSameAddresses(t *testing.T) {
+func TestRefusalStaysFinalAfterTheClusterIDChanges(t *testing.T) {
 	t.Parallel()
 	refuse := of("restored", refuses(http.StatusPreconditionFailed, "unconfirmed"))
 	p, requests := proxyOf(t, refuse, down, of("restored", status(http.StatusOK, aSignature)))
