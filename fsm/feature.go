@@ -40,9 +40,12 @@ const (
 	// being submitted, the withdrawal credentials that the beacon chain shows, and the network to which the data belongs. For
 	// logical clouds it added teams, the suspension of people, and service accounts that name their users.
 	RevocationLevel = 9
+	// HistoryLevel made audit records list the keys of a pod, and made a key remember its keystore's pod and its former pools. A
+	// restore now knows which of two values is older, and pays nothing to a disputed one.
+	HistoryLevel = 10
 
 	// FeatureLevel is the highest level that this program supports.
-	FeatureLevel = RevocationLevel
+	FeatureLevel = HistoryLevel
 )
 
 // FeatureRefused means that the cluster's feature level is too low for the command.

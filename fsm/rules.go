@@ -141,3 +141,21 @@ const (
 	// The service account of a new generation has its user in its name.
 	accountsNameTheirUsers rule = RevocationLevel
 )
+
+// These rules came with [HistoryLevel].
+const (
+	// An audit record that changes a pod's keys lists them.
+	recordsListKeys rule = HistoryLevel
+	// A key remembers the pod that has its keystore, also while it is retired, until that pod is proven stopped.
+	keysRememberKeystores rule = HistoryLevel
+	// A key that is imported again goes to its former pool unless another is named.
+	keysReturnToTheirPool rule = HistoryLevel
+	// A key that returns to a pool counts there once.
+	returnedKeysCountOnce rule = HistoryLevel
+	// A restore disputes no value that is known to be older than the backup's.
+	valuesKeepTheirAge rule = HistoryLevel
+	// No new payment goes to a disputed withdrawal address, and pods get no disputed builder.
+	disputesMoveNoMoney rule = HistoryLevel
+	// A further reason to stop deposits does not erase an earlier one.
+	stopsKeepTheirReasons rule = HistoryLevel
+)
