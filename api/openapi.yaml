@@ -4896,7 +4896,7 @@ components:
       additionalProperties: false
       required: [recipient, sealed]
       properties:
-        pool: {type: string, description: "Of the new keys; `default` if absent."}
+        pool: {type: string, description: "Of the keys. If it is absent, new keys go to `default`, and from feature level 10 retired ones return to their former pool."}
         recipient: {$ref: "#/components/schemas/Recipient"}
         sealed: {$ref: "#/components/schemas/Sealed"}
     ImportedKeys:

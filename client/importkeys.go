@@ -31,7 +31,7 @@ func (p Pool) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, pr
 	done := make([]wire.ImportedKey, 0, len(secrets))
 	for len(done) < len(secrets) {
 		batch := secrets[len(done):min(len(done)+importBatch, len(secrets))]
-		results, err := p.c.importBatch(ctx, poolField(p.name), batch)
+		results, err := p.c.importBatch(ctx, p.name, batch)
 		if err != nil {
 			return done, fmt.Errorf("import keys %d to %d of %d: %w", len(done)+1, len(done)+len(batch), len(secrets), err)
 		}

@@ -66,6 +66,7 @@ func (w keyTxn) canReturn(k *fsmpb.Key) bool {
 // imported one.
 func (w keyTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck) bool {
 	d := w.deposit(old.GetPubkey())
+	counting := w.pools().poolsThatCount(old)
 	if w.follows(paidKeysReturn) && isExported(old) && isPlanned(d) {
 		// Only a paid key is exported. Its deposit looks lost because a restore forgot the transaction that replaced it.
 		w.giveUpNonces(d)
@@ -86,11 +87,7 @@ func (w keyTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmp
 	k.Fence = w.nextFence()
 	k.ProofFence = 0
 	k.FreeAtMs = 0
-	if PoolID(old) != pool {
-		w.pools().noteMove(k)
-	}
-	setPool(k, pool)
-	w.pools().addToPoolCount(pool, 1)
+	w.pools().enterPool(k, pool, counting)
 	if d == nil && k.GetAdopted() == nil {
 		k.DepositCheck = check
 		k.Imported = true

@@ -17,7 +17,8 @@ import (
 //
 // While a restore is unconfirmed, no key is with any user. The remote signer never waits, because its watermark covers the
 // other users (signing.go). An admin may export a paused key, so that a pause cannot keep a key from its owner, unless a restore
-// imposed it (restore_blocks.go). Exits do not ask the gate, because a leaked key must be able to exit in any state.
+// or a retirement imposed it (restore_blocks.go, key_retire_keystore.go). Exits do not ask the gate, because a leaked key must be able
+// to exit in any state.
 
 // Purpose is what a key is used for.
 type Purpose int

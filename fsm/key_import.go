@@ -28,12 +28,21 @@ func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
+	poolFor := func(old *fsmpb.Key) uint32 {
+		if c.GetPool() == "" && w.follows(keysReturnToTheirPool) {
+			return PoolID(old)
+		}
+		return pool.GetId()
+	}
 	for i, k := range c.GetKeys() {
 		if len(k.GetPubkey()) != PubkeyLength || len(k.GetSealed()) == 0 || len(k.GetSealed()) > maxSealedKey {
 			return Result{Refusal: refuseImportedKeyInvalid(i, len(k.GetPubkey()), len(k.GetSealed()))}
 		}
 		if r := w.seal().checkCiphertext(k.GetSealed()); r != nil {
 			return Result{Refusal: r}
+		}
+		if old := w.key(k.GetPubkey()); w.canReturn(old) && poolByID(w.txn, poolFor(old)).GetDeleted() {
+			return Result{Refusal: refuseFormerPoolDeleted(hexName(k.GetPubkey()), w.view().PoolOf(old))}
 		}
 	}
 	check := w.firstDepositCheck()
@@ -43,7 +52,7 @@ func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	fresh := make(Imported, len(c.GetKeys()))
 	for i, k := range c.GetKeys() {
 		if old := w.key(k.GetPubkey()); old != nil {
-			fresh[i] = w.returnKey(old, k.GetSealed(), pool.GetId(), check)
+			fresh[i] = w.returnKey(old, k.GetSealed(), poolFor(old), check)
 			continue
 		}
 		fresh[i] = true

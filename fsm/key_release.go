@@ -191,6 +191,7 @@ func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 	if successor := w.allocation(a.GetPod()); successor != nil && a.GetWithheldUntilMs() > w.meta.GetClusterTimeMs() {
 		w.prolongWait(copyAllocation(successor), a.GetWithheldUntilMs())
 	}
+	w.forgetKeystores(a)
 }
 
 // unblock lets a pod's request for keys proceed. A request is blocked while another pod with the same name but a different UID

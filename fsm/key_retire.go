@@ -40,10 +40,12 @@ func (w keyTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 		if c.GetReason() == RetiredForeign {
 			w.stopAfterFrontRun(pubkey, c.GetDetail())
 		}
-		w.retire(g, w.key(pubkey), c.GetReason(), c.GetDetail())
+		was := w.key(pubkey)
+		w.retire(g, was, c.GetReason(), c.GetDetail())
 		if w.key(pubkey).GetRetiredReason() == RetiredOperator {
 			w.restores().endCarriedPause(pubkey)
 		}
+		w.rememberKeystore(w.key(pubkey), was.GetHolder())
 	}
 	w.dropRetired(g)
 	w.assignKeys()
@@ -153,8 +155,8 @@ func (w keyTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) {
 	w.recordRetirement(was, k)
 }
 
-// recordRetirement writes the audit record of a retirement. The record includes the key's last holder, because the state no
-// longer stores that pod, and its validator client may still be running.
+// recordRetirement writes the audit record of a retirement. The record includes the key's last holder, because its
+// validator client may still be running.
 func (w keyTxn) recordRetirement(was, k *fsmpb.Key) {
 	detail := audit.Retirement{Reason: k.GetRetiredReason(), Text: k.GetRetiredDetail()}
 	if h := was.GetHolder(); h != nil {
@@ -168,8 +170,16 @@ func (w keyTxn) dropRetired(g *retirement) {
 	for _, p := range g.requests {
 		w.dropReserved(p, g.removed)
 	}
+	var ended []*fsmpb.Allocation
 	for _, p := range g.holders {
+		a := w.allocation(p)
 		w.dropHeld(p, g.removed)
+		if a.GetProof() != nil && w.allocation(p) == nil {
+			ended = append(ended, a)
+		}
+	}
+	for _, a := range ended {
+		w.forgetKeystores(a)
 	}
 }
 

@@ -89,10 +89,8 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 		detail := audit.Move{From: w.view().PoolOf(old), To: cmp.Or(pool.GetName(), DefaultPool)}
 		w.record(audit.ActionMove, hexName(old.GetPubkey()), detail.String())
 		k := copyKey(w.key(old.GetPubkey()))
-		setPool(k, pool.GetId())
+		w.enterPool(k, pool.GetId(), w.poolsThatCount(k))
 		w.putKey(k)
-		w.noteMove(k)
-		w.addToPoolCount(pool.GetId(), 1)
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
 			k = copyKey(k)
 			k.FreeAtMs = 0
@@ -145,11 +143,29 @@ func holdersOf(keys []*fsmpb.Key) []*fsmpb.Pod {
 	return holders
 }
 
-// noteMove records that a key has changed its pool.
-func (w poolTxn) noteMove(k *fsmpb.Key) {
-	if w.follows(movesAreOrdered) {
-		mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: w.nextFence()})
+// enterPool puts an existing key into a pool, which counts it unless it is among those of [poolTxn.poolsThatCount]. The caller
+// stores the key.
+func (w poolTxn) enterPool(k *fsmpb.Key, pool uint32, counting []uint32) {
+	if PoolID(k) != pool && w.follows(movesAreOrdered) {
+		others := slices.DeleteFunc(slices.Clone(counting), func(id uint32) bool { return id == pool })
+		mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: w.nextFence(), FormerPools: others})
 	}
+	setPool(k, pool)
+	added := 1
+	if slices.Contains(counting, pool) {
+		added = 0
+	}
+	w.addToPoolCount(pool, added)
+}
+
+// poolsThatCount returns the pools whose counts are known to include the key. In doubt a key counts again, because only a count that
+// is too low causes a payment.
+func (w poolTxn) poolsThatCount(k *fsmpb.Key) []uint32 {
+	hasStake := w.deposit(k.GetPubkey()) != nil || IsImportedOrAdopted(k) || IsOfferedIndex(k)
+	if !w.follows(returnedKeysCountOnce) || !hasStake || k.GetRetiredReason() == RetiredCanceled {
+		return nil
+	}
+	return append(slices.Clone(w.lastMove(k).GetFormerPools()), PoolID(k))
 }
 
 func (w poolTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
@@ -167,7 +183,9 @@ func (w poolTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
 	if from.GetSettings().GetNoKeystores() && !pool.GetSettings().GetNoKeystores() {
 		return refuseMoveAllowsKeystores(hexName(k.GetPubkey()), from.GetName(), name)
 	}
-	if w.view().OfferDiffers(k, pool) {
+	// The deposit data of a retired key is still valid, and a deposit brings the key back.
+	stillPayable := w.follows(depositDataPaysThePool) && awaitsDeposit(k) && !paysOwner(w.view().TermsOf(k).GetCredentials(), pool)
+	if stillPayable || w.view().OfferDiffers(k, pool) {
 		return refuseOfferedToOther(hexName(k.GetPubkey()), w.view().TermsOf(k).GetCredentials(), name)
 	}
 	return nil

@@ -68,7 +68,11 @@ func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 // credentials than the pool. The stake would then go to someone other than the pool's owner. Pass a nil pool for
 // [DefaultPool].
 func (v *View) OfferDiffers(k *fsmpb.Key, pool *fsmpb.Pool) bool {
-	return k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && !bytes.Equal(v.TermsOf(k).GetCredentials(), CredentialsOf(pool.GetSettings()))
+	return k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && !paysOwner(v.TermsOf(k).GetCredentials(), pool)
+}
+
+func paysOwner(credentials []byte, pool *fsmpb.Pool) bool {
+	return bytes.Equal(credentials, CredentialsOf(pool.GetSettings()))
 }
 
 // UnpaidOffers counts the keys of a pool whose deposit data was given to another party, and that have no known deposit. It
@@ -224,10 +228,9 @@ func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 			continue
 		}
 		k = copyKey(k)
+		w.enterPool(k, pool.GetId(), w.poolsThatCount(k))
 		k.Origin = pool.GetId()<<termsBits | terms
 		w.putKey(k)
-		w.noteMove(k)
-		w.addToPoolCount(pool.GetId(), 1)
 		if k.GetRetiredReason() == "" && !bytes.Equal(k.GetAdopted().GetCredentials(), f.GetStake().GetCredentials()) {
 			w.retireOffered(k, k.GetAdopted())
 		}
@@ -327,10 +330,12 @@ func (w poolTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
 }
 
 // approveDeposit allows the leader to sign deposit data for a key, with the withdrawal credentials that are recorded for the
-// key. For an imported key without a deposit, the first approval records the credentials.
+// key. For an imported key without a deposit, the first approval records the credentials, which in a named pool must be the
+// pool's.
 func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	k := w.key(c.GetPubkey())
 	t := termsOf(w.txn, k.GetOrigin())
+	pool := w.view().PoolByID(PoolID(k))
 	unsearchable := w.keys().firstDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
 	searchedInVain := lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 	undeposited := k.GetImported() && k.GetValidatorStatus() == "" && k.GetRetiredReason() == "" &&
@@ -342,8 +347,10 @@ func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 		return Result{Refusal: refuseKeyNotOffered(hexName(c.GetPubkey()))}
 	case t != nil && !bytes.Equal(t.GetCredentials(), c.GetCredentials()):
 		return Result{Refusal: refuseCredentialsDiffer(hexName(c.GetPubkey()), t.GetCredentials(), c.GetCredentials())}
-	case w.follows(poolsKeepTheirPromises) && w.view().OfferDiffers(k, w.view().PoolByID(PoolID(k))):
+	case w.follows(poolsKeepTheirPromises) && w.view().OfferDiffers(k, pool):
 		return Result{Refusal: refuseOfferedToOther(hexName(c.GetPubkey()), t.GetCredentials(), w.view().PoolOf(k))}
+	case w.follows(depositDataPaysThePool) && pool != nil && !paysOwner(c.GetCredentials(), pool):
+		return Result{Refusal: refuseImportedPaysOther(hexName(c.GetPubkey()), c.GetCredentials(), pool.GetName())}
 	case t == nil:
 		terms, refusal := w.termsOfPool(PoolID(k), c.GetCredentials(), c.GetAmountGwei())
 		if refusal != nil {

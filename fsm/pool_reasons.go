@@ -6,6 +6,8 @@ var (
 	refuseDepositTermsDiffer  = reason1(Invalid, "deposit-terms-differ", "key", "")
 	refuseExitLimit           = reason4(ExitLimit, "exit-limit", "pool counted asked most", "")
 	refuseExitsInvalid        = reason2(Invalid, "exits-invalid", "exits most", "")
+	refuseFormerPoolDeleted   = reason2(NotFound, "former-pool-deleted", "key pool", "")
+	refuseImportedPaysOther   = reason3(WrongState, "imported-pays-other", "key credentials pool", "")
 	refuseKeyMoved            = reason2(WrongState, "key-moved", "key pool", "")
 	refuseKeystoresElsewhere  = reason1(Paused, "keystores-elsewhere", "key", "")
 	refuseKeystoresPaused     = reason1(Paused, "keystores-paused", "target", "")

@@ -43,6 +43,8 @@ type owners struct {
 	joined   map[string]string // UID → shared pool
 	// stoppedAt has the cluster time from which a key that ran elsewhere may become a keystore.
 	stoppedAt map[string]uint64
+	keystores map[string]string          // public key → the UID that got its keystore, and is not known to have stopped
+	everHad   map[string]map[string]bool // pool → the public keys that were in it
 }
 
 type depositFile struct {
@@ -66,7 +68,7 @@ func anyPools(t *rapid.T) *replica {
 		o.change, o.change, o.remove, o.ask, o.ask, o.ask, o.release, o.tick, o.spares, o.pay, o.pay, o.pay, o.generate, o.sign, o.observe,
 		o.offer, o.offer, o.payOffered, o.payOffered, o.judge, o.judge, o.register, o.approve, o.topUp, o.bring, o.stopped, o.move, o.move,
 		o.place, o.retire, o.export, o.join, o.join, o.decide, o.decide, o.backup, o.restore, o.confirm, o.confirm, o.restart,
-		o.pause, o.pause, o.resume, o.runElsewhere, o.exit, o.settleExit,
+		o.pause, o.pause, o.resume, o.runElsewhere, o.exit, o.settleExit, o.undoRetirement,
 	}
 	// rapid prefers small numbers, and the first steps with them.
 	steps = rapid.Permutation(steps).Draw(t, "order")
@@ -86,11 +88,33 @@ func (o *owners) reload() {
 	o.owner = map[string]string{}
 	o.joined = map[string]string{}
 	o.stoppedAt = map[string]uint64{}
+	o.keystores = map[string]string{}
+	o.everHad = map[string]map[string]bool{}
 	for p := range o.view().Pools() {
 		o.settings[p.GetName()] = p.GetSettings()
 	}
 	for k := range o.view().Keys(nil) {
 		o.owner[string(k.GetPubkey())] = o.view().PoolOf(k)
+	}
+}
+
+// checkCounts requires that a pool's count grows only by keys that are new to it, and covers all stakes that it ever had.
+func (o *owners) checkCounts(before *View, after proto.Message) {
+	hasStake := func(k *fsmpb.Key) bool { return k.GetImported() || o.chain[string(k.GetPubkey())] != nil }
+	for p := range o.view().Pools() {
+		name := p.GetName()
+		if o.everHad[name] == nil {
+			o.everHad[name] = map[string]bool{}
+		}
+		mayBeNew := uint64(0)
+		for _, k := range o.keys(func(k *fsmpb.Key) bool { return PoolID(k) == p.GetId() && !o.everHad[name][string(k.GetPubkey())] }) {
+			mayBeNew++
+			if hasStake(k) && !isUnpaid(o.view().Deposit(k.GetPubkey())) {
+				o.everHad[name][string(k.GetPubkey())] = true
+			}
+		}
+		require.LessOrEqual(o.t, p.GetCounted(), before.PoolByID(p.GetId()).GetCounted()+mayBeNew, "%s counts a key twice by %v", name, after)
+		require.GreaterOrEqual(o.t, int(p.GetCounted()), len(o.everHad[name]), "%s does not count a stake after %v", name, after)
 	}
 }
 
@@ -109,6 +133,7 @@ func (o *owners) try(body proto.Message, accepted func(value any)) {
 	for k := range o.view().Keys(nil) {
 		o.checkKey(before, k, body)
 	}
+	o.checkCounts(before, body)
 }
 
 func (o *owners) checkKey(before *View, k *fsmpb.Key, after proto.Message) {
@@ -224,6 +249,9 @@ func (o *owners) ask() {
 func (o *owners) checkDisclosure(a *fsmpb.Allocation) {
 	for _, key := range a.GetKeys() {
 		pool := o.owner[string(key)]
+		uid := a.GetPod().GetUid()
+		require.Equal(o.t, cmp.Or(o.keystores[string(key)], uid), uid, "two pods have the keystore of %x", key)
+		o.keystores[string(key)] = uid
 		require.False(o.t, o.settings[pool].GetNoKeystores(), "a keystore of pool %s", pool)
 		require.GreaterOrEqual(o.t, o.view().Meta().GetClusterTimeMs(), o.stoppedAt[string(key)], "key %x has just run elsewhere", key)
 		covering := []string{"all", "pool " + pool, "pod " + podName(a.GetPod()), "key " + hexName(key)}
@@ -252,6 +280,9 @@ func (o *owners) resume() {
 		k := o.view().PausedKey(p.GetTarget())
 		c := &fsmpb.ResumeSigning{Targets: targets(p.GetTarget()), ConfirmStopped: true, WaitMs: 100}
 		o.try(c, func(any) {
+			for _, named := range p.GetPods() {
+				o.stopPod(named)
+			}
 			if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && k.GetState() == stateFree {
 				o.stoppedAt[string(k.GetPubkey())] = o.view().Meta().GetClusterTimeMs() + c.GetWaitMs()
 			}
@@ -295,8 +326,13 @@ func (o *owners) release() {
 	}
 	if !oneIn(o.t, 4, "no proof") {
 		c.Proof = proof()
+		o.stopPod(o.view().Allocation("ns", name).GetPod())
 	}
 	o.try(c, nil)
+}
+
+func (o *owners) stopPod(p *fsmpb.Pod) {
+	maps.DeleteFunc(o.keystores, func(_, uid string) bool { return uid == p.GetUid() })
 }
 
 func (o *owners) tick()   { o.try(&fsmpb.Tick{ElapsedMs: 100}, nil) }
@@ -449,6 +485,9 @@ func (o *owners) approve() {
 		if !o.view().Key(key).GetImported() {
 			require.Equal(o.t, o.files[string(key)].key.GetStake().GetCredentials(), credentials, "a deposit was signed for key %x", key)
 		}
+		if settings := o.settings[o.owner[string(key)]]; settings != nil {
+			require.Equal(o.t, CredentialsOf(settings), credentials, "a deposit of key %x pays another owner", key)
+		}
 	})
 }
 
@@ -465,17 +504,34 @@ func (o *owners) topUp() {
 // bring imports a new key, or one that was exported.
 func (o *owners) bring() {
 	key := pubkey(1<<21 + uint64(o.number(3, "imported")))
-	pool := o.pool()
 	if exported := o.keys(func(k *fsmpb.Key) bool { return k.GetRetiredReason() == RetiredExported }); len(exported) > 0 {
 		key = exported[0].GetPubkey()
 	}
+	o.importKey(key)
+}
+
+func (o *owners) importKey(key []byte) {
 	c := importOf(key)
-	c.Pool = pool
+	if rapid.Bool().Draw(o.t, "names a pool") {
+		c.Pool = o.pool()
+	}
 	o.try(c, func(value any) {
 		if value.(Imported)[0] {
-			o.owner[string(key)] = pool
+			o.owner[string(key)] = cmp.Or(c.GetPool(), o.owner[string(key)], DefaultPool)
 		}
 	})
+}
+
+// undoRetirement retires a key by mistake, and brings it back. The confirmation is about validators outside the cluster.
+func (o *owners) undoRetirement() {
+	for _, id := range slices.Sorted(maps.Keys(o.keystores)) {
+		o.try(&fsmpb.RetireKeys{Pubkeys: [][]byte{[]byte(id)}, Reason: RetiredOperator, Force: true}, nil)
+		o.importKey([]byte(id))
+		o.stopped()
+		if rapid.Bool().Draw(o.t, "no further mistake") {
+			return
+		}
+	}
 }
 
 func (o *owners) stopped() {
@@ -490,6 +546,9 @@ func (o *owners) moveTo(pool string, keys ...[]byte) {
 		for _, key := range keys {
 			if h := before.Key(key).GetHolder(); h != nil && o.owner[string(key)] != pool {
 				require.True(o.t, before.Allocation("ns", h.GetName()).GetRemote(), "a keystore was moved")
+			}
+			if k := before.Key(key); awaitsDeposit(k) && o.owner[string(key)] != pool {
+				require.Equal(o.t, CredentialsOf(o.settings[pool]), before.TermsOf(k).GetCredentials(), "the deposit data pays another owner")
 			}
 			o.owner[string(key)] = pool
 		}
@@ -529,6 +588,7 @@ func (o *owners) export() {
 	key := o.key()
 	o.try(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{key}, Force: rapid.Bool().Draw(o.t, "force")}, func(any) {
 		require.False(o.t, o.settings[o.owner[string(key)]].GetNoKeystores(), "key %x was exported", key)
+		require.Empty(o.t, o.keystores[string(key)], "key %x was exported while a pod has its keystore", key)
 	})
 }
 
@@ -582,6 +642,7 @@ func (o *owners) checkDecision(p *fsmpb.Pod, k *fsmpb.Key, root byte, refusal *R
 	require.True(o.t, inPool || h.GetUid() == p.GetUid(), "%v signed with key %x of pool %s", p, k.GetPubkey(), o.view().PoolOf(k))
 	require.True(o.t, h == nil || o.view().Allocation("ns", h.GetName()).GetRemote(), "signed with a key that a pod has as a keystore")
 	require.Contains(o.t, []fsmpb.KeyState{stateFree, stateHeld, stateShared}, k.GetState())
+	require.Empty(o.t, o.keystores[string(k.GetPubkey())], "signed with a key whose keystore a former holder has")
 	duty := fmt.Sprintf("%x %d", k.GetPubkey(), o.slot)
 	if earlier, ok := o.roots[duty]; ok {
 		require.Equal(o.t, earlier, root, "two blocks for one slot")

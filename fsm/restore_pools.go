@@ -129,7 +129,9 @@ func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		lastMove := old.pools().lastMove(was)
 		movedLater := lastMove.GetFence() > w.pools().lastMove(k).GetFence()
 		if movedLater {
-			mustInsert(w.txn, tableLastMoves, lastMove)
+			// The counts of the pools come from the backup, so the pools that count the key do too.
+			counting := w.pools().lastMove(k).GetFormerPools()
+			mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: lastMove.GetFence(), FormerPools: counting})
 		}
 		// Before the rule movesAreOrdered, moves recorded no fencing token, so they cannot be ordered that way. Take
 		// the pool from old only if old is certainly newer than the backup, which is so if no other restore lies between

@@ -152,6 +152,8 @@ const (
 	keysReturnToTheirPool rule = HistoryLevel
 	// A key that returns to a pool counts there once.
 	returnedKeysCountOnce rule = HistoryLevel
+	// No deposit data has other credentials than the key's named pool, even if the key is imported, or offered and retired.
+	depositDataPaysThePool rule = HistoryLevel
 	// A restore disputes no value that is known to be older than the backup's.
 	valuesKeepTheirAge rule = HistoryLevel
 	// No new payment goes to a disputed withdrawal address, and pods get no disputed builder.

@@ -85,7 +85,8 @@ func schema() *memdb.DBSchema {
 		tableRemotePods: table(tableRemotePods, func(r *fsmpb.RemotePod) []byte { return uidKey(r.GetPod()) },
 			partial(indexOrder, nil, func(r *fsmpb.RemotePod) []byte { return orderKey(r.GetSeq()) })),
 
-		tablePauses: table(tablePauses, func(p *fsmpb.Pause) []byte { return pauseKey(p.GetTarget()) }),
+		tablePauses: table(tablePauses, func(p *fsmpb.Pause) []byte { return pauseKey(p.GetTarget()) },
+			partial(indexFormerHolder, endsWithItsPod, formerHolderKey)),
 
 		tableStaging: table(tableStaging, func(s *fsmpb.Staged) []byte { return orderKey(uint64(s.GetSequence())) }),
 

@@ -87,7 +87,7 @@ func (s *script) chain() string {
 }
 
 func (s *script) retire() string {
-	return s.answer(&fsmpb.RetireKeys{Pubkeys: s.keys(), Reason: RetiredOperator})
+	return s.answer(&fsmpb.RetireKeys{Pubkeys: s.keys(), Reason: RetiredOperator, Force: s.args.flag("force")})
 }
 
 func (s *script) pause() string {

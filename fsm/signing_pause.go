@@ -1,10 +1,13 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/hex"
 	"iter"
 	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/memdb"
@@ -200,6 +203,32 @@ func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason 
 	w.markPausedKey(t)
 }
 
+// pauseForPod pauses a key whose keystore a pod may still have, or adds the pod to the key's pause. The pause outlasts an adoption or
+// an import of the key, because the confirmations for those do not name the pod.
+func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fsmpb.Pause_Block) {
+	present := w.view().Pause(key)
+	if slices.ContainsFunc(present.GetPods(), func(other *fsmpb.Pod) bool { return proto.Equal(other, pod) }) {
+		return
+	}
+	byRestore := block == fsmpb.Pause_BLOCK_IN_POD
+	when := "when it was retired"
+	if byRestore {
+		when = "before the restore"
+	}
+	reason := "had its keystore in pod " + podName(pod) + " (UID " + pod.GetUid() + ") " + when
+	p := &fsmpb.Pause{Target: key, WallMs: w.cmd.GetWallMs(), OutlastsBlock: byRestore}
+	if present != nil {
+		reason += "; also: " + present.GetReason()
+		p = outlastingBlock(present)
+	}
+	p.Cause = fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
+	p.Block = cmp.Or(p.GetBlock(), block)
+	p.Reason = truncate(reason)
+	p.Pods = append(p.Pods, pod)
+	mustInsert(w.txn, tablePauses, p)
+	w.markPausedKey(key)
+}
+
 // hasOwnPause reports whether this key is paused individually, and not just through its pod or pool. [entryTxn.putKey]
 // stores the answer in the key's field Paused.
 func (w signingTxn) hasOwnPause(k *fsmpb.Key) bool {
@@ -254,23 +283,26 @@ func (w signingTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 		}
 	}
 	for _, t := range c.GetTargets() {
-		p := v.Pause(t)
-		if p == nil {
-			continue
+		if p := v.Pause(t); p != nil {
+			w.endPause(p, c, "confirmed to be stopped elsewhere")
 		}
-		mustDelete(w.txn, tablePauses, p)
-		detail := ""
-		if k := v.PausedKey(t); k != nil && p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
-			detail = "confirmed to be stopped elsewhere"
-			w.keys().confirmStoppedElsewhere(copyKey(k), c)
-		}
-		w.markPausedKey(t)
-		w.record("signing.resume", TargetName(t), detail)
 	}
 	if w.follows(useElsewhereIsWaitedOut) {
 		w.keys().endQuarantinesWithoutPod()
 	}
 	return Result{}
+}
+
+// endPause deletes a pause. If it was for a key that ran elsewhere, the wait of c begins, and the evidence is recorded.
+func (w signingTxn) endPause(p *fsmpb.Pause, c *fsmpb.ResumeSigning, evidence string) {
+	mustDelete(w.txn, tablePauses, p)
+	detail := ""
+	if k := w.view().PausedKey(p.GetTarget()); k != nil && p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
+		detail = evidence
+		w.keys().confirmStoppedElsewhere(copyKey(k), c)
+	}
+	w.markPausedKey(p.GetTarget())
+	w.record("signing.resume", TargetName(p.GetTarget()), detail)
 }
 
 func (c *checker) checkPauses() {

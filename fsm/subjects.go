@@ -38,7 +38,7 @@ type keyTxn struct{ *entryTxn }
 // poolTxn has the pools' settings and counts, moves between pools, offered keys and shared pools. It offers:
 //
 //   - To requests: requirePool, checkPoolOfRequest and shrink.
-//   - To the supply of keys: addToPoolCount, planShared, updateSharedKeys, adoptOffered and noteMove.
+//   - To the supply of keys: addToPoolCount, planShared, updateSharedKeys, adoptOffered, enterPool and poolsThatCount.
 //   - To restores, which repeat later changes: storePool, markDeleted, termsID, addOffered, lastMove, move and takeBack.
 type poolTxn struct{ *entryTxn }
 
@@ -53,7 +53,7 @@ type depositTxn struct{ *entryTxn }
 // signingTxn decides the remote signer's signatures, and has the signing histories and the pauses. It offers:
 //
 //   - Custody, which keeps a pod to either keystores or the signer: checkCustody, beginCustody and rememberRemote.
-//   - Pauses: pause, pauseOnSlashing, and a key's mark of its own pause (hasOwnPause, markPausedKey, markPausedKeys).
+//   - Pauses: pause, pauseOnSlashing, pauseForPod, endPause, and a key's mark of its own pause (hasOwnPause, markPausedKey, markPausedKeys).
 //   - Histories: signingHistory.
 //   - To restores: rewindHistories and resumeRemote.
 type signingTxn struct{ *entryTxn }

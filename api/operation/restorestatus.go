@@ -84,9 +84,7 @@ func isAdoptedInQuarantine(k *fsmpb.Key) bool {
 func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 	r := view.Meta().GetRestore()
 	for p := range view.Pauses() {
-		carried := p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED
-		sinceRestore := p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && p.GetWallMs() <= r.GetWallMs()
-		if (carried || sinceRestore) && pauseMatters(view, p) && len(w.PausedKeys) < fsm.MaxPauseTargets {
+		if pauseMatters(view, p) && len(w.PausedKeys) < fsm.MaxPauseTargets {
 			w.PausedKeys = append(w.PausedKeys, wire.Pause{
 				Scope: "key", Name: p.GetTarget().GetName(), Cause: "runs-elsewhere", Reason: p.GetReason(), Since: httpserver.Time(p.GetWallMs()),
 			})
@@ -99,10 +97,13 @@ func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 	}
 }
 
-// pauseMatters reports whether a pause keeps a key out of use. The search for deposits can still bring an absent key.
+// pauseMatters reports whether a pause has kept a key out of use since the restore. The search for deposits can still bring an
+// absent key.
 func pauseMatters(view *fsm.View, p *fsmpb.Pause) bool {
 	k := view.PausedKey(p.GetTarget())
-	return k.GetRetiredReason() == "" && (k != nil || view.RestoreOpen())
+	carried := p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED && p.GetBlock() != fsmpb.Pause_BLOCK_RETIRED_IN_POD
+	sinceRestore := p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && p.GetWallMs() <= view.Meta().GetRestore().GetWallMs()
+	return (carried || sinceRestore) && k.GetRetiredReason() == "" && (k != nil || view.RestoreOpen())
 }
 
 // podsWithPausedKeys names all such pods, even if there are too many keys to list.

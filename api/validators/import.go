@@ -41,7 +41,11 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	if err := checkReturningKeys(c, pubkeys); err != nil {
 		return httpserver.Answer{}, err
 	}
-	fresh, err := s.cfg.Sealer.ImportKeys(c.Context(), namedPool(body.Pool), secrets, c.Caller.Proto(), c.RequestID())
+	pool := body.Pool
+	if c.Node().View().Meta().GetFeatureLevel() < fsm.PoolLevel {
+		pool = namedPool(pool)
+	}
+	fresh, err := s.cfg.Sealer.ImportKeys(c.Context(), pool, secrets, c.Caller.Proto(), c.RequestID())
 	if err != nil {
 		return httpserver.Answer{}, err
 	}

@@ -194,18 +194,24 @@ func Unstoppable(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods 
 		named[fsm.TargetName(t)] = true
 	}
 	isNamed := func(t *fsmpb.PauseTarget) bool { return named[fsm.TargetName(t)] }
+	add := func(k *fsmpb.Key, pod *fsmpb.Pod) {
+		if !slices.ContainsFunc(view.TargetsOf(pod, k), isNamed) {
+			return
+		}
+		keys++
+		if name := fsm.PodTarget(pod).GetName(); len(pods) < maxNamed && !slices.Contains(pods, name) {
+			pods = append(pods, name)
+		}
+	}
+	for k, pod := range view.FormerHolders() {
+		add(k, pod)
+	}
 	for a := range view.Allocations() {
 		if a.GetRemote() || a.GetProof() != nil {
 			continue
 		}
-		before := keys
 		for _, pubkey := range a.GetKeys() {
-			if slices.ContainsFunc(view.TargetsOf(a.GetPod(), view.Key(pubkey)), isNamed) {
-				keys++
-			}
-		}
-		if keys > before && len(pods) < maxNamed {
-			pods = append(pods, fsm.PodTarget(a.GetPod()).GetName())
+			add(view.Key(pubkey), a.GetPod())
 		}
 	}
 	return keys, pods

@@ -23,6 +23,9 @@ const (
 	lowestUsualCap     = 10_000
 )
 
+// namedPods is how many pods a warning names.
+const namedPods = 5
+
 // settingWarnings names the settings that are valid, but can be mistakes.
 func settingWarnings(s *fsmpb.PoolSettings) []string {
 	return slices.Concat(amountWarnings(s), biddingWarnings(s.GetBidding()))
@@ -84,19 +87,47 @@ func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (wa
 	if pool.GetSettings().GetNoKeystores() && !s.GetNoKeystores() {
 		warnings = append(warnings, "this allows keystores and exports again: to keep the secrets in the cluster, set keystores to false")
 	}
-	if !s.GetNoKeystores() {
-		return warnings
-	}
-	var pods []string
-	for a := range view.Allocations() {
-		if a.GetPool() == pool.GetId() && !a.GetRemote() && a.GetProof() == nil {
-			pods = append(pods, a.GetPod().GetNamespace()+"/"+a.GetPod().GetName())
+	return append(warnings, podWarnings(view, pool, s)...)
+}
+
+// podWarnings names the pods that have or await keys of the pool, but would be refused under the settings s.
+func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
+	var barred, unshared, withKeystores []string
+	add := func(pod *fsmpb.Pod, hasKeystores bool) {
+		name := fsm.PodTarget(pod).GetName()
+		if !fsm.AllowsNamespace(&fsmpb.Pool{Settings: s}, pod.GetNamespace()) {
+			barred = append(barred, name)
+		} else if s.GetCopies() > 0 {
+			unshared = append(unshared, name)
+		}
+		if hasKeystores && s.GetNoKeystores() {
+			withKeystores = append(withKeystores, name)
 		}
 	}
-	if len(pods) > 0 {
-		warnings = append(warnings, fmt.Sprintf("keystores are already with %s, such as %s: they cannot be taken back, "+
-			"and a pod that restarts gets no keys until it uses the remote signer", format.Plural(len(pods), "pod"), pods[0]))
+	for a := range view.Allocations() {
+		if a.GetPool() == pool.GetId() && a.GetProof() == nil {
+			add(a.GetPod(), !a.GetRemote())
+		}
 	}
+	for r := range view.Requests() {
+		if r.GetPool() == pool.GetId() {
+			add(r.GetPod(), false)
+		}
+	}
+	warn := func(pods []string, text string) {
+		slices.Sort(pods)
+		pods = slices.Compact(pods)
+		if len(pods) > 0 {
+			examples := strings.Join(pods[:min(len(pods), namedPods)], ", ")
+			warnings = append(warnings, fmt.Sprintf(text, format.Plural(len(pods), "pod"), examples))
+		}
+	}
+	warn(barred, "the pool does not allow the namespace of %s, such as %s: such a pod keeps the keys that it has or has requested, "+
+		"and signs with them, but gets none when it restarts; to end that now, stop it and run keysteward release")
+	warn(unshared, "the pool is shared, but keys stay allocated to %s, such as %s: such a pod signs on, "+
+		"but its replacement gets no keys until it joins the pool with keysteward signer-proxy --pool")
+	warn(withKeystores, "keystores are already with %s, such as %s: they cannot be taken back, "+
+		"and a pod that restarts gets no keys until it uses the remote signer")
 	return warnings
 }
 

@@ -63,6 +63,9 @@ func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 		WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()), CurrentCredentials: httpserver.Hex(view.CurrentCredentials(k)),
 	}
 	w.Reimportable = view.CanReturn(k)
+	if k.GetPaused() {
+		w.Pause = pauseOf(view.Pause(fsm.KeyTarget(k.GetPubkey())))
+	}
 	showImported(&w, k)
 	w.RetiredReason = k.GetRetiredReason()
 	w.RetiredDetail = k.GetRetiredDetail()

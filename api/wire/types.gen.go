@@ -4190,7 +4190,7 @@ type Sealed struct {
 
 // SealedKeys defines model for SealedKeys.
 type SealedKeys struct {
-	// Pool Of the new keys; `default` if absent.
+	// Pool Of the keys. If it is absent, new keys go to `default`, and from feature level 10 retired ones return to their former pool.
 	Pool string `json:"pool,omitempty,omitzero"`
 
 	// Recipient HPKE public key (RFC 9180) for which secrets are encrypted.

@@ -128,6 +128,28 @@ func TestImportIntoPool(t *testing.T) {
 	sh.rejects(t, line+"default", ExitOK, "already had 1 key in another pool")
 }
 
+func TestReturningKeyKeepsItsPoolUnlessAnotherIsNamed(t *testing.T) {
+	t.Parallel()
+	cluster, sh := withPool(t)
+	key := foreignKey(t, 1).PublicKey().String()
+	dir := newFolder(t)
+	dir.put("keystore.json", cheapKeystore(t, foreignKey(t, 1), "correct horse"))
+	line := "keys import " + dir.path + " --password-file " + passwordFile(t)
+	sh.prints(t, line+" --pool acme")
+
+	cluster.Retire(key, "operator", "")
+	dir.put("new.json", cheapKeystore(t, foreignKey(t, 2), "correct horse"))
+	require.Contains(t, sh.prints(t, line), "in pool acme")
+	require.Equal(t, key+"\n", sh.prints(t, "keys list --pool acme --state resting -o name"))
+
+	cluster.Retire(key, "operator", "")
+	sh.prints(t, "pools delete acme")
+	sh.rejects(t, line+" --dry-run", ExitFailure, "1 of 2 rejected")
+	sh.rejects(t, line, ExitFailure, "1 of 2 rejected")
+	sh.prints(t, line+" --pool default")
+	require.Contains(t, sh.prints(t, "keys list --pool default --state resting -o name"), key)
+}
+
 func TestAllocateWritesFeeRecipientAndGasLimit(t *testing.T) {
 	t.Parallel()
 	for layout, want := range map[string]map[string]string{

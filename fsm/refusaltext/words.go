@@ -191,8 +191,8 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"seed-invalid":          "the seed or its fingerprint is empty",
 	"seed-missing":          "the cluster has no seed: set it with keysteward init",
 	"session-ended":         "leadership session {session} has ended: the current one is {current}",
-	"key-runs-elsewhere": "key {key} signed outside the cluster: stop the other validator client permanently, " +
-		"then repeat with --confirm-stopped",
+	"key-runs-elsewhere": "key {key} signed outside the cluster, or its keystore is still elsewhere (keysteward keys show says which): " +
+		"stop the other validator client permanently, then repeat with --confirm-stopped",
 	"pause-invalid":        "{targets} targets: expected 1 to {max}, and a reason for a pause",
 	"pause-target-unknown": "{target} does not exist or has no keys: nothing was paused",
 	"signing-paused":       "key {key} is paused (pause of {target}): keysteward status shows why",
@@ -241,7 +241,7 @@ var words = map[string]string{ //nolint:gosec // no credentials
 		"so its keystore is withheld for the servers' --rest-after-proof: wait",
 	"keystore-not-held":    "pod {pod} no longer holds key {key}: repeat the request",
 	"keystore-with-signer": "key {key} is with the remote signer",
-	"export-blocked": "key {key} may have left the cluster before the restore: " +
+	"export-blocked": "key {key} may still run where it was before a restore or its retirement (keysteward keys show says where): " +
 		"stop its other validator client, then run keysteward resume --confirm-stopped with this key",
 	"export-waits": "another validator may have signed with key {key} within the servers' --rest-after-proof: " +
 		"keysteward keys show says when that wait ends",
@@ -251,6 +251,9 @@ var words = map[string]string{ //nolint:gosec // no credentials
 		"use the remote signer (keysteward allocate --remote-signer), or have an admin of the whole cluster change the pool",
 
 	// Pools
+	"former-pool-deleted": "key {key} was in pool {pool}, which is deleted: name its new pool with --pool, or apply that pool again",
+	"imported-pays-other": "a deposit for key {key} with the withdrawal credentials {credentials} would not pay the owner of its pool " +
+		"{pool}: use the pool's credentials, or move the key with keysteward keys move",
 	"offered-to-other": "key {key} is offered with the withdrawal credentials {credentials}, which are not those of pool {pool}, " +
 		"so its deposit would pay another owner: generate new keys with keysteward keys generate",
 	"too-many-pool-terms":  "pool {pool} has used {most} combinations of withdrawal credentials and amount, the maximum: use one of them",

@@ -30,7 +30,8 @@ to the cluster encrypted for its leader. No deposit is made.
 
 Each file is listed with its result. The command fails if there is no key, or if anything
 that looks like a key is left out. Keys that the cluster already has do not change, so the
-command can be interrupted and repeated. Exported keys and retired imported keys return.
+command can be interrupted and repeated. Exported keys and retired imported keys return,
+to their former pool unless --pool names another.
 
 Slashing protection in the interchange format of validator clients (EIP-3076) is imported
 with the keys: the file of --slashing-protection, else those in PATH, whatever their
@@ -61,7 +62,7 @@ func importCommand(a *kit.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.protection,
 		"slashing-protection", "", "slashing protection file of the old validators (default: those in the folder)")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "decrypt and compare without importing")
-	kit.AddPoolFlag(cmd, &f.pool, "pool that gets the new keys (default: the pool default)")
+	kit.AddPoolFlag(cmd, &f.pool, "pool that gets the keys (default: its former pool for a key that returns, else the pool default)")
 	_ = cmd.MarkFlagFilename("password-file")
 	_ = cmd.MarkFlagFilename("slashing-protection")
 	return cmd

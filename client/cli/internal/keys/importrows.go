@@ -136,6 +136,9 @@ func (r *importRows) classify(key validator.PublicKey, file string) importRow {
 	case !isKnown:
 	case known.reimportable:
 		row.Reason = fmt.Sprintf("was retired in the cluster (%s)", known.retiredReason)
+		if known.pool != "" {
+			row.Reason += ", in pool " + known.pool
+		}
 	case known.state == wire.KeyStateRetired:
 		row.Reason = fmt.Sprintf("permanently retired in the cluster (%s): no pod gets it", known.retiredReason)
 		row.Result = resultRetired

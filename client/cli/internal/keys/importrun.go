@@ -1,8 +1,10 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -94,10 +96,10 @@ func (r *importRun) all(ctx context.Context, files keystore.Inventory) (err erro
 	return err
 }
 
-// store imports the keys and zeroes their secrets. It splits them into batches again, because one wallet can hold many keys.
+// store imports the keys and zeroes their secrets.
 func (r *importRun) store(ctx context.Context, keys []batchKey) (err error) {
 	defer zeroBatch(keys)
-	for batch := range slices.Chunk(keys, KeystoresPerBatch) {
+	for _, batch := range r.batches(keys) {
 		err = r.storeBatch(ctx, batch)
 		if err != nil {
 			break
@@ -112,7 +114,48 @@ func (r *importRun) store(ctx context.Context, keys []batchKey) (err error) {
 	return err
 }
 
+// batches splits the keys again, because one wallet can hold many keys, and one request names one pool.
+func (r *importRun) batches(keys []batchKey) (batches [][]batchKey) {
+	byPool := map[string][]batchKey{}
+	for _, key := range keys {
+		pool := r.poolFor(key)
+		byPool[pool] = append(byPool[pool], key)
+	}
+	for _, pool := range slices.Sorted(maps.Keys(byPool)) {
+		batches = slices.AppendSeq(batches, slices.Chunk(byPool[pool], KeystoresPerBatch))
+	}
+	return batches
+}
+
+// poolFor returns the pool to name for a key. A returning key's former pool is named too, because older servers would forget it.
+func (r *importRun) poolFor(key batchKey) string {
+	if known := r.known[key.public]; known.reimportable {
+		return cmp.Or(r.flags.pool, known.pool)
+	}
+	return r.flags.pool
+}
+
+// checkFormerPool refuses the rows of a batch that would return to a deleted pool. It reports whether the batch can be imported.
+func (r *importRun) checkFormerPool(ctx context.Context, keys []batchKey) (bool, error) {
+	pool := r.poolFor(keys[0])
+	if pool == r.flags.pool {
+		return true, nil
+	}
+	_, err := r.client.Pool(pool).Get(ctx)
+	if !client.IsType(err, client.TypeNotFound) {
+		return err == nil, err
+	}
+	for _, key := range keys {
+		r.rows[key.row].Result = ResultRefused
+		r.rows[key.row].remark("that pool does not exist: name a pool with --pool")
+	}
+	return false, nil
+}
+
 func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
+	if exists, err := r.checkFormerPool(ctx, keys); !exists {
+		return err
+	}
 	if err := r.checkHistories(ctx, keys); err != nil {
 		return err
 	}
@@ -124,7 +167,7 @@ func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
 	ctx = context.WithoutCancel(ctx)
 	if fresh := r.withResult(keys, resultWould); r.flags.dryRun {
 		r.previewDeposits(ctx, fresh)
-	} else if err := r.importKeys(ctx, fresh); err != nil {
+	} else if err := r.importKeys(ctx, r.poolFor(keys[0]), fresh); err != nil {
 		return err
 	}
 	return r.importHistories(ctx, r.withResult(keys, resultWould, string(wire.ImportResultImported), string(wire.ImportResultKnown),
@@ -154,12 +197,12 @@ func (r *importRun) previewDeposits(ctx context.Context, keys []batchKey) {
 	}
 }
 
-func (r *importRun) importKeys(ctx context.Context, keys []batchKey) error {
+func (r *importRun) importKeys(ctx context.Context, pool string, keys []batchKey) error {
 	secrets := make([]*validator.SecretKey, len(keys))
 	for i, key := range keys {
 		secrets[i] = key.secret
 	}
-	results, err := r.client.Pool(r.flags.pool).ImportKeys(ctx, secrets, nil)
+	results, err := r.client.Pool(pool).ImportKeys(ctx, secrets, nil)
 	r.sent += len(keys)
 	r.stored += len(results)
 	for i, result := range results {
