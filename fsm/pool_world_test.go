@@ -219,9 +219,9 @@ func (o *owners) change() {
 
 func (o *owners) remove() { o.try(&fsmpb.DeletePool{Name: o.pool()}, nil) }
 
-func (o *owners) ask() {
-	p := o.pod()
-	pool := o.pool()
+func (o *owners) ask() { o.askAs(o.pod(), o.pool()) }
+
+func (o *owners) askAs(p *fsmpb.Pod, pool string) {
 	n := 1 + o.number(3, "keys")
 	only := oneIn(o.t, 6, "existing keys only")
 	if last := o.asked[p.GetUid()]; last != "" && !oneIn(o.t, 4, "another pool") {
@@ -524,10 +524,17 @@ func (o *owners) importKey(key []byte) {
 
 // undoRetirement retires a key by mistake, and brings it back. The confirmation is about validators outside the cluster.
 func (o *owners) undoRetirement() {
+	// Other steps too rarely add up to a keystore.
+	first := o.pod()
+	o.askAs(first, DefaultPool)
+	o.pay()
+	o.askAs(first, DefaultPool)
 	for _, id := range slices.Sorted(maps.Keys(o.keystores)) {
 		o.try(&fsmpb.RetireKeys{Pubkeys: [][]byte{[]byte(id)}, Reason: RetiredOperator, Force: true}, nil)
 		o.importKey([]byte(id))
 		o.stopped()
+		o.tick()
+		o.askAs(o.pod(), o.owner[id])
 		if rapid.Bool().Draw(o.t, "no further mistake") {
 			return
 		}
