@@ -4,11 +4,14 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/keysteward/keysteward/client/internal/diskwork"
 )
 
 // newStageName returns a random name for a hidden staging folder.
@@ -26,20 +29,18 @@ func (f *folder) stage(stage string, files []file, next []byte) error {
 	if err := f.disk.mkdir(f.at(stage)); err != nil {
 		return err
 	}
-	folders := map[string]bool{stage: true}
+	folders := map[string]bool{f.at(stage): true}
 	for _, file := range files {
-		name := path.Join(stage, file.name)
-		if err := f.stageFolders(path.Dir(name), folders); err != nil {
-			return err
-		}
-		if err := f.disk.writeFile(f.at(name), file.data); err != nil {
+		if err := f.stageFolders(f.at(path.Join(stage, path.Dir(file.name))), folders); err != nil {
 			return err
 		}
 	}
-	for name := range folders {
-		if err := f.disk.syncFolder(f.at(name)); err != nil {
-			return err
-		}
+	err := diskwork.Each(files, func(one file) error { return f.disk.writeFile(f.at(path.Join(stage, one.name)), one.data) })
+	if err != nil {
+		return err
+	}
+	if err := f.syncFolders(folders); err != nil {
+		return err
 	}
 	if err := f.disk.writeFile(f.at(path.Join(stage, ManifestFile)), next); err != nil {
 		return err
@@ -55,11 +56,15 @@ func (f *folder) stageFolders(name string, made map[string]bool) error {
 	if made[name] {
 		return nil
 	}
-	if err := f.stageFolders(path.Dir(name), made); err != nil {
+	if err := f.stageFolders(filepath.Dir(name), made); err != nil {
 		return err
 	}
 	made[name] = true
-	return f.disk.mkdir(f.at(name))
+	return f.disk.mkdir(name)
+}
+
+func (f *folder) syncFolders(paths map[string]bool) error {
+	return diskwork.Each(slices.Collect(maps.Keys(paths)), f.disk.syncFolder)
 }
 
 // publish moves the staged files into place: first the passwords, then the keystores. After syncing these, it moves the
@@ -82,10 +87,8 @@ func (f *folder) publish(stage string, layout Layout) error {
 			return err
 		}
 	}
-	for name := range changed {
-		if err := f.disk.syncFolder(name); err != nil {
-			return err
-		}
+	if err := f.syncFolders(changed); err != nil {
+		return err
 	}
 	if err := f.disk.rename(f.at(path.Join(stage, ManifestFile)), f.at(ManifestFile)); err != nil {
 		return err

@@ -6,9 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/keysteward/keysteward/client/internal/diskwork"
 	"github.com/keysteward/keysteward/node/atomicfile"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -129,16 +131,20 @@ func (p Proposer) nimbus(dir string, keys []validator.PublicKey) (changed bool, 
 	if p.GasLimit != 0 {
 		files["suggested_gas_limit.json"] = strconv.FormatInt(p.GasLimit, 10)
 	}
-	for _, key := range keys {
+	var wroteAny atomic.Bool
+	err = diskwork.Each(keys, func(key validator.PublicKey) error {
 		for name, text := range files {
 			wrote, err := WriteChanged(filepath.Join(dir, "validators", key.String(), name), []byte(text+"\n"))
 			if err != nil {
-				return false, err
+				return err
 			}
-			changed = changed || wrote
+			if wrote {
+				wroteAny.Store(true)
+			}
 		}
-	}
-	return changed, nil
+		return nil
+	})
+	return wroteAny.Load(), err
 }
 
 func (f *File) write() (changed bool, err error) {
