@@ -35,8 +35,8 @@ type Options struct {
 	KDF KDF
 	// Password defaults to a random password.
 	Password Password
-	// Workers is the number of keystores that are encrypted in parallel. The default is GOMAXPROCS, but at most 4 with scrypt,
-	// which needs 256 MiB per keystore.
+	// Workers is the number of keystores that are processed in parallel. The default is GOMAXPROCS, but at most 4 with scrypt,
+	// which needs 256 MiB per derivation.
 	Workers int
 	// Progress is called after each key, never concurrently.
 	Progress func(done int)
@@ -87,6 +87,8 @@ func (o Options) complete() (Options, error) {
 	return o, nil
 }
 
+func (o Options) kdfModule() kdfModule { return kdfModule{Function: o.KDF, Params: *o.params} }
+
 // withPassword generates a password if there is none.
 func (o Options) withPassword() (Options, error) {
 	if o.Password.given() {
@@ -97,7 +99,10 @@ func (o Options) withPassword() (Options, error) {
 	return o, err
 }
 
-// EncryptAll encrypts keys in parallel with one password, and returns them in the same order.
+// EncryptAll encrypts keys with one password, and returns them in the same order. The keystores of one call share a random
+// salt, so the expensive key derivation runs once. Each has its own random initialization vector, and the call fails if the
+// counter ranges of two overlap.
+//
 // The error is ErrEmptyPassword if Options.Password is the zero value. It stops at the first
 // error and when ctx ends.
 func EncryptAll(ctx context.Context, keys []Key, options Options) ([]Keystore, error) {
@@ -108,17 +113,21 @@ func EncryptAll(ctx context.Context, keys []Key, options Options) ([]Keystore, e
 	if err != nil {
 		return nil, err
 	}
-	drawn := make([]randomness, len(keys))
-	for i := range drawn {
-		drawn[i], err = draw(options.Rand)
-		if err != nil {
-			return nil, err
-		}
+	if len(keys) == 0 {
+		return []Keystore{}, nil
 	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	key, drawn, err := newEncryptionKey(options.Password, options.kdfModule(), options.Rand, len(keys))
+	if err != nil {
+		return nil, err
+	}
+	defer key.zero()
 	keystores := make([]Keystore, len(keys))
 	err = parallel(ctx, len(keys), options, func(i int) error {
 		var err error
-		keystores[i], err = encrypt(keys[i], options.Password, options.KDF, *options.params, drawn[i])
+		keystores[i], err = key.encryptSecret(keys[i], drawn[i])
 		return err
 	})
 	if err != nil {

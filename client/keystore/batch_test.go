@@ -3,7 +3,10 @@ package keystore
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,16 +26,61 @@ func TestEncryptAllKeepsTheOrder(t *testing.T) {
 	keystores, err := EncryptAll(t.Context(), keys, options)
 	require.NoError(t, err)
 	require.Len(t, reports, 20)
-	salts := map[string]bool{}
 	for i, keystore := range keystores {
 		require.Equal(t, i+1, reports[i])
 		require.Equal(t, keys[i].Path, keystore.Path)
 		secret, err := Decrypt(keystore, options.Password)
 		require.NoError(t, err)
 		require.Equal(t, keys[i].Secret.Bytes(), secret.Bytes())
-		salts[keystore.Crypto.KDF.Params.Salt+keystore.Crypto.Cipher.Params.IV+keystore.UUID] = true
 	}
-	require.Len(t, salts, 20, "every keystore has its own salt")
+}
+
+func TestKeystoresOfOneCallShareOnlyTheSalt(t *testing.T) {
+	t.Parallel()
+	options := Options{Password: testPassword(t, "password")}
+	distinct := map[string]bool{}
+	for range 2 {
+		keystores, err := EncryptAll(t.Context(), testKeys(t, 5), options)
+		require.NoError(t, err)
+		kdf := keystores[0].Crypto.KDF
+		require.Equal(t, 262144, kdf.Params.C)
+		distinct[kdf.Params.Salt] = true
+		for _, keystore := range keystores {
+			require.Equal(t, kdf, keystore.Crypto.KDF)
+			distinct[keystore.Crypto.Cipher.Params.IV] = true
+			distinct[keystore.UUID] = true
+		}
+	}
+	require.Len(t, distinct, 2*(1+5+5), "each call has a salt, and each keystore has an IV and a UUID")
+}
+
+func TestEncryptAllRefusesOverlappingCounters(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		first, last string
+		want        error
+	}{
+		"equal":           {"07", "07", errCounterOverlap},
+		"one above":       {"07", "08", errCounterOverlap},
+		"one below":       {"08", "07", errCounterOverlap},
+		"with a carry":    {"ffffffffffffffff", "010000000000000000", errCounterOverlap},
+		"wrapping around": {strings.Repeat("ff", 16), "00", errCounterOverlap},
+		"two apart":       {"07", "09", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			// The source gives the salt, and then an IV and a UUID for each key.
+			random := bytes.NewBufferString(strings.Repeat("00", 32))
+			for i, iv := range []string{c.first, "5555", c.last} {
+				fmt.Fprintf(random, "%032s%032d", iv, i)
+			}
+			options := cheapOptions()
+			options.Password = testPassword(t, "password")
+			options.Rand = hex.NewDecoder(random)
+			_, err := EncryptAll(t.Context(), testKeys(t, 3), options)
+			require.ErrorIs(t, err, c.want)
+		})
+	}
 }
 
 func TestEncryptAllStops(t *testing.T) {

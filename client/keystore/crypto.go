@@ -7,6 +7,7 @@ import (
 	"crypto/subtle"
 	"encoding/hex"
 	"fmt"
+	"io"
 
 	"github.com/keysteward/keysteward/node/textfile"
 )
@@ -40,36 +41,62 @@ type cipherParams struct {
 	IV string `json:"iv"`
 }
 
-// encryptBytes encrypts a plaintext of any length.
-func encryptBytes(plaintext []byte, password Password, kdf kdfModule, iv [aes.BlockSize]byte) (Crypto, error) {
+// encryptionKey is a key that was derived from a password, with the parameters that derive it again.
+type encryptionKey struct {
+	kdf     kdfModule
+	derived []byte
+}
+
+// newEncryptionKey derives a key with a new salt, and draws the random values for the n files that it may encrypt. If n is
+// more than 1, each plaintext must be one secret key. The caller zeroes the key.
+func newEncryptionKey(password Password, kdf kdfModule, random io.Reader, n int) (encryptionKey, []randomness, error) {
 	if password.given() && password.empty() {
-		return Crypto{}, ErrEmptyPassword
+		return encryptionKey{}, nil, ErrEmptyPassword
 	}
+	salt, drawn, err := draw(random, n)
+	if err != nil {
+		return encryptionKey{}, nil, err
+	}
+	kdf.Params.Salt = salt
 	text := password.normalized()
 	defer clear(text)
-	key, err := kdf.derive(text)
+	derived, err := kdf.derive(text)
+	return encryptionKey{kdf: kdf, derived: derived}, drawn, err
+}
+
+func (k encryptionKey) zero() { clear(k.derived) }
+
+// encrypt returns a keystore without a public key and a path.
+func (k encryptionKey) encrypt(plaintext []byte, drawn randomness) (Keystore, error) {
+	ciphertext, err := stream(k.derived, drawn.iv[:], plaintext)
 	if err != nil {
-		return Crypto{}, err
+		return Keystore{}, err
 	}
-	defer clear(key)
-	ciphertext, err := stream(key, iv[:], plaintext)
-	if err != nil {
-		return Crypto{}, err
-	}
-	return Crypto{
-		KDF:      kdf,
-		Checksum: checksumModule{Function: checksumFunction, Message: hex.EncodeToString(checksum(key, ciphertext))},
+	crypto := Crypto{
+		KDF:      k.kdf,
+		Checksum: checksumModule{Function: checksumFunction, Message: hex.EncodeToString(checksum(k.derived, ciphertext))},
 		Cipher: cipherModule{
 			Function: cipherFunction,
-			Params:   cipherParams{IV: hex.EncodeToString(iv[:])},
+			Params:   cipherParams{IV: hex.EncodeToString(drawn.iv[:])},
 			Message:  hex.EncodeToString(ciphertext),
 		},
-	}, nil
+	}
+	return Keystore{Crypto: crypto, UUID: drawn.uuid.String(), Version: version}, nil
+}
+
+// encryptBytes encrypts a plaintext of any length, with a salt of its own.
+func encryptBytes(plaintext []byte, password Password, kdf kdfModule, random io.Reader) (Keystore, error) {
+	key, drawn, err := newEncryptionKey(password, kdf, random, 1)
+	if err != nil {
+		return Keystore{}, err
+	}
+	defer key.zero()
+	return key.encrypt(plaintext, drawn[0])
 }
 
 // decryptBytes decrypts the ciphertext in c with the password. It validates the fields before the expensive key derivation.
 // The error is ErrPassword if the checksum does not match.
-func (c Crypto) decryptBytes(password Password) ([]byte, error) {
+func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, error) {
 	if c.Checksum.Function != checksumFunction || c.Cipher.Function != cipherFunction {
 		return nil, fmt.Errorf("%w: unknown functions: expected %s and %s", ErrKeystore, checksumFunction, cipherFunction)
 	}
@@ -88,7 +115,7 @@ func (c Crypto) decryptBytes(password Password) ([]byte, error) {
 	spellings := password.spellings()
 	defer textfile.Clear(spellings)
 	for _, spelling := range spellings {
-		key, err := c.KDF.derive(spelling)
+		key, err := derive(c.KDF, spelling)
 		if err != nil {
 			return nil, err
 		}

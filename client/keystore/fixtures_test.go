@@ -1,6 +1,7 @@
 package keystore
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -202,4 +203,19 @@ func forEachLayout(t *testing.T, test func(t *testing.T, layout Layout)) {
 			test(t, layout)
 		})
 	}
+}
+
+// cheapCrypto encrypts any bytes with the fast PBKDF2.
+func cheapCrypto(plaintext []byte, password Password) (Crypto, error) {
+	keystore, err := encryptBytes(plaintext, password, kdfModule{Function: PBKDF2, Params: cheap}, rand.Reader)
+	return keystore.Crypto, err
+}
+
+// encryptFixed encrypts a key with PBKDF2, and always with the same salt.
+func encryptFixed(t testing.TB, key Key, password Password, params kdfParams) Keystore {
+	t.Helper()
+	options := Options{Password: password, Rand: strings.NewReader(strings.Repeat("r", 100)), params: &params}
+	keystores, err := EncryptAll(t.Context(), []Key{key}, options)
+	require.NoError(t, err)
+	return keystores[0]
 }

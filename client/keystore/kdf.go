@@ -13,9 +13,9 @@ import (
 type KDF string
 
 const (
-	// PBKDF2 is PBKDF2-HMAC-SHA256 with 262,144 rounds. It takes about 0.1 s per keystore.
+	// PBKDF2 is PBKDF2-HMAC-SHA256 with 262,144 rounds. It takes about 0.1 s per derivation.
 	PBKDF2 KDF = "pbkdf2"
-	// Scrypt is scrypt with n=262144, r=8 and p=1. It takes about 1.4 s and 256 MiB per keystore.
+	// Scrypt is scrypt with n=262144, r=8 and p=1. It takes about 1.4 s and 256 MiB per derivation.
 	Scrypt KDF = "scrypt"
 )
 
@@ -71,6 +71,9 @@ func standardParams(kdf KDF) (kdfParams, error) {
 		return kdfParams{}, err
 	}
 }
+
+// deriveFunc is kdfModule.derive or derivations.derive. The caller clears the key that it returns.
+type deriveFunc func(kdf kdfModule, password []byte) ([]byte, error)
 
 // derive derives the encryption key from a password. It checks the parameters first, because the derivation is expensive.
 func (m kdfModule) derive(password []byte) ([]byte, error) {

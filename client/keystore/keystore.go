@@ -35,39 +35,41 @@ func Encrypt(secret *validator.SecretKey, password Password, kdf KDF, path strin
 	if err != nil {
 		return Keystore{}, err
 	}
-	drawn, err := draw(random)
+	key, drawn, err := newEncryptionKey(password, kdfModule{Function: kdf, Params: params}, random, 1)
 	if err != nil {
 		return Keystore{}, err
 	}
-	return encrypt(Key{Secret: secret, Path: path}, password, kdf, params, drawn)
+	defer key.zero()
+	return key.encryptSecret(Key{Secret: secret, Path: path}, drawn[0])
 }
 
-// encrypt encrypts a key into a keystore, using the given KDF parameters and random values.
-func encrypt(key Key, password Password, kdf KDF, params kdfParams, drawn randomness) (Keystore, error) {
+func (k encryptionKey) encryptSecret(key Key, drawn randomness) (Keystore, error) {
 	public := key.name()
-	params.Salt = hex.EncodeToString(drawn.salt[:])
 	plaintext := key.Secret.Bytes()
 	defer clear(plaintext)
-	crypto, err := encryptBytes(plaintext, password, kdfModule{Function: kdf, Params: params}, drawn.iv)
+	keystore, err := k.encrypt(plaintext, drawn)
 	if err != nil {
 		return Keystore{}, fmt.Errorf("encrypt key %s: %w", public, err)
 	}
-	return Keystore{
-		Crypto: crypto, PublicKey: hex.EncodeToString(public[:]),
-		Path: key.Path, UUID: drawn.uuid.String(), Version: version,
-	}, nil
+	keystore.PublicKey = hex.EncodeToString(public[:])
+	keystore.Path = key.Path
+	return keystore, nil
 }
 
 // Decrypt returns the secret of a keystore. Errors wrap ErrPassword, ErrKeystore or
 // ErrPublicKeyMismatch.
 func Decrypt(keystore Keystore, password Password) (*validator.SecretKey, error) {
+	return decrypt(keystore, password, kdfModule.derive)
+}
+
+func decrypt(keystore Keystore, password Password, derive deriveFunc) (*validator.SecretKey, error) {
 	if keystore.Version != version {
 		return nil, fmt.Errorf("%w: version %d, expected %d", ErrKeystore, keystore.Version, version)
 	}
 	if len(keystore.Crypto.Cipher.Message) != 2*secretLength {
 		return nil, fmt.Errorf("%w: ciphertext: expected %d bytes", ErrKeystore, secretLength)
 	}
-	plaintext, err := keystore.Crypto.decryptBytes(password)
+	plaintext, err := keystore.Crypto.decryptBytes(password, derive)
 	if err != nil {
 		return nil, err
 	}

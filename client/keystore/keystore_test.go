@@ -56,14 +56,9 @@ func TestVectors(t *testing.T) {
 			require.Equal(t, vectorSecret, hex.EncodeToString(secret.Bytes()))
 
 			// The same salt and IV give the vector's checksum and ciphertext again.
-			params, err := standardParams(kdf)
+			random, err := hex.DecodeString(keystore.Crypto.KDF.Params.Salt + keystore.Crypto.Cipher.Params.IV + strings.Repeat("00", 16))
 			require.NoError(t, err)
-			var drawn randomness
-			_, err = hex.Decode(drawn.salt[:], []byte(keystore.Crypto.KDF.Params.Salt))
-			require.NoError(t, err)
-			_, err = hex.Decode(drawn.iv[:], []byte(keystore.Crypto.Cipher.Params.IV))
-			require.NoError(t, err)
-			again, err := encrypt(Key{Secret: secret, Path: keystore.Path}, testPassword(t, vectorPassword), kdf, params, drawn)
+			again, err := Encrypt(secret, testPassword(t, vectorPassword), kdf, keystore.Path, bytes.NewReader(random))
 			require.NoError(t, err)
 			require.Equal(t, keystore.Crypto, again.Crypto)
 			require.Equal(t, vectorPublic, again.PublicKey)
@@ -124,12 +119,11 @@ func TestPublicKeyIsVerified(t *testing.T) {
 	t.Parallel()
 	params := cheap
 	password := testPassword(t, "password")
-	keystore, err := encrypt(Key{Secret: testSecret(t)}, password, PBKDF2, params, randomness{})
-	require.NoError(t, err)
+	keystore := encryptFixed(t, Key{Secret: testSecret(t)}, password, params)
 	other := testKeys(t, 1)[0].Secret.PublicKey()
 
 	keystore.PublicKey = other.String()[2:]
-	_, err = Decrypt(keystore, password)
+	_, err := Decrypt(keystore, password)
 	require.ErrorIs(t, err, ErrPublicKeyMismatch)
 	keystore.PublicKey = "not a key"
 	_, err = Decrypt(keystore, password)
@@ -196,7 +190,7 @@ func pbkdf2With(k *Keystore, rounds int, prf string) {
 func TestSecretOutOfRange(t *testing.T) {
 	t.Parallel()
 	password := testPassword(t, "password")
-	crypto, err := encryptBytes(make([]byte, 32), password, kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
+	crypto, err := cheapCrypto(make([]byte, 32), password)
 	require.NoError(t, err)
 	_, err = Decrypt(Keystore{Crypto: crypto, Version: 4}, password)
 	require.ErrorIs(t, err, ErrKeystore)

@@ -142,7 +142,7 @@ func TestPrysmWallet(t *testing.T) {
 	require.NoError(t, err)
 	var file prysmKeystore
 	require.NoError(t, json.Unmarshal(raw, &file))
-	plaintext, err := file.Crypto.decryptBytes(password)
+	plaintext, err := file.Crypto.decryptBytes(password, kdfModule.derive)
 	require.NoError(t, err)
 	var lists map[string][][]byte
 	require.NoError(t, json.Unmarshal(plaintext, &lists), "lists of base64")
@@ -172,7 +172,7 @@ func TestPrysmWalletWithExchangedKeys(t *testing.T) {
 			t.Parallel()
 			plaintext, err := json.Marshal(check.keys)
 			require.NoError(t, err)
-			crypto, err := encryptBytes(plaintext, password, kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
+			crypto, err := cheapCrypto(plaintext, password)
 			require.NoError(t, err)
 			raw, err := json.Marshal(prysmKeystore{Crypto: crypto, Version: version})
 			require.NoError(t, err)

@@ -1,9 +1,6 @@
 package keystore
 
-import (
-	"encoding/hex"
-	"io"
-)
+import "io"
 
 // EncryptMessage encrypts arbitrary bytes in the format of EIP-2335, with PBKDF2 and with an empty public key and path.
 // Lido's ejector reads signed exits in this form.
@@ -12,16 +9,10 @@ func EncryptMessage(message []byte, password Password, random io.Reader) (Keysto
 	if err != nil {
 		return Keystore{}, err
 	}
-	drawn, err := draw(random)
-	if err != nil {
-		return Keystore{}, err
-	}
-	params.Salt = hex.EncodeToString(drawn.salt[:])
-	crypto, err := encryptBytes(message, password, kdfModule{Function: PBKDF2, Params: params}, drawn.iv)
-	return Keystore{Crypto: crypto, UUID: drawn.uuid.String(), Version: version}, err
+	return encryptBytes(message, password, kdfModule{Function: PBKDF2, Params: params}, random)
 }
 
 // DecryptMessage decrypts a message that EncryptMessage has encrypted. Errors wrap ErrPassword or ErrKeystore.
 func DecryptMessage(keystore Keystore, password Password) ([]byte, error) {
-	return keystore.Crypto.decryptBytes(password)
+	return keystore.Crypto.decryptBytes(password, kdfModule.derive)
 }

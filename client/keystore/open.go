@@ -27,11 +27,28 @@ type Opened struct {
 
 // OpenAll decrypts keystores in parallel, and returns the results in the same order. If the password "common" is set, it is
 // tried first for every keystore, followed only by passwords that a file explicitly assigns to that keystore. If common is the
-// zero value, all password files that were found for the keystore are tried.
+// zero value, all password files that were found for the keystore are tried. Keystores with the same password, salt and
+// parameters cost one key derivation together.
 //
 // Of the options, it uses only Workers and Progress. It returns an error only if the context ends. The errors of individual
 // keystores are in the results.
 func OpenAll(ctx context.Context, found []Found, common Password, options Options) ([]Opened, error) {
+	var opener Opener
+	defer opener.Zero()
+	return opener.OpenAll(ctx, found, common, options)
+}
+
+// Opener decrypts keystores in several batches, and keeps the keys that it derives from passwords until Zero. The zero value
+// is valid.
+type Opener struct {
+	derivations derivations
+}
+
+// Zero clears the derived keys from memory. It must not run concurrently with OpenAll.
+func (o *Opener) Zero() { o.derivations.zero() }
+
+// OpenAll works like the function [OpenAll], and repeats no key derivation of an earlier call.
+func (o *Opener) OpenAll(ctx context.Context, found []Found, common Password, options Options) ([]Opened, error) {
 	for _, one := range found {
 		if one.key != nil && one.key.Scrypt {
 			// Scrypt needs a lot of memory. Setting the KDF makes options.complete cap the default number of workers.
@@ -45,7 +62,7 @@ func OpenAll(ctx context.Context, found []Found, common Password, options Option
 	opened := make([]Opened, len(found))
 	err = parallel(ctx, len(found), options, func(i int) error {
 		opened[i] = Opened{File: found[i].File}
-		opened[i].Keys, opened[i].Err = found[i].open(common)
+		opened[i].Keys, opened[i].Err = found[i].open(common, o.derivations.derive)
 		return nil
 	})
 	if err != nil {
@@ -63,7 +80,7 @@ func (o Opened) zero() {
 	}
 }
 
-func (f Found) open(common Password) ([]Entry, error) {
+func (f Found) open(common Password, derive deriveFunc) ([]Entry, error) {
 	if f.key == nil {
 		return nil, fmt.Errorf("%w: not a result of Find or Search", ErrKeystore)
 	}
@@ -78,14 +95,14 @@ func (f Found) open(common Password) ([]Entry, error) {
 	// failure is the error for the first password that was tried, because that password was the most likely to be correct.
 	var failure error
 	if common.given() {
-		keys, err := f.decrypt(text, common)
+		keys, err := f.decrypt(text, common, derive)
 		if !errors.Is(err, ErrPassword) {
 			return keys, err
 		}
 		failure = err
 	}
 	for _, source := range f.passwords(common) {
-		keys, err := f.decryptWithFile(text, source)
+		keys, err := f.decryptWithFile(text, source, derive)
 		if err == nil || errors.Is(err, ErrKeystore) || errors.Is(err, ErrPublicKeyMismatch) {
 			return keys, err
 		}
@@ -108,7 +125,7 @@ func (f Found) passwords(common Password) []finder.Source {
 	return all
 }
 
-func (f Found) decryptWithFile(text []byte, source finder.Source) ([]Entry, error) {
+func (f Found) decryptWithFile(text []byte, source finder.Source, derive deriveFunc) ([]Entry, error) {
 	raw, err := source.Bytes(textfile.MaxSize)
 	if err != nil {
 		return nil, err
@@ -119,10 +136,10 @@ func (f Found) decryptWithFile(text []byte, source finder.Source) ([]Entry, erro
 		return nil, err
 	}
 	defer password.Zero()
-	return f.decrypt(text, password)
+	return f.decrypt(text, password, derive)
 }
 
-func (f Found) decrypt(text []byte, password Password) ([]Entry, error) {
+func (f Found) decrypt(text []byte, password Password, derive deriveFunc) ([]Entry, error) {
 	if f.key.Format == finder.Wallet {
 		secrets, err := decryptPrysm(text, password)
 		return f.entries(secrets), err
@@ -131,7 +148,7 @@ func (f Found) decrypt(text []byte, password Password) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	secret, err := Decrypt(keystore, password)
+	secret, err := decrypt(keystore, password, derive)
 	if err != nil {
 		return nil, err
 	}

@@ -75,15 +75,15 @@ func TestPasswordFileEncodings(t *testing.T) {
 		password, err := ReadPassword(name)
 		require.NoError(t, err, "%q", file)
 		for _, text := range encrypted {
-			hidden, err := encryptBytes([]byte("secret"), testPassword(t, text), kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
+			hidden, err := cheapCrypto([]byte("secret"), testPassword(t, text))
 			require.NoError(t, err)
-			plain, err := hidden.decryptBytes(password)
+			plain, err := hidden.decryptBytes(password, kdfModule.derive)
 			require.NoError(t, err, "%q for %q", file, text)
 			require.Equal(t, "secret", string(plain))
 		}
-		other, err := encryptBytes([]byte("secret"), testPassword(t, "other"), kdfModule{Function: PBKDF2, Params: cheap}, [16]byte{})
+		other, err := cheapCrypto([]byte("secret"), testPassword(t, "other"))
 		require.NoError(t, err)
-		_, err = other.decryptBytes(password)
+		_, err = other.decryptBytes(password, kdfModule.derive)
 		require.ErrorIs(t, err, ErrPassword)
 	}
 	name := filepath.Join(t.TempDir(), "password")

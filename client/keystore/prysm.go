@@ -1,7 +1,6 @@
 package keystore
 
 import (
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 
@@ -56,18 +55,12 @@ func encryptPrysm(keys []Key, options Options) ([]byte, error) {
 		return nil, fmt.Errorf("encode the wallet: %w", err)
 	}
 	defer clear(plaintext)
-	drawn, err := draw(options.Rand)
-	if err != nil {
-		return nil, err
-	}
-	params := *options.params
-	params.Salt = hex.EncodeToString(drawn.salt[:])
-	crypto, err := encryptBytes(plaintext, options.Password, kdfModule{Function: options.KDF, Params: params}, drawn.iv)
+	wallet, err := encryptBytes(plaintext, options.Password, options.kdfModule(), options.Rand)
 	if err != nil {
 		return nil, fmt.Errorf("encrypt the wallet: %w", err)
 	}
 	options.Progress(len(keys))
-	return json.Marshal(prysmKeystore{Crypto: crypto, UUID: drawn.uuid.String(), Version: version, Name: "keystore"})
+	return json.Marshal(prysmKeystore{Crypto: wallet.Crypto, UUID: wallet.UUID, Version: version, Name: "keystore"})
 }
 
 // decryptPrysm returns the secret keys in a Prysm wallet. It verifies each against the public key that is stored with it.
@@ -76,7 +69,7 @@ func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error)
 	if err := json.Unmarshal(raw, &file); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrKeystore, textfile.JSONError(err, raw))
 	}
-	plaintext, err := file.Crypto.decryptBytes(password)
+	plaintext, err := file.Crypto.decryptBytes(password, kdfModule.derive)
 	if err != nil {
 		return nil, fmt.Errorf("decrypt the wallet: %w", err)
 	}

@@ -2,31 +2,72 @@ package keystore
 
 import (
 	"crypto/aes"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/google/uuid"
 )
 
+var errCounterOverlap = errors.New("the initialization vectors of two keystores overlap: check the source of random numbers")
+
 // randomness holds the random values of one keystore. They are read in advance, because encryption runs in parallel and the
 // random source may not be safe for concurrent use.
 type randomness struct {
-	salt [32]byte
 	iv   [aes.BlockSize]byte
 	uuid uuid.UUID
 }
 
-func draw(random io.Reader) (randomness, error) {
-	var drawn randomness
-	for _, part := range [][]byte{drawn.salt[:], drawn.iv[:]} {
-		if _, err := io.ReadFull(random, part); err != nil {
-			return randomness{}, fmt.Errorf("draw randomness for a keystore: %w", err)
+// draw returns one salt in hexadecimal, and the random values of n keystores that share it.
+func draw(random io.Reader, n int) (salt string, drawn []randomness, err error) {
+	var raw [32]byte
+	_, err = io.ReadFull(random, raw[:])
+	drawn = make([]randomness, n)
+	for i := 0; i < n && err == nil; i++ {
+		drawn[i], err = drawOne(random)
+	}
+	if err != nil {
+		return "", nil, fmt.Errorf("draw randomness for a keystore: %w", err)
+	}
+	if countersOverlap(drawn) {
+		return "", nil, errCounterOverlap
+	}
+	return hex.EncodeToString(raw[:]), drawn, nil
+}
+
+func drawOne(random io.Reader) (drawn randomness, err error) {
+	if _, err := io.ReadFull(random, drawn.iv[:]); err != nil {
+		return randomness{}, err
+	}
+	drawn.uuid, err = uuid.NewRandomFromReader(random)
+	return drawn, err
+}
+
+// countersOverlap reports whether two secret keys would be encrypted with the same counter value. Under one AES key, that
+// would reveal the XOR of two halves of secrets without the password.
+func countersOverlap(drawn []randomness) bool {
+	used := map[[aes.BlockSize]byte]bool{}
+	for _, one := range drawn {
+		counter := one.iv
+		for range secretLength / aes.BlockSize {
+			if used[counter] {
+				return true
+			}
+			used[counter] = true
+			increment(counter[:])
 		}
 	}
-	var err error
-	drawn.uuid, err = uuid.NewRandomFromReader(random)
-	if err != nil {
-		return randomness{}, fmt.Errorf("draw randomness for a keystore: %w", err)
+	return false
+}
+
+// increment adds one to a big-endian counter, which wraps around as in counter mode.
+func increment(counter []byte) {
+	for i := range slices.Backward(counter) {
+		counter[i]++
+		if counter[i] != 0 {
+			return
+		}
 	}
-	return drawn, nil
 }

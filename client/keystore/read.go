@@ -44,10 +44,12 @@ func Read(ctx context.Context, dir string) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	var derived derivations
+	defer derived.zero()
 	entries := make([]Entry, len(m.PublicKeys))
 	err = parallel(ctx, len(entries), options, func(i int) error {
 		var err error
-		entries[i], err = readEntry(dir, schemes[m.Layout], m.PublicKeys[i])
+		entries[i], err = readEntry(dir, schemes[m.Layout], m.PublicKeys[i], derived.derive)
 		return err
 	})
 	if err != nil {
@@ -56,7 +58,7 @@ func Read(ctx context.Context, dir string) ([]Entry, error) {
 	return entries, nil
 }
 
-func readEntry(dir string, s scheme, key validator.PublicKey) (Entry, error) {
+func readEntry(dir string, s scheme, key validator.PublicKey, derive deriveFunc) (Entry, error) {
 	name := filepath.Join(dir, filepath.FromSlash(s.keystorePath(key)))
 	raw, err := os.ReadFile(name)
 	if err != nil {
@@ -71,7 +73,7 @@ func readEntry(dir string, s scheme, key validator.PublicKey) (Entry, error) {
 	if err != nil {
 		return Entry{}, fmt.Errorf("%s: %w", name, err)
 	}
-	secret, err := Decrypt(keystore, password)
+	secret, err := decrypt(keystore, password, derive)
 	if err != nil {
 		return Entry{}, fmt.Errorf("%s: %w", name, err)
 	}

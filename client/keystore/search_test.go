@@ -15,10 +15,7 @@ import (
 // keystoreFile writes one key as the JSON of a keystore.
 func keystoreFile(t *testing.T, path string, key Key, password string, change ...func(*Keystore)) {
 	t.Helper()
-	drawn, err := draw(strings.NewReader(strings.Repeat("r", 100)))
-	require.NoError(t, err)
-	one, err := encrypt(key, testPassword(t, password), PBKDF2, cheap, drawn)
-	require.NoError(t, err)
+	one := encryptFixed(t, key, testPassword(t, password), cheap)
 	for _, f := range change {
 		f(&one)
 	}
@@ -145,9 +142,8 @@ func TestDamagedKeystoresAreReported(t *testing.T) {
 // zeroSecret returns a keystore with the secret 0, which is invalid.
 func zeroSecret(t *testing.T, k *Keystore) {
 	t.Helper()
-	drawn, err := draw(strings.NewReader(strings.Repeat("r", 100)))
-	require.NoError(t, err)
-	k.Crypto, err = encryptBytes(make([]byte, secretLength), testPassword(t, "p"), k.Crypto.KDF, drawn.iv)
+	var err error
+	k.Crypto, err = cheapCrypto(make([]byte, secretLength), testPassword(t, "p"))
 	require.NoError(t, err)
 }
 
