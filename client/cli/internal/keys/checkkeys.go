@@ -128,6 +128,7 @@ func (f *checkFlags) rows(ctx context.Context, dir string, warnings io.Writer) (
 		}
 	}
 	r := newImportRows(files, nil)
+	defer r.opener.Zero()
 	for batch := range slices.Chunk(files.Found, KeystoresPerBatch) {
 		keys, err := r.open(ctx, batch, f.password, func(int) {})
 		if err != nil {

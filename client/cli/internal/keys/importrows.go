@@ -37,6 +37,8 @@ type importRows struct {
 	// copies maps the index of a refused row to the public key that its file claims to contain. The refusal is dropped if
 	// another file or the cluster has that key.
 	copies map[int]validator.PublicKey
+	// opener must be zeroed after the last batch.
+	opener keystore.Opener
 }
 
 // batchKey links a key of an import to its row in the report. A key that occurs in several files has only one batchKey, for
@@ -64,7 +66,7 @@ func newImportRows(files keystore.Inventory, known map[validator.PublicKey]known
 func (r *importRows) open(
 	ctx context.Context, batch []keystore.Found, password keystore.Password, progress func(done int),
 ) ([]batchKey, error) {
-	opened, err := keystore.OpenAll(ctx, slices.DeleteFunc(slices.Clone(batch), r.isKnown), password, keystore.Options{Progress: progress})
+	opened, err := r.opener.OpenAll(ctx, slices.DeleteFunc(slices.Clone(batch), r.isKnown), password, keystore.Options{Progress: progress})
 	if err != nil {
 		return nil, err
 	}

@@ -68,6 +68,7 @@ func (r *importRun) clusterPays(ctx context.Context) bool {
 
 // all imports all files in batches. Afterwards the report has a row for every file, even if an error is returned.
 func (r *importRun) all(ctx context.Context, files keystore.Inventory) (err error) {
+	defer r.opener.Zero()
 	found := slices.DeleteFunc(files.Found, func(one keystore.Found) bool {
 		if one.Share {
 			r.refuse(one.File, one.PublicKey, ReasonShare, true)
