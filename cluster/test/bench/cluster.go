@@ -144,15 +144,24 @@ func (f clusterFile) signers() []string {
 	return urls
 }
 
-// keysteward runs a client command as an admin, and returns its output and how long it took.
-func (c *localCluster) keysteward(ctx context.Context, args ...string) (out []byte, took time.Duration, err error) {
+// command prepares a client command that runs as an admin.
+func (c *localCluster) command(ctx context.Context, args ...string) (*exec.Cmd, error) {
 	f, err := c.file()
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	args = append(args, "--server", strings.Join(f.servers(), ","), "--token-file", f.AdminTokenFile)
 	cmd := exec.CommandContext(ctx, filepath.Join(c.bin, "keysteward"), args...) //nolint:gosec // our own binary
 	cmd.Stderr = os.Stderr
+	return cmd, nil
+}
+
+// keysteward runs a client command as an admin, and returns its output and how long it took.
+func (c *localCluster) keysteward(ctx context.Context, args ...string) (out []byte, took time.Duration, err error) {
+	cmd, err := c.command(ctx, args...)
+	if err != nil {
+		return nil, 0, err
+	}
 	start := time.Now()
 	out, err = cmd.Output()
 	if err != nil {

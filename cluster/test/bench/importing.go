@@ -19,24 +19,53 @@ import (
 
 var errImport = errors.New("some keys were not imported")
 
-// measureImport measures the import of PBKDF2 keystores with one password. Creating them
-// takes about as long and is not measured.
+// measureImport measures the import of PBKDF2 keystores with one password: with a salt for each, and with one salt for all.
+// Creating them takes about as long and is not measured.
 func (c *localCluster) measureImport(ctx context.Context, keys int) ([]figure, error) {
-	dir := filepath.Join(c.dir, "import")
-	if err := makeKeystores(ctx, dir, keys); err != nil {
+	separate := filepath.Join(c.dir, "import")
+	shared := filepath.Join(c.dir, "import-one-salt")
+	if err := errors.Join(makeKeystores(ctx, separate, keys), makeKeystoresWithOneSalt(ctx, shared, keys)); err != nil {
 		return nil, err
 	}
-	out, took, err := c.keysteward(ctx, "keys", "import", dir, "--password-file", filepath.Join(dir, "password"), "-o", "json")
+	slow, err := c.timeImport(ctx, keys, separate, "--password-file", filepath.Join(separate, "password"))
 	if err != nil {
 		return nil, err
 	}
-	if n := bytes.Count(out, []byte(`"result": "imported"`)); n != keys {
-		return nil, fmt.Errorf("keysteward keys import: %w: %d keys of %d", errImport, n, keys)
+	fast, err := c.timeImport(ctx, keys, shared)
+	if err != nil {
+		return nil, err
 	}
-	return []figure{{Name: fmt.Sprintf("keysteward keys import, %d PBKDF2 keystores", keys), Unit: "s", Value: took.Seconds(), Runs: 1}}, nil
+	fast.Name += " with one salt"
+	return []figure{slow, fast}, nil
 }
 
-// makeKeystores writes keystores for keys of another seed than the cluster's.
+func (c *localCluster) timeImport(ctx context.Context, keys int, args ...string) (figure, error) {
+	out, took, err := c.keysteward(ctx, append([]string{"keys", "import", "-o", "json"}, args...)...)
+	if err != nil {
+		return figure{}, err
+	}
+	if n := bytes.Count(out, []byte(`"result": "imported"`)); n != keys {
+		return figure{}, fmt.Errorf("keysteward keys import: %w: %d keys of %d", errImport, n, keys)
+	}
+	return figure{Name: fmt.Sprintf("keysteward keys import, %d PBKDF2 keystores", keys), Unit: "s", Value: took.Seconds(), Runs: 1}, nil
+}
+
+// makeKeystoresWithOneSalt writes random keys as keysteward keys export does.
+func makeKeystoresWithOneSalt(ctx context.Context, dir string, count int) (err error) {
+	keys := make([]keystore.Key, count)
+	for i := range keys {
+		var raw [32]byte
+		_, _ = rand.Read(raw[1:]) // The leading zero keeps the number below the group order.
+		keys[i].Secret, err = validator.SecretKeyFromBytes(raw[:])
+		if err != nil {
+			return fmt.Errorf("keystore %d: %w", i, err)
+		}
+	}
+	_, err = keystore.Write(ctx, dir, keystore.Lighthouse, keys, keystore.Options{})
+	return err
+}
+
+// makeKeystores writes keystores for keys of another seed than the cluster's, each with its own salt.
 func makeKeystores(ctx context.Context, dir string, keys int) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("keystores: %w", err)

@@ -4,18 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-const (
-	depositTimeout = 5 * time.Minute
-	keystoreRuns   = 3
-	keystoreKeys   = 64
-)
+const depositTimeout = 5 * time.Minute
 
 func allocationRequest(pod string, keys int) wire.AllocationRequest {
 	return wire.AllocationRequest{Namespace: "bench", Pod: pod, PodUID: pod + "-uid", Keys: int64(keys)}
@@ -58,24 +52,6 @@ func (c *localCluster) release(ctx context.Context, leader target, pod string, f
 		err = fmt.Errorf("release of %s: status %d", pod, code)
 	}
 	return err
-}
-
-// measureKeystores measures keysteward allocate with the flags of an init container.
-func (c *localCluster) measureKeystores(ctx context.Context) ([]figure, error) {
-	var runs []time.Duration
-	for i := range keystoreRuns {
-		pod := fmt.Sprintf("keystores-%d", i)
-		_, took, err := c.keysteward(ctx, "allocate", "--namespace", "bench", "--pod", pod, "--pod-uid", pod+"-uid",
-			"--keys", strconv.Itoa(keystoreKeys), "--layout", "lighthouse", "--out", filepath.Join(c.dir, pod))
-		if err != nil {
-			return nil, err
-		}
-		runs = append(runs, took)
-		if err := c.releaseAll(ctx, pod); err != nil {
-			return nil, err
-		}
-	}
-	return []figure{median(fmt.Sprintf("keysteward allocate, %d PBKDF2 keystores", keystoreKeys), runs)}, nil
 }
 
 func (c *localCluster) releaseAll(ctx context.Context, pod string) error {

@@ -62,9 +62,7 @@ var sections = []section{
 	{"deposits", func(o options) string {
 		return fmt.Sprintf("depositing %d keys, with and without a cluster", o.poolKeys)
 	}, measureDeposits},
-	{"keystores", fixedText("keysteward allocate of 64 keys"), func(ctx context.Context, b *bench) error {
-		return b.withPool(ctx, func(c *localCluster) ([]figure, error) { return c.measureKeystores(ctx) })
-	}},
+	{"keystores", fixedText("keysteward allocate of 64 and 1,000 keys, beside a key derivation for each keystore"), measureKeystores},
 	{"import", func(o options) string {
 		return fmt.Sprintf("importing %d keystores (after creating them)", o.imported)
 	}, func(ctx context.Context, b *bench) error {
