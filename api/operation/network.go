@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"bytes"
 	"encoding/hex"
 	"strings"
 
@@ -20,7 +21,7 @@ func networkOf(view *fsm.View) wire.Network {
 	return w
 }
 
-func setNetwork(c *httpserver.Call, body wire.Network) (httpserver.Answer, error) {
+func (s *Service) setNetwork(c *httpserver.Call, body wire.Network) (httpserver.Answer, error) {
 	root, err := hex.DecodeString(strings.TrimPrefix(body.GenesisValidatorsRoot, "0x"))
 	badRoot := body.GenesisValidatorsRoot != "" && (err != nil || len(root) != 32)
 	switch {
@@ -32,8 +33,23 @@ func setNetwork(c *httpserver.Call, body wire.Network) (httpserver.Answer, error
 		return httpserver.Answer{}, problem.BadField("chainId", "required without genesisValidatorsRoot")
 	}
 	set := &fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: uint64(body.ChainID), GenesisValidatorsRoot: root}}
+	if networksDiffer(s.cfg.Network, set.GetNetwork()) {
+		return httpserver.Answer{}, problem.New(problem.WrongState,
+			"the flags of leader %s have %s, so with %s it would sign, pay and hand out nothing: check that this is the right cluster; "+
+				"if its record is wrong, first restart all members with the flags of the right network",
+			c.Node().Status().NodeID, fsm.DescribeNetwork(s.cfg.Network), fsm.DescribeNetwork(set.GetNetwork()))
+	}
 	if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_SetNetwork{SetNetwork: set}}); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return httpserver.OK(networkOf(c.Node().View())), nil
+}
+
+// networksDiffer compares only what both sides know.
+func networksDiffer(a, b *fsmpb.Network) bool {
+	if a.GetChainId() != 0 && b.GetChainId() != 0 && a.GetChainId() != b.GetChainId() {
+		return true
+	}
+	bothHaveRoots := len(a.GetGenesisValidatorsRoot()) > 0 && len(b.GetGenesisValidatorsRoot()) > 0
+	return bothHaveRoots && !bytes.Equal(a.GetGenesisValidatorsRoot(), b.GetGenesisValidatorsRoot())
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/backup"
 	"github.com/keysteward/keysteward/node/backup/restore"
@@ -34,6 +35,8 @@ type Config struct {
 	CheckRestored func(view *fsm.View, now time.Time) (quiet bool, err error)
 	// DefaultPool has the amount and withdrawal address that the status of a restore shows for the default pool.
 	DefaultPool wire.PoolSpec
+	// Network is what this node's flags say about the network. It is nil if they say nothing.
+	Network *fsmpb.Network
 	// Notes returns informational lines for /readyz. They do not affect readiness.
 	Notes func() []node.Check
 	// Version is the program's version, for metrics and backups.
@@ -146,7 +149,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(del, "/v1/cluster/members/{id}", admins.NoSessions(), onLeader, s.removeMember, "force"),
 		op(post, "/v1/cluster/members/{id}/promote", admins.NoSessions(), onLeader, s.promoteMember),
 		op(post, "/v1/cluster/transfer", admins.WithSessions(), onLeader, httpserver.WithBody(s.transfer)),
-		op(put, "/v1/cluster/network", admins.NoSessions(), onLeader, httpserver.WithBody(setNetwork)),
+		op(put, "/v1/cluster/network", admins.NoSessions(), onLeader, httpserver.WithBody(s.setNetwork)),
 		op(get, "/livez", httpserver.Public, withoutState, livez),
 		op(get, "/readyz", httpserver.Public, withoutState, s.readyz),
 		op(get, "/metrics", metricsReaders.WithSessions(), withoutState, s.showMetrics),

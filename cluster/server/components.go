@@ -286,7 +286,7 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 		},
 		Clouds: c.secrets, Clusters: c.clouds, WithoutClouds: c.withoutClouds,
 		Operation: operation.Config{
-			Members: c.cluster, Seal: c.sealer,
+			Members: c.cluster, Seal: c.sealer, Network: o.deposits.identity(),
 			Restorer: restore.New(o.node.dataDir, c.log), Backups: c.backupStatus(), Notes: c.notes, Version: o.version,
 		},
 	}

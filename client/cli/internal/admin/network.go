@@ -35,6 +35,9 @@ Use this command only if that record is wrong. It moves nothing: keys that were 
 the old network count as paid, and keep their signing histories. To go from a test network
 to mainnet, create a new cluster with a new seed.
 
+First restart all members with the flags of the right network: the leader refuses a network
+that contradicts its own flags.
+
 ` + kit.ExitHelp,
 		Example: "  keysteward cluster set-network hoodi",
 		Args:    kit.OptionalArgument("network"),
