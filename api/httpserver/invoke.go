@@ -81,7 +81,7 @@ func (a *bufferedAnswer) problem() *problem.Problem {
 	kind := problem.All[i]
 	// Do not pass a redirect on. Its URL would be the internally invoked operation, not the URL that the caller requested.
 	if kind == problem.NotLeader {
-		kind = problem.NoLeader
+		return problem.New(problem.NoLeader, "this node is not the leader: try again, or use the leader's address")
 	}
 	p := problem.New(kind, "%s", w.Detail)
 	p.Field = w.Field

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/node"
 )
@@ -141,7 +142,8 @@ func (s *Server) redirectToLeader(r *http.Request) *problem.Problem {
 	case st.LeaderAPI == "":
 		return problem.New(problem.NoLeader, "leader %s has not announced its API address yet", st.LeaderID)
 	}
-	p := problem.New(problem.NotLeader, "the leader is node %s", st.LeaderID)
+	p := problem.New(problem.NotLeader, "the leader is node %s: repeat the request at the URL in Location, "+
+		"or avoid the redirect with the header %s: true", st.LeaderID, wire.ForwardHeader)
 	p.Location = st.LeaderAPI + r.URL.RequestURI()
 	return p
 }

@@ -27,7 +27,8 @@ func TestFollowerRedirectsToTheLeader(t *testing.T) {
 	for _, line := range leaderOnly {
 		method, target, _ := strings.Cut(line, " ")
 		w := h.do(access.RoleAdmin, method, target, "")
-		requireProblem(t, w, http.StatusTemporaryRedirect, problem.NotLeader, "")
+		p := requireProblem(t, w, http.StatusTemporaryRedirect, problem.NotLeader, "")
+		require.Contains(t, p.Detail, "X-Keysteward-Forward: true")
 		require.Equal(t, "https://b.example:7400"+target, w.Header().Get("Location"))
 		require.Empty(t, w.Header().Get("Retry-After"))
 		require.Equal(t, http.StatusUnauthorized, h.do("", method, target, "").Code, "unauthenticated callers see no details: %s", line)
