@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/internal/emptyvalue"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -68,14 +69,7 @@ func emptyField(entry map[string]any, narrowing []string) string {
 		}
 		return false
 	}
-	limits := []string{"namespaces"}
-	// Next to another limit, no projects means access to none. The same holds for pools, unless namespaces give access to keys.
-	if !has("namespaces", false) && !has("pools", false) {
-		limits = append(limits, "projects")
-	}
-	if has("namespaces", false) || !has("projects", false) {
-		limits = append(limits, "pools")
-	}
+	limits := emptyvalue.UnsafeLimits(func(limit string) bool { return has(limit, false) })
 	if entry["role"] == string(RoleUser) {
 		limits = nil // That role has no limits to lose.
 	}

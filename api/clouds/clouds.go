@@ -121,6 +121,9 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 		spec.Fail("level", `%s is not supported: the level must be "0" or "1"`, problem.Quote(level))
 	}
 	k.Namespace = spec.Text("namespace")
+	if k.GetNamespace() == "" {
+		spec.Fail("namespace", "required: expected the cloud's namespace in each cluster")
+	}
 	checkCloudNamespace(spec, k.GetNamespace())
 	user := spec.Object("user")
 	k.User = user.Text("userName", "user-name")
@@ -137,6 +140,9 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	k.Annotations = annotations(spec)
 	// A client that does not know the field must not end the namespace's protection.
 	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
+	if stored == nil {
+		spec.RefuseEmpty("keepNamespace", "the namespace would be deleted with the cloud")
+	}
 	k.KeepNamespace = spec.FlagOr("keepNamespace", stored.GetKeepNamespace())
 	readDefaults(spec, k)
 	algorithm, err := certificate.ParseAlgorithm(spec.Text("keyAlgorithm"))
@@ -144,6 +150,7 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 		spec.Fail("keyAlgorithm", "must be ECDSA-P256, RSA-4096 or Ed25519")
 	}
 	k.Algorithm = string(algorithm)
+	spec.RefuseEmpty("expirationSeconds", "certificates would last as long as the signer allows")
 	life := spec.Number("expirationSeconds")
 	if life != 0 && (life < minExpiration || life > maxExpiration) {
 		spec.Fail("expirationSeconds", "%d must be 0, or between %d and %d", life, minExpiration, maxExpiration)

@@ -32,6 +32,7 @@ func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 		return all
 	}
 	k.DefaultRequests = read("defaultRequests")
+	spec.RefuseEmpty("defaultLimits", "containers would get no limits")
 	k.DefaultLimits = read("defaultLimits")
 	for _, name := range slices.Sorted(maps.Keys(k.GetDefaultRequests())) {
 		request := k.GetDefaultRequests()[name]

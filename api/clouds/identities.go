@@ -56,6 +56,7 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 const maxGroupBytes = 255
 
 func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
+	o.RefuseEmpty("suspended", "the person would have access")
 	id := &fsmpb.Identity{Email: o.Text("email"), Subject: o.Text("subject"), Group: o.Text("group"), Suspended: o.Flag("suspended")}
 	_ = o.Finish(true)
 	group := id.GetGroup()

@@ -55,6 +55,11 @@ func memberNames(o *jsonbody.Object, field string) []string {
 // readSubjects reads the users and groups to which a permission or a ClusterRole is granted. If k is not nil, they must be
 // users and groups of the cloud k.
 func readSubjects(o *jsonbody.Object, k *fsmpb.LogicalCloud) (users, groups []string) {
+	if !o.HasValue("users") && !o.HasValue("groups") {
+		const effect = "everybody in the cloud would get it"
+		o.RefuseEmpty("users", effect)
+		o.RefuseEmpty("groups", effect)
+	}
 	read := func(field string, members []string) []string {
 		names := memberNames(o, field)
 		for _, name := range names {

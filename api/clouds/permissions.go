@@ -62,6 +62,7 @@ func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPerm
 	checkEntries(spec, "apiGroups", p.GetApiGroups(), true)
 	checkEntries(spec, "resources", p.GetResources(), false)
 	checkEntries(spec, "verbs", p.GetVerbs(), false)
+	spec.RefuseEmpty("resourceNames", "all names would be permitted")
 	p.ResourceNames = spec.Texts("resourceNames")
 	if len(p.GetResourceNames()) > 0 {
 		checkEntries(spec, "resourceNames", p.GetResourceNames(), false)

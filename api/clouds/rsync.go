@@ -97,6 +97,7 @@ func readTLS(parent *jsonbody.Object, name string) *rsync.TLS {
 		return nil
 	}
 	o := parent.Object(name)
+	o.RefuseEmpty("ca", "all of the system's CAs would be trusted")
 	t := &rsync.TLS{CA: o.Text("ca"), Certificate: o.Text("certificate"), Key: o.Text("key")}
 	_ = o.Finish(true)
 	return t

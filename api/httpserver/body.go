@@ -1,14 +1,17 @@
 package httpserver
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"mime"
 	"net/http"
+	"reflect"
 	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/internal/emptyvalue"
 	"github.com/keysteward/keysteward/api/jsonbody"
 	"github.com/keysteward/keysteward/api/problem"
 )
@@ -66,6 +69,15 @@ func Body[T any](c *Call) (*T, error) {
 	defer clear(data)
 	body, err := jsonbody.Decode[T](data)
 	if err != nil {
+		return nil, err
+	}
+	// The decoded value does not show which fields were absent, and which were empty. Like Decode, this tolerates invalid UTF-8.
+	fields, err := jsonbody.Parse(bytes.ToValidUTF8(jsonbody.Unmarked(data), []byte("?")))
+	if err != nil {
+		return nil, err
+	}
+	c.absent = absentFields(reflect.TypeFor[T](), fields)
+	if err := emptyvalue.Check(reflect.TypeFor[T](), fields); err != nil {
 		return nil, err
 	}
 	c.body = body

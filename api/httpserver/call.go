@@ -37,6 +37,8 @@ type Call struct {
 	Object access.Object
 	// body caches the request body once [Body] or [JSONBody] has read it.
 	body any
+	// absent has the fields that the body of [Body] lacks. The value says whether openapi.yaml requires the field.
+	absent map[string]bool
 	// View is the state from which a read is answered, and AgeMs is an upper bound on the age of that state in milliseconds.
 	// View is nil on routes that are not reads.
 	View  *fsm.View

@@ -105,7 +105,7 @@ func (c *Call) fail(err error) {
 		s.cfg.Logger.Warn("response aborted", "request_id", c.id, "route", c.route.Path, "error", err)
 		return
 	}
-	p := s.problemOf(err, e.Request())
+	p := c.reportAbsence(s.problemOf(err, e.Request()))
 	c.logFailure(err, p)
 	if errors.Is(e.Request().Context().Err(), context.Canceled) {
 		e.Response().WriteHeader(statusClientGone)

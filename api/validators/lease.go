@@ -25,7 +25,7 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 		DurationMs: uint64(s.cfg.LeaseDuration.Milliseconds()),  //nolint:gosec // not negative
 		WaitMs:     uint64(s.cfg.RestAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}
-	if text := c.Query.Get("fence"); text != "" {
+	if text := c.Query.Get("fence"); c.Query.Has("fence") {
 		fence, err := strconv.ParseUint(text, 10, 63)
 		if err != nil || fence == 0 {
 			return httpserver.Answer{}, problem.BadField("fence", "%s is not a fencing token", problem.Quote(text))

@@ -1,0 +1,39 @@
+package httpserver
+
+import (
+	"reflect"
+	"regexp"
+	"strings"
+
+	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/problem"
+)
+
+func absentFields(t reflect.Type, body *jsonbody.Object) map[string]bool {
+	absent := make(map[string]bool)
+	for _, field := range reflect.VisibleFields(t) {
+		name, _, optional := strings.Cut(field.Tag.Get("json"), ",")
+		if name != "" && !body.Has(name) {
+			absent[name] = !optional
+		}
+	}
+	return absent
+}
+
+// expectation finds the part of a problem's detail that describes a valid value.
+var expectation = regexp.MustCompile(`[:"] ((?:expected|must be) .*)`)
+
+// reportAbsence rewords a problem about a field that the caller did not send. Handlers see only its zero value, and call that invalid.
+func (c *Call) reportAbsence(p *problem.Problem) *problem.Problem {
+	required, absent := c.absent[p.Field]
+	if !absent || p.Kind != problem.InvalidField || strings.Contains(p.Detail, "required") {
+		return p
+	}
+	if found := expectation.FindStringSubmatch(p.Detail); found != nil {
+		return problem.BadField(p.Field, "required: %s", found[1])
+	}
+	if required {
+		return problem.BadField(p.Field, "required")
+	}
+	return p
+}

@@ -1,0 +1,81 @@
+// Package emptyvalue keeps empty values from granting or deleting. It has the rules for request bodies that are decoded into the
+// types of package wire. The readers of logical clouds have their own.
+package emptyvalue
+
+import (
+	"math"
+	"reflect"
+
+	"github.com/keysteward/keysteward/api/jsonbody"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// rules must refuse nothing that a released client sends.
+var rules = map[reflect.Type]func(*jsonbody.Object){
+	reflect.TypeFor[wire.AllocationRequest](): checkPoolName,
+	reflect.TypeFor[wire.SealedKeys]():        checkPoolName,
+	reflect.TypeFor[wire.PoolSpec]():          checkPool,
+	reflect.TypeFor[wire.NewToken]():          checkToken,
+	reflect.TypeFor[wire.Network]():           checkNetwork,
+}
+
+// Check refuses the unsafe empty fields in a body that has been decoded into a struct of type t. The rules of embedded types apply too.
+func Check(t reflect.Type, body *jsonbody.Object) error {
+	if check := rules[t]; check != nil {
+		check(body)
+	}
+	for field := range t.Fields() {
+		if check := rules[field.Type]; check != nil && field.Anonymous {
+			check(body)
+		}
+	}
+	return body.Finish(false)
+}
+
+func checkPoolName(body *jsonbody.Object) {
+	body.RefuseEmpty("pool", "the keys could be those of the default pool and its owner")
+}
+
+func checkPool(spec *jsonbody.Object) {
+	const notShared = "the pool would not be shared, and its pods' requests would cause deposits"
+	spec.RefuseEmpty("feeRecipient", "the signer would check no fee recipient")
+	spec.RefuseEmpty("maxKeys", "the number of keys would have no limit")
+	spec.RefuseEmpty("keystores", "secrets could leave the cluster")
+	spec.RefuseEmpty("pauseOnSlashing", "a slashing would pause nothing")
+	spec.RefuseEmpty("amountGwei", "each deposit would be 32 ETH")
+	spec.RefuseEmpty("shared", notShared)
+	spec.Object("shared").RefuseEmpty("copies", notShared)
+	for _, builder := range spec.List("builders", math.MaxInt) {
+		builder.RefuseEmpty("pubkeys", "the bids of all builders would count")
+	}
+}
+
+func checkToken(token *jsonbody.Object) {
+	token.RefuseEmpty("expires", "the token would never expire")
+	if token.Text("role") == string(wire.TokenRoleUser) {
+		token.RefuseEmpty("cloud", "the token's first request would choose the cloud")
+		token.RefuseEmpty("user", "the token would be for the cloud's first user")
+		return
+	}
+	for _, limit := range UnsafeLimits(token.HasValue) {
+		token.RefuseEmpty(limit, "the token would reach all "+limit)
+	}
+}
+
+// UnsafeLimits returns the limits of a caller whose absence means all, and not none. That depends on the other limits.
+func UnsafeLimits(hasValue func(limit string) bool) []string {
+	limits := []string{"namespaces"}
+	// Next to another limit, no projects means access to none. The same holds for pools, unless namespaces give access to keys.
+	if !hasValue("namespaces") && !hasValue("pools") {
+		limits = append(limits, "projects")
+	}
+	if hasValue("namespaces") || !hasValue("projects") {
+		limits = append(limits, "pools")
+	}
+	return limits
+}
+
+func checkNetwork(network *jsonbody.Object) {
+	network.RefuseEmpty("chainId", "the recorded chain ID would be deleted")
+	network.RefuseEmpty("genesisValidatorsRoot", "the recorded root would be deleted")
+}
