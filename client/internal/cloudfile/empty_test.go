@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/client/internal/document/documenttest"
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
@@ -15,6 +16,8 @@ func TestEmptyFieldsOfACloudThatWouldGrantOrDelete(t *testing.T) {
 	for _, form := range []string{
 		"keepNamespace: %s", "clusters: %s", "quotas: %s", "defaultLimits: %s", "podSecurity: %s", "expiration: %s", "identities: %s",
 		"identities: {zoë: {email: z@example.org, suspended: %s}}", "permissions: [{name: a, resources: pods, verbs: get, namespace: %s}]",
+		"keyValues: %s", "quotas: [{name: a, hard: %s}]",
+		"clusters: [{name: a, provider: b, cluster: %s}]", "clusters: [{provider: b, cluster: c, name: %s}]",
 	} {
 		for _, empty := range []string{"", "null", "~", `""`, "[]", "{}"} {
 			line := fmt.Sprintf(form, empty)
@@ -23,6 +26,20 @@ func TestEmptyFieldsOfACloudThatWouldGrantOrDelete(t *testing.T) {
 			require.ErrorContains(t, err, " is empty, so ", line)
 		}
 	}
+}
+
+func TestEveryFieldOfACloudHasADecisionAboutEmptyValues(t *testing.T) {
+	t.Parallel()
+	documenttest.RequireDecisions[spec](t, syntax, map[string]string{
+		"spec":         "annotations clusterRoles defaultRequests groups keyAlgorithm labels level namespace permissions user users",
+		"user":         "type userName",
+		"identities":   "email group subject",
+		"clusterRoles": "groups name users",
+		"clusters":     "description loadBalancerIP provider userData1 userData2",
+		"permissions":  "apiGroups clusterWide description groups name resourceNames resources userData1 userData2 users verbs",
+		"quotas":       "description name userData1 userData2",
+		"keyValues":    "description kv name userData1 userData2",
+	})
 }
 
 func TestOtherEmptyFieldsOfACloudCountAsAbsent(t *testing.T) {

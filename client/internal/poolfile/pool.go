@@ -25,6 +25,7 @@ var syntax = document.Syntax{Name: "the pool", ShortForm: shortForm, SetValue: s
 	"spec.shared":          "the pool would not be shared, and its pods' requests would cause deposits",
 	"spec.amountGwei":      "each deposit would be 32 ETH",
 	"spec.amountEth":       "each deposit would be 32 ETH",
+	"shared.copies":        "the pool would not be shared, and its pods' requests would cause deposits",
 	"builders.pubkeys":     "the bids of all builders would count",
 }}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client/internal/document"
+	"github.com/keysteward/keysteward/client/internal/document/documenttest"
 )
 
 // parsePool reads a pool whose sixth line is given.
@@ -80,6 +81,21 @@ func TestDoubtfulValuesOfAPoolAreRefused(t *testing.T) {
 		_, err := parsePool(line)
 		require.ErrorContains(t, err, "line 6: ", line)
 	}
+}
+
+func TestEmptyCopiesDoNotEndSharing(t *testing.T) {
+	t.Parallel()
+	_, err := parsePool("shared: {copies: }")
+	require.ErrorContains(t, err, "line 6: copies is empty")
+}
+
+func TestEveryFieldOfAPoolHasADecisionAboutEmptyValues(t *testing.T) {
+	t.Parallel()
+	documenttest.RequireDecisions[wire.PoolSpec](t, syntax, map[string]string{
+		"spec":     "builderBoostFactor builders compounding gasLimit graffiti minBidGwei namespaces payer withdrawalAddress",
+		"shared":   "groups keys",
+		"builders": "authData maxExecutionPaymentGwei url",
+	})
 }
 
 func TestEmptyFieldsOfAPoolGetAWarning(t *testing.T) {
