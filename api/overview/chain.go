@@ -33,9 +33,12 @@ const outdatedAfter = 4
 // of all keys that use the remote signer, so it is done only once per epoch.
 type silence struct {
 	epoch uint64
-	keys  int
+	keys  map[string]bool
 	items []item
 }
+
+// SilentKeys returns the set of public keys, as raw bytes, that wire.Duties.SilentKeys counts. The caller must not change it.
+func (s *Service) SilentKeys() map[string]bool { return s.snapshot(time.Second).silent }
 
 // watchChain adds the newest summary of performed and missed validator duties to the snapshot. It returns warnings for the
 // operator (attention items), including one if duties cannot be read from the beacon chain. Without a recent summary, it uses
@@ -78,7 +81,7 @@ func (s *Service) watchChain(next *snapshot, view *fsm.View) (items []item) {
 //
 // A new key that has never signed is counted, but raises no warning, because its validator may still wait for activation.
 func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
-	found := silence{epoch: epoch}
+	found := silence{epoch: epoch, keys: make(map[string]bool)}
 	for a := range view.Allocations() {
 		if !a.GetRemote() || a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || a.GetSinceWallMs() > since.UnixMilli() {
 			continue
@@ -93,7 +96,7 @@ func findSilence(view *fsm.View, epoch uint64, since time.Time) silence {
 			if view.PauseOf(a.GetPod(), k) != nil {
 				continue
 			}
-			found.keys++
+			found.keys[string(pubkey)] = true
 			if h.GetAttestation() != nil || fsm.IsFromOutside(k) {
 				stopped++
 			}

@@ -75,9 +75,9 @@ type snapshot struct {
 	gloas   beacon.Fork
 	// recipientChanged says when each pool last changed its fee recipient.
 	recipientChanged map[string]time.Time
-	// silent counts the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
+	// silent has the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
 	// chain is missing or outdated.
-	silent int
+	silent map[string]bool
 	tokens []access.ExpiringToken
 	items  []item // items lists further attention items, in addition to those from the scan of the state (census.found).
 }

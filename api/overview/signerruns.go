@@ -44,7 +44,7 @@ func mergeRuns(reports map[string]received, now time.Time) []SignerRun {
 }
 
 func (s *snapshot) duties() (d wire.Duties) {
-	d.SilentKeys = s.silent
+	d.SilentKeys = len(s.silent)
 	first := s.at.UTC().Truncate(time.Hour).Add(-(hoursOfDay - 1) * time.Hour)
 	runs := mergeRuns(s.reports, s.at)
 	for _, r := range s.reports {

@@ -107,11 +107,11 @@ func (s *Service) anyFormat(c *httpserver.Call) (httpserver.Answer, error) {
 		return s.show(c, "assignments")
 	}
 	for _, name := range viewParameters {
-		if c.Query.Has(name) && name != "pool" {
+		if c.Query.Has(name) && !slices.Contains([]string{"q", "ns", "pool"}, name) {
 			return httpserver.Answer{}, problem.BadField(name, "only for Accept: text/html")
 		}
 	}
-	return validators.Assignments(c)
+	return validators.SearchAssignments(c, s.newSearch(c).holdings)
 }
 
 func (s *Service) namedView(c *httpserver.Call) (httpserver.Answer, error) {

@@ -25,25 +25,38 @@ type search struct {
 	digits []byte
 	// index is the search text as a validator index. It is -1 if the text is not used as an index.
 	index int64
+	// silent has the public keys that silentFilter selects. It is nil with any other filter.
+	silent map[string]bool
 }
 
 // keyStart matches the start of a public key. Without 0x it requires eight digits, because a shorter text is more likely
 // part of a name or a validator index.
 var keyStart = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:….*)?$`)
 
-func (v *visit) search() *search {
-	s := &search{
-		state: v.state, call: v.call, pool: v.Param("pool"), index: -1,
-		text: strings.ToLower(strings.TrimSpace(v.Param("q"))), namespace: v.Param("ns"), status: v.Param("state"),
+// silentFilter is the value of the parameter state for the keys that the overview counts as without an attestation.
+const silentFilter = "silent"
+
+func (s *Service) newSearch(c *httpserver.Call) *search {
+	wanted := &search{
+		state: c.View, call: c, pool: c.Query.Get("pool"), index: -1,
+		text: strings.ToLower(strings.TrimSpace(c.Query.Get("q"))), namespace: c.Query.Get("ns"), status: c.Query.Get("state"),
 	}
-	if m := keyStart.FindStringSubmatch(s.text); m != nil {
-		s.digits = []byte(m[1] + m[2])
+	if m := keyStart.FindStringSubmatch(wanted.text); m != nil {
+		wanted.digits = []byte(m[1] + m[2])
 	}
-	if n, err := strconv.ParseUint(s.text, 10, 63); err == nil && v.SignedIn() {
-		s.index = httpserver.Int(n)
+	if c.Caller.Role == "" { // Anonymous callers learn nothing about validators.
+		return wanted
 	}
-	return s
+	if n, err := strconv.ParseUint(wanted.text, 10, 63); err == nil {
+		wanted.index = httpserver.Int(n)
+	}
+	if wanted.status == silentFilter {
+		wanted.silent = s.cfg.Overview.SilentKeys()
+	}
+	return wanted
 }
+
+func (v *visit) search() *search { return v.newSearch(v.call) }
 
 // pod is a pod that has keys, a pending request, or both.
 type pod struct {
@@ -174,6 +187,26 @@ func (s *search) pods(visible []pod, named []*fsmpb.Key) []pod {
 	})
 }
 
+// holdings selects the pods that match with all their keys, and other pods with only their matching keys.
+func (s *search) holdings(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] {
+	named := make(map[string]bool)
+	for _, k := range s.namedKeys() {
+		named[string(k.GetPubkey())] = true
+	}
+	return func(yield func(shares.Holding) bool) {
+		for h := range all {
+			matches := s.namesPod(pod{Pod: h.Pod, holding: h})
+			if !matches {
+				h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(pubkey []byte) bool { return !named[string(pubkey)] })
+				matches = len(h.Keys) > 0
+			}
+			if matches && s.inNamespace(h.Pod.GetNamespace()) && !yield(h) {
+				return
+			}
+		}
+	}
+}
+
 // keys iterates over the matching keys in the order of their public keys, starting at from.
 func (s *search) keys(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
 	candidates := s.state.Keys(from)
@@ -182,7 +215,8 @@ func (s *search) keys(visible []pod, named []*fsmpb.Key, from []byte) iter.Seq[*
 	}
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range candidates {
-			if (s.status == "" || s.status == keyStates[k.GetState()].filter) && s.inPool(fsm.PoolID(k)) && s.sees(k) && !yield(k) {
+			hasStatus := s.status == "" || s.status == keyStates[k.GetState()].filter || s.silent[string(k.GetPubkey())]
+			if hasStatus && s.inPool(fsm.PoolID(k)) && s.sees(k) && !yield(k) {
 				return
 			}
 		}

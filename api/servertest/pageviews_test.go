@@ -122,7 +122,7 @@ func TestPageSearch(t *testing.T) {
 	_, lines, _ := strings.Cut(h.get("/assignments.csv?q=4711").Body.String(), "\n")
 	require.Equal(t, key+",assigned,default,teku,'=Worker(),4711,active_ongoing,32000000000,,default,default/teku\n", lines)
 	for _, target := range []string{
-		"/assignments?q=teku", "/ui/activity?after=-1", "/ui/assignments?by=key&after=x", "/ui/clouds?q=" + strings.Repeat("a", 9000),
+		"/assignments?by=key", "/ui/activity?after=-1", "/ui/assignments?by=key&after=x", "/ui/clouds?q=" + strings.Repeat("a", 9000),
 	} {
 		require.Equal(t, http.StatusBadRequest, h.get(target).Code)
 	}
@@ -166,4 +166,18 @@ func TestPageMarksEveryFailingPod(t *testing.T) {
 		public := h.do("", http.MethodGet, "/assignments", "", header("Accept", browser)).Body.String()
 		require.Equal(h, failing+1, strings.Count(public, `"s ">Held<`), "problems are not public")
 	}, func(c *api.Config) { c.Validators.AssignmentsPublic = true })
+}
+
+func TestScriptsCanSearchAssignments(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	keys := h.held("teku", "uid-1", 2).Keys
+	h.held("prysm", "uid-2", 1)
+	require.Equal(t, "teku="+keys[0]+"\nteku="+keys[1]+"\n", h.get("/assignments?q=TEKU&ns=default").Body.String())
+	require.Equal(t, "teku="+keys[1]+"\n", h.get("/assignments?q="+keys[1][:12]).Body.String())
+	found := read[wire.Assignments](t, h.get("/assignments?q="+keys[1], header("Accept", "application/json"))).Assignments
+	require.Len(t, found, 1)
+	require.Equal(t, keys[1:], found[0].Keys)
+	require.Empty(t, h.get("/assignments?q=teku&ns=other").Body.String())
+	require.Empty(t, h.get("/assignments?q="+keys[1], h.limited(access.RoleViewer, []string{"other"}, nil)).Body.String())
 }

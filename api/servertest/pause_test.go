@@ -210,6 +210,9 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		h.pass(2 * time.Second)
 		require.Len(h, h.needs("duties-missed"), 1, "the validator of the new key may not be active yet")
 		require.Equal(h, 3, h.overview().Duties.SilentKeys)
+		h.held("with-keystores", "u3", 1)
+		require.Contains(h, h.get("/ui/overview", header("Accept", "text/html")).Body.String(), `"/assignments?by=key&amp;state=silent"`)
+		require.Len(h, h.pageRows("key", "/assignments?by=key&state=silent"), 3)
 
 		now := time.Now()
 		web := beacon.Holder{Pool: "default", Namespace: "default", Pod: "web"}

@@ -4,8 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-
-	"github.com/labstack/echo/v4"
+	"iter"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
@@ -14,7 +13,8 @@ import (
 )
 
 func listAllocations(c *httpserver.Call) (httpserver.Answer, error) {
-	return httpserver.Stream(echo.MIMEApplicationJSON, reading{c}.writeJSON), nil
+	r := reading{c}
+	return r.streamJSON(r.holdings()), nil
 }
 
 // getAllocation returns the allocation, the pending request, or both.
@@ -42,9 +42,13 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(status), nil
 }
 
+func (r reading) streamJSON(holdings iter.Seq[shares.Holding]) httpserver.Answer {
+	return httpserver.Stream(httpserver.JSONType, func(w io.Writer) error { return r.writeJSON(w, holdings) })
+}
+
 // writeJSON writes the JSON of wire.Assignments piece by piece instead of building it in memory, because there can be
 // 100,000 keys.
-func (r reading) writeJSON(w io.Writer) error {
+func (r reading) writeJSON(w io.Writer, holdings iter.Seq[shares.Holding]) error {
 	m := r.View.Meta()
 	id, err := json.Marshal(m.GetClusterId())
 	if err != nil {
@@ -55,7 +59,7 @@ func (r reading) writeJSON(w io.Writer) error {
 		return fmt.Errorf("write: %w", err)
 	}
 	comma := ""
-	for h := range r.holdings() {
+	for h := range holdings {
 		shown := holdingOf(r.View, h)
 		shown.LastSignedEpochs = r.lastSignedEpochs(h)
 		row, err := json.Marshal(&shown)

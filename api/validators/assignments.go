@@ -3,31 +3,40 @@ package validators
 import (
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // WantsHTML reports whether the request prefers HTML to the formats of [Assignments].
 func WantsHTML(r *http.Request) bool { return negotiate(r.Header.Get("Accept")) == httpserver.HTMLType }
 
 // Assignments lists which pod holds which public key, as plain text or JSON.
-func Assignments(c *httpserver.Call) (httpserver.Answer, error) { return ofKnownPool(assignments)(c) }
+func Assignments(c *httpserver.Call) (httpserver.Answer, error) {
+	return SearchAssignments(c, func(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] { return all })
+}
 
-func assignments(c *httpserver.Call) (httpserver.Answer, error) {
-	a := httpserver.Stream(httpserver.TextType, reading{c}.writeLines)
-	if negotiate(c.Request().Header.Get("Accept")) == httpserver.JSONType {
-		a = httpserver.Stream(httpserver.JSONType, reading{c}.writeJSON)
-	}
-	a.Header = http.Header{"Vary": {"Accept"}, "Cache-Control": {"no-cache"}}
-	return a, nil
+// SearchAssignments is like [Assignments], but lists only what search selects from all that the caller may read.
+func SearchAssignments(c *httpserver.Call, search func(iter.Seq[shares.Holding]) iter.Seq[shares.Holding]) (httpserver.Answer, error) {
+	return ofKnownPool(func(c *httpserver.Call) (httpserver.Answer, error) {
+		r := reading{c}
+		found := search(r.holdings())
+		a := httpserver.Stream(httpserver.TextType, func(w io.Writer) error { return writeLines(w, found) })
+		if negotiate(c.Request().Header.Get("Accept")) == httpserver.JSONType {
+			a = r.streamJSON(found)
+		}
+		a.Header = http.Header{"Vary": {"Accept"}, "Cache-Control": {"no-cache"}}
+		return a, nil
+	})(c)
 }
 
 // writeLines writes a line "pod=0xpubkey" for every key that a pod serves. The pod's name is prefixed with its namespace,
 // except in the namespace "default". The prefix does not depend on other pods, so a line stays the same when pods come and
 // go.
-func (r reading) writeLines(w io.Writer) error {
-	for h := range r.holdings() {
+func writeLines(w io.Writer, holdings iter.Seq[shares.Holding]) error {
+	for h := range holdings {
 		if !h.Serves() {
 			continue
 		}
