@@ -88,12 +88,22 @@ func TestListsOfKeys(t *testing.T) {
 	for _, saved := range texttest.Forms(t, "# of a customer\n- "+a+"\n\n7 # the second\n") {
 		takes("", "--keys-file", writeFile(t, saved))
 	}
+	for _, table := range []string{
+		"pubkey,state,validator_index\n" + a + ",assigned,8\n" + b + ",free,\n",
+		"sep=;\nnote;Pubkey\n\"x;\ny\";" + a + "\n;\n#2;" + b, "pubkey\tpod\n" + a + "\tweb\n" + b,
+	} {
+		takes(table, "-")
+	}
 	secret := strings.Repeat("5c", 32)
 	for list, says := range map[string]string{
 		"":                     "the list of keys is empty",
 		a + "\n" + secret:      "line 2: malformed BLS public key: expected 96 hexadecimal digits, got 64",
 		a + "," + b[:50] + "o": "line 1, item 2: malformed BLS public key: character 51 is not",
 		a[:20]:                 "give all of its digits",
+		"pubkey,pod\n":         "the list of keys is empty",
+		"pubkey,pod\n7,web":    "line 2, column pubkey: malformed",
+		"pod,pubkey\nweb":      "line 2, column pubkey: malformed",
+		"pubkey\n" + secret:    "line 2, column pubkey: malformed",
 		"007":                  "give all of its digits",
 		"7," + a:               "has public keys and numbers",
 		"250,850":              "can be one validator index or several",

@@ -136,6 +136,9 @@ func readKeys(cmd *cobra.Command, file string, use keyUse) (names []keyName, err
 	if err != nil {
 		return nil, kit.Usagef("%s: %w", label, err)
 	}
+	if table := findKeyTable(string(raw)); table != nil {
+		return table.keys(label)
+	}
 	for i, line := range strings.Split(string(raw), "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		where := fmt.Sprintf("%s, line %d", label, i+1)
