@@ -99,3 +99,12 @@ func TestStatusDoesNotCallANewFailureHealthy(t *testing.T) {
 	o.Attention = wire.Attention{}
 	require.Contains(t, at(withOverviews(t, o)).prints(t, "status"), "Nothing needs attention yet")
 }
+
+func TestStatusNamesTheNodeThatAnswered(t *testing.T) {
+	t.Parallel()
+	cluster := withOverviews(t, wire.Overview{}, troubledOverview())
+	cluster.Lead(1)
+	cluster.Kill(0)
+	got := at(cluster).run(t, "status")
+	require.Contains(t, got.out, "(answered by ks-1, hoodi, leader ks-0)")
+}

@@ -93,11 +93,16 @@ func (f *statusFlags) view(cmd *cobra.Command, a *kit.App, o wire.Overview) *sta
 	width, _ := kit.SizeOf(w)
 	noColor, _ := a.LookupEnv("NO_COLOR")
 	v := &statusView{
-		Overview: o, events: f.events, source: f.Servers[0], localDir: f.Saved.LocalDir, program: a.Command(),
+		Overview: o, events: f.events, localDir: f.Saved.LocalDir, program: a.Command(),
 		width: cmp.Or(width, kit.UsualWidth), color: noColor == "" && a.Controls(w), all: f.Wide, watching: f.Watching,
 	}
-	if f.Saved.Name != "" {
+	switch {
+	case f.Saved.Name != "":
 		v.source = "context " + f.Saved.Name
+	case len(f.Servers) == 1 && !f.Watching: // A watch can outlive its server, and continue at another member.
+		v.source = f.Servers[0]
+	default:
+		v.source = "answered by " + v.memberName(o.Node)
 	}
 	if kit.OnCommandLine(cmd, "server") {
 		v.flags = " --server " + shellWord(strings.Join(f.Servers, ","))

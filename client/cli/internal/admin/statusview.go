@@ -31,7 +31,7 @@ type statusView struct {
 	wire.Overview
 
 	events []wire.Event
-	// source names the context or the server that was asked.
+	// source names the context or the server that answered.
 	source string
 	// flags is appended to suggested commands, so that they reach the same cluster.
 	flags string
