@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/keysteward/keysteward/client/cli/flaghelp"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
@@ -33,9 +34,9 @@ func flagSections(cmd *cobra.Command) string {
 		}
 	})
 	if !connection.HasFlags() {
-		return own.FlagUsages()
+		return flaghelp.Usages(&own, 0)
 	}
-	return own.FlagUsages() + "\nConnection flags:\n" + connection.FlagUsages()
+	return flaghelp.Usages(&own, 0) + "\nConnection flags:\n" + flaghelp.Usages(&connection, 0)
 }
 
 // sampleNames has a name for each kind of argument. They are those of the manual.

@@ -3,8 +3,12 @@ package local
 import (
 	"fmt"
 	"os"
+	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
+
+	"github.com/keysteward/keysteward/client/cli/flaghelp"
 )
 
 // These flag names are constants because error messages repeat them.
@@ -28,6 +32,9 @@ is killed, all its processes end.
 
 WARNING: --dir contains all secrets of the cluster unencrypted. Never use it for
 real deposits.`
+
+// registerHelpFunction runs once, because cobra keeps the functions of templates in a global map.
+var registerHelpFunction = sync.OnceFunc(func() { cobra.AddTemplateFunc("flagUsages", flaghelp.Usages) })
 
 // Command returns the launcher's root command. The channel signals must deliver SIGINT, SIGTERM and SIGHUP.
 func Command(version string, signals <-chan os.Signal) *cobra.Command {
@@ -61,6 +68,8 @@ func Command(version string, signals <-chan os.Signal) *cobra.Command {
 		},
 	}
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", ErrUsage, err) })
+	registerHelpFunction()
+	cmd.SetUsageTemplate(strings.Replace(cmd.UsageTemplate(), ".LocalFlags.FlagUsages", "flagUsages .LocalFlags 0", 1))
 	bind(cmd, &o)
 	cmd.AddCommand(fundCommand(), chainCommand(signals), validatorCommand(signals))
 	return cmd

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keysteward/keysteward/client/cli"
+	"github.com/keysteward/keysteward/client/cli/flaghelp"
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
@@ -70,7 +71,7 @@ func printUsage(cmd *cobra.Command) error {
 		}
 	}
 	for _, group := range FlagGroups() {
-		fmt.Fprintf(&text, "\n%s:\n%s", group.Subject, group.Flags.FlagUsagesWrapped(helpWidth))
+		fmt.Fprintf(&text, "\n%s:\n%s", group.Subject, flaghelp.Usages(group.Flags, helpWidth))
 	}
 	_, err := io.WriteString(cmd.OutOrStderr(), text.String())
 	return err

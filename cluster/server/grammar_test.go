@@ -102,6 +102,15 @@ func TestGrammarHelpHasAnExampleAndOwnFlagsFirst(t *testing.T) {
 	}
 }
 
+func TestGrammarHelpShowsTrueAndFalseOnlyForFlagsThatAreOn(t *testing.T) {
+	t.Parallel()
+	for _, cmd := range allBelow(wholeProgram()) {
+		for line := range strings.Lines(cmd.UsageString()) {
+			require.Equal(t, strings.Contains(line, "(default true)"), strings.Contains(line, "[=true|false]"), line)
+		}
+	}
+}
+
 func TestGrammarExamplesAreValidCommandLines(t *testing.T) {
 	t.Parallel()
 	call := regexp.MustCompile(`keysteward ([^|&>\n]*)`)
