@@ -197,10 +197,16 @@ func seedInstalled(ctx context.Context, s *site) (bool, error) {
 	return installed, nil
 }
 
-// allocate runs `keysteward allocate` for example pod i. Repeating that command gives the pod no further keys.
+// allocate runs `keysteward allocate` for example pod i. A pod that has got its keystores is left alone, because the user
+// may have released or retired its keys since.
 func (l *launcher) allocate(ctx context.Context, i int) error {
 	pod, out := l.site.example(i)
 	layout := keystore.Layouts()[i%len(keystore.Layouts())]
+	if exists(out) {
+		if keys, err := keystore.Check(out, layout); err == nil && len(keys) > 0 {
+			return nil
+		}
+	}
 	return l.client(ctx, l.site.tokens.Operator, "allocate",
 		"--pod", pod, "--keys", keysPerExample, "--out", out, "--layout", string(layout), "--timeout", exampleTime)
 }

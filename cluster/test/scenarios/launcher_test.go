@@ -235,6 +235,21 @@ func TestSuggestedPodHasNoKeys(t *testing.T) {
 	require.Zero(t, l.waitExit())
 }
 
+func TestReleasedExampleStaysReleasedAfterARestart(t *testing.T) {
+	t.Parallel()
+	takeSlot(t)
+	dir := t.TempDir()
+	l := launch(t, dir, "--nodes", "1", "--examples", "1").up()
+	_, err := l.keysteward("release", "--pod", "validator-0")
+	require.NoError(t, err)
+	l.signal(syscall.SIGINT)
+	require.Zero(t, l.waitExit())
+
+	l = launch(t, dir, "--examples", "1", "--once")
+	require.Zero(t, l.waitExit(), "%s", l.out)
+	require.NotContains(t, l.out.String(), "as keystores")
+}
+
 func TestOnceStopsAutomatically(t *testing.T) {
 	t.Parallel()
 	takeSlot(t)
