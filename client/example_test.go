@@ -53,8 +53,14 @@ func ExampleClient_AllocateKeys() {
 	ctx := context.Background()
 
 	// The call waits for the deposits of new keys. Repeating it returns the same keys.
-	pod := client.AllocateOptions{Namespace: "default", Pod: "validator-0", PodUID: "uid-0", Keys: 2}
-	set, err := c.AllocateKeys(ctx, pod, nil)
+	pod := client.AllocateOptions{Namespace: "default", Pod: "go-0", PodUID: "uid-go-0", Keys: 2}
+	set, err := c.AllocateKeys(ctx, pod, func(p client.Progress) {
+		if p.Pending != nil {
+			fmt.Fprintln(os.Stderr, "waiting:", p.Pending.Reason.Detail)
+		} else {
+			fmt.Fprintln(os.Stderr, "retrying:", p.Trouble)
+		}
+	})
 	check(err)
 	defer set.Zero()
 	for _, key := range set.Keys {

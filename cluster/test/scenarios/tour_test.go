@@ -47,7 +47,7 @@ done
 // reloadWebPage fails if the tour has killed the node whose web page the reader has open.
 const reloadWebPage = `curl -sf -H 'Accept: text/html' --oauth2-bearer "$(cat .local/tokens/admin)" -o /dev/null "$follower/"`
 
-// finishTour does what the tour's last step says. A background job ignores the signal of Ctrl-C, so it gets SIGTERM.
+// finishTour stops all processes, as the tour's last step says. A background job ignores the signal of Ctrl-C, so it gets SIGTERM.
 const finishTour = `
 make kubernetes-down
 kill "$(sed -n 's/.*Restart it: kill .* //p' run.log | tail -1)"
@@ -59,16 +59,22 @@ keysteward kubeconfig get shop blog --out .local/bob --force
 until kubectl --kubeconfig .local/bob auth can-i list pods; do sleep 0.1; done
 `
 
+const deleteMovedCloud = `
+keysteward clouds terminate shop blog --wait
+keysteward clouds delete shop blog
+`
+
 // TestTour runs the numbered steps of docs/start/getting-started.md and the page on the HTTP API, and compares their output with the
 // pages. Then it runs the steps again in the same folder, where the Kubernetes cluster is new, and the cloud of the API's page is still
-// live.
+// live. Only the second run ends with the clean-up.
 func TestTour(t *testing.T) {
 	t.Parallel()
 	takeSlot(t)
 	root, err := programs.Root()
 	require.NoError(t, err)
 	page := readText(t, filepath.Join(root, "docs/start/getting-started.md"))
-	tour := printedCommands(t, regexp.MustCompile(`(?s)\n## 1\. .*\n## More to try\n`).FindString(page))
+	tour := printedCommands(t, regexp.MustCompile(`(?s)\n## 1\. .*\n## 8\. `).FindString(page))
+	cleanUp := printedCommands(t, regexp.MustCompile(`(?s)\n## 8\. .*\n## More to try\n`).FindString(page))
 	httpAPI := printedCommands(t, readText(t, filepath.Join(root, "docs/reference/http-api.md")))
 	commands := slices.Concat(
 		[]printedCommand{{text: firstTerminal}},
@@ -77,7 +83,9 @@ func TestTour(t *testing.T) {
 		httpAPI,
 		[]printedCommand{{text: finishTour}, {text: firstTerminal}},
 		tour,
-		[]printedCommand{{text: useMovedCloud, output: []string{"yes"}}},
+		[]printedCommand{{text: useMovedCloud, output: []string{"yes"}}, {text: deleteMovedCloud}},
+		cleanUp,
+		[]printedCommand{{text: "keysteward clouds clusters get acme eu || echo unregistered", output: []string{"unregistered"}}},
 	)
 
 	outputs := runInOneShell(t, linkedClone(t, root), commands)
@@ -117,7 +125,7 @@ func printedCommands(t *testing.T, page string) (commands []printedCommand) {
 			commands = append(commands, printedCommand{text: code})
 		}
 	}
-	require.Greater(t, len(commands), 5, "the page shows commands in another format")
+	require.NotEmpty(t, commands, "the page shows commands in another format")
 	return commands
 }
 
