@@ -54,6 +54,9 @@ kill "$(sed -n 's/.*Restart it: kill .* //p' run.log | tail -1)"
 wait
 `
 
+// awaitAttestations is needed if the restart took two epochs, because the example validators have then really missed duties.
+const awaitAttestations = `while [[ $(keysteward status) == *'misses duties'* ]]; do sleep 0.5; done`
+
 const useMovedCloud = `
 keysteward kubeconfig get shop blog --out .local/bob --force
 until kubectl --kubeconfig .local/bob auth can-i list pods; do sleep 0.1; done
@@ -81,7 +84,7 @@ func TestTour(t *testing.T) {
 		tour,
 		[]printedCommand{{text: reloadWebPage}, {text: restartKilledNode}},
 		httpAPI,
-		[]printedCommand{{text: finishTour}, {text: firstTerminal}},
+		[]printedCommand{{text: finishTour}, {text: firstTerminal}, {text: awaitAttestations}},
 		tour,
 		[]printedCommand{{text: useMovedCloud, output: []string{"yes"}}, {text: deleteMovedCloud}},
 		cleanUp,
