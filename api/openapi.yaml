@@ -22,6 +22,9 @@ info:
     reference, its `ETag` has the serial number of the certificate, or the name of the service
     account of a user with an identity.
 
+    A field that is present but empty (`null`, `""`, `[]` or `{}`) is answered 400 where its
+    absence would grant or delete more, such as the `pools` of a token. Omit such a field.
+
     Callers authenticate with a bearer token, a client certificate, or a pod's projected
     service-account token. If both a token and a certificate are sent, the token counts.
     Roles are admin, operator, viewer, pod and user. A user can get the kubeconfigs of one
@@ -244,8 +247,8 @@ paths:
         - name: consistency
           in: query
           schema: {type: string, enum: [linearizable, stale], default: stale}
-        - &pageQ {name: q, in: query, schema: {type: string}, description: "Search text. For the web page only."}
-        - &pageNs {name: ns, in: query, schema: {type: string}, description: "Namespace. For the web page only."}
+        - &pageQ {name: q, in: query, schema: {type: string}, description: "A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key."}
+        - &pageNs {name: ns, in: query, schema: {type: string}, description: "Namespace."}
         - *pool
         - &pageState {name: state, in: query, schema: {type: string}, description: "State. For the web page only."}
         - &pageBy {name: by, in: query, schema: {type: string}, description: "`key` lists keys instead of pods. For the web page only."}
@@ -1883,6 +1886,7 @@ paths:
       summary: Correct the network to which the data belongs
       description: |
         Replaces the record. Members whose flags contradict it sign, pay and hand out nothing.
+        A network that contradicts the leader's flags is answered 409.
         Deposits and signing histories stay as they are. At least one field is required.
         Needs feature level 9. Roles: admin.
       requestBody:

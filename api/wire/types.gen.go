@@ -4709,10 +4709,10 @@ type ReferenceName = ObjectName
 type AssignmentsTooParams struct {
 	Consistency AssignmentsTooParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// Q Search text. For the web page only.
+	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key.
 	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
 
-	// Ns Namespace. For the web page only.
+	// Ns Namespace.
 	Ns string `form:"ns,omitempty" json:"ns,omitempty,omitzero"`
 
 	// Pool Only those of this pool.
@@ -4744,10 +4744,10 @@ type AssignmentsTooParamsConsistency string
 type AssignmentsParams struct {
 	Consistency AssignmentsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// Q Search text. For the web page only.
+	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key.
 	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
 
-	// Ns Namespace. For the web page only.
+	// Ns Namespace.
 	Ns string `form:"ns,omitempty" json:"ns,omitempty,omitzero"`
 
 	// Pool Only those of this pool.
@@ -4777,10 +4777,10 @@ type AssignmentsParamsConsistency string
 
 // AssignmentsCSVParams defines parameters for AssignmentsCSV.
 type AssignmentsCSVParams struct {
-	// Q Search text. For the web page only.
+	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key.
 	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
 
-	// Ns Namespace. For the web page only.
+	// Ns Namespace.
 	Ns string `form:"ns,omitempty" json:"ns,omitempty,omitzero"`
 
 	// Pool Only those of this pool.
