@@ -4563,12 +4563,16 @@ components:
           type: array
           description: What a restore would have granted, redirected or deleted again, and an operator has yet to decide.
           items: {$ref: "#/components/schemas/RestoreChange"}
-        feeRecipientsDiffer: {type: boolean, description: "Whether the restore is open, and `keepFeeRecipients` would change a pool."}
+        feeRecipientsDiffer: {type: boolean, description: "Whether the restore is open, and `keepFeeRecipients` would give a pool its later address."}
+        unorderedFeeRecipients:
+          type: array
+          items: {type: string}
+          description: The pools that `keepFeeRecipients` would also change, although it is unknown which of their addresses is the later one.
         feeRecipients:
           type: object
           additionalProperties: {type: string}
           description: |
-            The fee recipient of each pool, empty if it has none. Present while a restore is open that had no state
+            The fee recipient of each pool, empty if it has none. Present while a restore is open that had no later state
             of this cluster to compare with.
     RestoreChange:
       type: object
@@ -5228,6 +5232,11 @@ components:
           description: What the restore changes in pools, clouds, registered clusters, tokens and key-encryption keys.
           items: {$ref: "#/components/schemas/RestoreChange"}
         discardedSeed: {type: string, description: "Fingerprint of the discarded seed, if the backup has another one or none."}
+        submittedExits:
+          type: array
+          x-go-type-skip-optional-pointer: false # RestoredBackup stays comparable in Go
+          description: The keys whose submitted exits the restored cluster sends until the chain shows them.
+          items: {type: string}
     ScheduledBackup:
       type: object
       additionalProperties: false

@@ -3912,11 +3912,11 @@ type Restore struct {
 	// Disputes What a restore would have granted, redirected or deleted again, and an operator has yet to decide.
 	Disputes []RestoreChange `json:"disputes,omitempty,omitzero"`
 
-	// FeeRecipients The fee recipient of each pool, empty if it has none. Present while a restore is open that had no state
+	// FeeRecipients The fee recipient of each pool, empty if it has none. Present while a restore is open that had no later state
 	// of this cluster to compare with.
 	FeeRecipients map[string]string `json:"feeRecipients,omitempty,omitzero"`
 
-	// FeeRecipientsDiffer Whether the restore is open, and `keepFeeRecipients` would change a pool.
+	// FeeRecipientsDiffer Whether the restore is open, and `keepFeeRecipients` would give a pool its later address.
 	FeeRecipientsDiffer bool `json:"feeRecipientsDiffer,omitempty,omitzero"`
 
 	// HoldReasons Why new payments wait for `deposits resume` after the confirmation. Absent if they do not.
@@ -3957,6 +3957,9 @@ type Restore struct {
 
 	// UnconfirmedImports Imported keys that have awaited `keys confirm-stopped` since the restore.
 	UnconfirmedImports int `json:"unconfirmedImports,omitempty,omitzero"`
+
+	// UnorderedFeeRecipients The pools that `keepFeeRecipients` would also change, although it is unknown which of their addresses is the later one.
+	UnorderedFeeRecipients []string `json:"unorderedFeeRecipients,omitempty,omitzero"`
 
 	// UnpaidOrders What the cluster would pay for, while the restore is open or holds payments. Pods can
 	// add their requests only after the confirmation.
@@ -4051,6 +4054,9 @@ type RestoredBackup struct {
 
 	// ReplacedIndex Raft index of the replaced state.
 	ReplacedIndex int64 `json:"replacedIndex"`
+
+	// SubmittedExits The keys whose submitted exits the restored cluster sends until the chain shows them.
+	SubmittedExits *[]string `json:"submittedExits,omitempty"`
 }
 
 // ResumeRequest defines model for ResumeRequest.

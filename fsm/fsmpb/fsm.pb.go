@@ -803,8 +803,6 @@ const (
 	Pause_BLOCK_USED_OUTSIDE Pause_Block = 4
 	// A pod had the keystore, and was not proven to have stopped.
 	Pause_BLOCK_IN_POD Pause_Block = 5
-	// The key was retired while a pod had its keystore. No restore is involved.
-	Pause_BLOCK_RETIRED_IN_POD Pause_Block = 6
 )
 
 // Enum value maps for Pause_Block.
@@ -816,16 +814,14 @@ var (
 		3: "BLOCK_ADOPTED",
 		4: "BLOCK_USED_OUTSIDE",
 		5: "BLOCK_IN_POD",
-		6: "BLOCK_RETIRED_IN_POD",
 	}
 	Pause_Block_value = map[string]int32{
-		"BLOCK_UNSPECIFIED":    0,
-		"BLOCK_EXPORTED":       1,
-		"BLOCK_RETIRED":        2,
-		"BLOCK_ADOPTED":        3,
-		"BLOCK_USED_OUTSIDE":   4,
-		"BLOCK_IN_POD":         5,
-		"BLOCK_RETIRED_IN_POD": 6,
+		"BLOCK_UNSPECIFIED":  0,
+		"BLOCK_EXPORTED":     1,
+		"BLOCK_RETIRED":      2,
+		"BLOCK_ADOPTED":      3,
+		"BLOCK_USED_OUTSIDE": 4,
+		"BLOCK_IN_POD":       5,
 	}
 )
 
@@ -1027,7 +1023,7 @@ func (x Proof_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Proof_Kind.Descriptor instead.
 func (Proof_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112, 0}
 }
 
 // What the beacon chain shows after the confirmation for an imported or adopted key.
@@ -1079,7 +1075,7 @@ func (x Proof_Check) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Proof_Check.Descriptor instead.
 func (Proof_Check) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111, 1}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112, 1}
 }
 
 type StakeChange_State int32
@@ -1140,7 +1136,7 @@ func (x StakeChange_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeChange_State.Descriptor instead.
 func (StakeChange_State) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128, 0}
 }
 
 type StakeOperation_Kind int32
@@ -1198,7 +1194,7 @@ func (x StakeOperation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StakeOperation_Kind.Descriptor instead.
 func (StakeOperation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130, 0}
 }
 
 type ActOnCloud_Action int32
@@ -1256,7 +1252,7 @@ func (x ActOnCloud_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActOnCloud_Action.Descriptor instead.
 func (ActOnCloud_Action) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{165, 0}
 }
 
 type CertificateObservation_Kind int32
@@ -1339,7 +1335,7 @@ func (x CertificateObservation_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CertificateObservation_Kind.Descriptor instead.
 func (CertificateObservation_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169, 0}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{170, 0}
 }
 
 // Batch is one Raft log entry. It has the commands that were waiting at the same time. Each command
@@ -5928,8 +5924,7 @@ func (x *ReplaceDeposit) GetAttempt() *Attempt {
 type ImportKeys struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Keys  []*ImportedKey         `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	// The pool. An empty name means the default pool for a new key, and from HistoryLevel on its
-	// former pool for a key that returns.
+	// The pool. An empty name means the default pool.
 	Pool string `protobuf:"bytes,2,opt,name=pool,proto3" json:"pool,omitempty"`
 	// The leader can look up deposits, even if no member pays. It counts from GateLevel on.
 	ReadsChain    bool `protobuf:"varint,3,opt,name=reads_chain,json=readsChain,proto3" json:"reads_chain,omitempty"`
@@ -6265,8 +6260,7 @@ type Pause struct {
 	ExportId string `protobuf:"bytes,7,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
 	// The pause has a further reason, so it does not end when the key's row has the block again.
 	OutlastsBlock bool `protobuf:"varint,8,opt,name=outlasts_block,json=outlastsBlock,proto3" json:"outlasts_block,omitempty"`
-	// The pods that had the keystore in a discarded state, or at the key's retirement. They are set
-	// from HoldLevel on.
+	// The pods that had the keystore in a discarded state. They are set from HoldLevel on.
 	Pods          []*Pod `protobuf:"bytes,9,rep,name=pods,proto3" json:"pods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8670,7 +8664,9 @@ type DisputedPool struct {
 	Backup    *PoolSettings          `protobuf:"bytes,1,opt,name=backup,proto3" json:"backup,omitempty"`
 	Discarded *PoolSettings          `protobuf:"bytes,2,opt,name=discarded,proto3" json:"discarded,omitempty"`
 	// The discarded state had deleted the pool.
-	Deleted       bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Deleted bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// It is unknown which version the operator chose last.
+	Unordered     bool `protobuf:"varint,4,opt,name=unordered,proto3" json:"unordered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8726,15 +8722,19 @@ func (x *DisputedPool) GetDeleted() bool {
 	return false
 }
 
+func (x *DisputedPool) GetUnordered() bool {
+	if x != nil {
+		return x.Unordered
+	}
+	return false
+}
+
 // LastMove records when a key last changed its pool, from SafeguardLevel on. A restore compares the
 // fences in both states to find the later move.
 type LastMove struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	Fence  uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
-	// The IDs of the other pools that count the key, because it was in them. They are set from
-	// HistoryLevel on.
-	FormerPools   []uint32 `protobuf:"varint,3,rep,packed,name=former_pools,json=formerPools,proto3" json:"former_pools,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey        []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	Fence         uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8781,13 +8781,6 @@ func (x *LastMove) GetFence() uint64 {
 		return x.Fence
 	}
 	return 0
-}
-
-func (x *LastMove) GetFormerPools() []uint32 {
-	if x != nil {
-		return x.FormerPools
-	}
-	return nil
 }
 
 // CountedExit is a validator that counts toward a pool's daily limit of exits, from SafeguardLevel
@@ -9592,7 +9585,13 @@ type Restore struct {
 	HoldReasons []string `protobuf:"bytes,27,rep,name=hold_reasons,json=holdReasons,proto3" json:"hold_reasons,omitempty"`
 	// The IDs of the key-encryption keys whose removal the restore has undone. An UpdateKeyring that
 	// removes or adds one takes it off the list.
-	RemovedKeks   []string `protobuf:"bytes,28,rep,name=removed_keks,json=removedKeks,proto3" json:"removed_keks,omitempty"`
+	RemovedKeks []string `protobuf:"bytes,28,rep,name=removed_keks,json=removedKeks,proto3" json:"removed_keks,omitempty"`
+	// The remaining fields are set from HistoryLevel on, which dated says.
+	Dated bool `protobuf:"varint,29,opt,name=dated,proto3" json:"dated,omitempty"`
+	// The choices that this restore and earlier ones have dropped from the audit log.
+	DroppedChoices []*Choice `protobuf:"bytes,30,rep,name=dropped_choices,json=droppedChoices,proto3" json:"dropped_choices,omitempty"`
+	// The discarded state did not know all that happened after the backup.
+	Uncompared    bool `protobuf:"varint,31,opt,name=uncompared,proto3" json:"uncompared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9823,6 +9822,89 @@ func (x *Restore) GetRemovedKeks() []string {
 	return nil
 }
 
+func (x *Restore) GetDated() bool {
+	if x != nil {
+		return x.Dated
+	}
+	return false
+}
+
+func (x *Restore) GetDroppedChoices() []*Choice {
+	if x != nil {
+		return x.DroppedChoices
+	}
+	return nil
+}
+
+func (x *Restore) GetUncompared() bool {
+	if x != nil {
+		return x.Uncompared
+	}
+	return false
+}
+
+// Choice names the audit record of an operator's change to a pool, a cloud or a token.
+type Choice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What was changed. It is empty if that can be anything.
+	Topic         string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Seq           uint64 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
+	Hash          []byte `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Choice) Reset() {
+	*x = Choice{}
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Choice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Choice) ProtoMessage() {}
+
+func (x *Choice) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Choice.ProtoReflect.Descriptor instead.
+func (*Choice) Descriptor() ([]byte, []int) {
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *Choice) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *Choice) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Choice) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
 // IndexRange is a range of seed indexes that excludes its end.
 type IndexRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9834,7 +9916,7 @@ type IndexRange struct {
 
 func (x *IndexRange) Reset() {
 	*x = IndexRange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9846,7 +9928,7 @@ func (x *IndexRange) String() string {
 func (*IndexRange) ProtoMessage() {}
 
 func (x *IndexRange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[95]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9859,7 +9941,7 @@ func (x *IndexRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexRange.ProtoReflect.Descriptor instead.
 func (*IndexRange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *IndexRange) GetFrom() uint64 {
@@ -9888,7 +9970,7 @@ type AllowReplacements struct {
 
 func (x *AllowReplacements) Reset() {
 	*x = AllowReplacements{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9900,7 +9982,7 @@ func (x *AllowReplacements) String() string {
 func (*AllowReplacements) ProtoMessage() {}
 
 func (x *AllowReplacements) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[96]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9913,7 +9995,7 @@ func (x *AllowReplacements) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowReplacements.ProtoReflect.Descriptor instead.
 func (*AllowReplacements) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *AllowReplacements) GetNumber() uint64 {
@@ -9935,7 +10017,7 @@ type Staging struct {
 
 func (x *Staging) Reset() {
 	*x = Staging{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9947,7 +10029,7 @@ func (x *Staging) String() string {
 func (*Staging) ProtoMessage() {}
 
 func (x *Staging) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[97]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9960,7 +10042,7 @@ func (x *Staging) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staging.ProtoReflect.Descriptor instead.
 func (*Staging) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Staging) GetRestoreId() string {
@@ -9995,7 +10077,7 @@ type Staged struct {
 
 func (x *Staged) Reset() {
 	*x = Staged{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10007,7 +10089,7 @@ func (x *Staged) String() string {
 func (*Staged) ProtoMessage() {}
 
 func (x *Staged) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[98]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10020,7 +10102,7 @@ func (x *Staged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Staged.ProtoReflect.Descriptor instead.
 func (*Staged) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Staged) GetSequence() uint32 {
@@ -10059,7 +10141,7 @@ type SealState struct {
 
 func (x *SealState) Reset() {
 	*x = SealState{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10071,7 +10153,7 @@ func (x *SealState) String() string {
 func (*SealState) ProtoMessage() {}
 
 func (x *SealState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[99]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10084,7 +10166,7 @@ func (x *SealState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealState.ProtoReflect.Descriptor instead.
 func (*SealState) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *SealState) GetRevision() uint64 {
@@ -10150,7 +10232,7 @@ type DataKeyUse struct {
 
 func (x *DataKeyUse) Reset() {
 	*x = DataKeyUse{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10162,7 +10244,7 @@ func (x *DataKeyUse) String() string {
 func (*DataKeyUse) ProtoMessage() {}
 
 func (x *DataKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[100]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10175,7 +10257,7 @@ func (x *DataKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyUse.ProtoReflect.Descriptor instead.
 func (*DataKeyUse) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{100}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DataKeyUse) GetVersion() uint32 {
@@ -10223,7 +10305,7 @@ type SeedSearch struct {
 
 func (x *SeedSearch) Reset() {
 	*x = SeedSearch{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10235,7 +10317,7 @@ func (x *SeedSearch) String() string {
 func (*SeedSearch) ProtoMessage() {}
 
 func (x *SeedSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[101]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10248,7 +10330,7 @@ func (x *SeedSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedSearch.ProtoReflect.Descriptor instead.
 func (*SeedSearch) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{101}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *SeedSearch) GetChainId() uint64 {
@@ -10320,7 +10402,7 @@ type FinalBlock struct {
 
 func (x *FinalBlock) Reset() {
 	*x = FinalBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10332,7 +10414,7 @@ func (x *FinalBlock) String() string {
 func (*FinalBlock) ProtoMessage() {}
 
 func (x *FinalBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[102]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10345,7 +10427,7 @@ func (x *FinalBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinalBlock.ProtoReflect.Descriptor instead.
 func (*FinalBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{102}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *FinalBlock) GetChainId() uint64 {
@@ -10389,7 +10471,7 @@ type Stake struct {
 
 func (x *Stake) Reset() {
 	*x = Stake{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10401,7 +10483,7 @@ func (x *Stake) String() string {
 func (*Stake) ProtoMessage() {}
 
 func (x *Stake) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[103]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10414,7 +10496,7 @@ func (x *Stake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stake.ProtoReflect.Descriptor instead.
 func (*Stake) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{103}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Stake) GetTxHash() []byte {
@@ -10462,7 +10544,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10474,7 +10556,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[104]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10487,7 +10569,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{104}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Member) GetNodeId() string {
@@ -10545,7 +10627,7 @@ type KeyEncryptionKey struct {
 
 func (x *KeyEncryptionKey) Reset() {
 	*x = KeyEncryptionKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10557,7 +10639,7 @@ func (x *KeyEncryptionKey) String() string {
 func (*KeyEncryptionKey) ProtoMessage() {}
 
 func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[105]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10570,7 +10652,7 @@ func (x *KeyEncryptionKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEncryptionKey.ProtoReflect.Descriptor instead.
 func (*KeyEncryptionKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{105}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *KeyEncryptionKey) GetId() string {
@@ -10600,7 +10682,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10612,7 +10694,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[106]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10625,7 +10707,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{106}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Secret) GetName() string {
@@ -10691,7 +10773,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10703,7 +10785,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[107]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10716,7 +10798,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{107}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Token) GetId() string {
@@ -10849,7 +10931,7 @@ type Pod struct {
 
 func (x *Pod) Reset() {
 	*x = Pod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10861,7 +10943,7 @@ func (x *Pod) String() string {
 func (*Pod) ProtoMessage() {}
 
 func (x *Pod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[108]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10874,7 +10956,7 @@ func (x *Pod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pod.ProtoReflect.Descriptor instead.
 func (*Pod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{108}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Pod) GetNamespace() string {
@@ -10903,11 +10985,8 @@ type Key struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
 	State  KeyState               `protobuf:"varint,2,opt,name=state,proto3,enum=keysteward.fsm.v1.KeyState" json:"state,omitempty"`
-	// The key was created outside the cluster, so it has no derivation index and no deposit of the
-	// cluster.
-	//
-	// This flag and the next three are declared right after the state, so that the Go struct fits
-	// into 256 bytes.
+	// Created outside the cluster: the key has no derivation index and no deposit of
+	// ours.
 	Imported bool `protobuf:"varint,30,opt,name=imported,proto3" json:"imported,omitempty"`
 	// The key came from a backup, and the lost history may have assigned it. It is in quarantine
 	// without an allocation, or will be once its deposit is final, until the restore is confirmed and
@@ -10969,7 +11048,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10981,7 +11060,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[109]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10994,7 +11073,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{109}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Key) GetPubkey() []byte {
@@ -11200,7 +11279,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11212,7 +11291,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[110]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11225,7 +11304,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{110}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Request) GetPod() *Pod {
@@ -11327,7 +11406,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11339,7 +11418,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[111]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11352,7 +11431,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{111}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Proof) GetKind() Proof_Kind {
@@ -11451,7 +11530,7 @@ type Allocation struct {
 
 func (x *Allocation) Reset() {
 	*x = Allocation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11463,7 +11542,7 @@ func (x *Allocation) String() string {
 func (*Allocation) ProtoMessage() {}
 
 func (x *Allocation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[112]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11476,7 +11555,7 @@ func (x *Allocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocation.ProtoReflect.Descriptor instead.
 func (*Allocation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{112}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Allocation) GetPod() *Pod {
@@ -11614,7 +11693,7 @@ type SigningHistory struct {
 
 func (x *SigningHistory) Reset() {
 	*x = SigningHistory{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11626,7 +11705,7 @@ func (x *SigningHistory) String() string {
 func (*SigningHistory) ProtoMessage() {}
 
 func (x *SigningHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[113]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11639,7 +11718,7 @@ func (x *SigningHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningHistory.ProtoReflect.Descriptor instead.
 func (*SigningHistory) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{113}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SigningHistory) GetPubkey() []byte {
@@ -11682,7 +11761,7 @@ type SignedBlock struct {
 
 func (x *SignedBlock) Reset() {
 	*x = SignedBlock{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11694,7 +11773,7 @@ func (x *SignedBlock) String() string {
 func (*SignedBlock) ProtoMessage() {}
 
 func (x *SignedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[114]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11707,7 +11786,7 @@ func (x *SignedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedBlock.ProtoReflect.Descriptor instead.
 func (*SignedBlock) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{114}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SignedBlock) GetSlot() uint64 {
@@ -11737,7 +11816,7 @@ type SignedAttestation struct {
 
 func (x *SignedAttestation) Reset() {
 	*x = SignedAttestation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11749,7 +11828,7 @@ func (x *SignedAttestation) String() string {
 func (*SignedAttestation) ProtoMessage() {}
 
 func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[115]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11762,7 +11841,7 @@ func (x *SignedAttestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedAttestation.ProtoReflect.Descriptor instead.
 func (*SignedAttestation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{115}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SignedAttestation) GetSource() uint64 {
@@ -11799,7 +11878,7 @@ type SigningRefusal struct {
 
 func (x *SigningRefusal) Reset() {
 	*x = SigningRefusal{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11811,7 +11890,7 @@ func (x *SigningRefusal) String() string {
 func (*SigningRefusal) ProtoMessage() {}
 
 func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[116]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11824,7 +11903,7 @@ func (x *SigningRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningRefusal.ProtoReflect.Descriptor instead.
 func (*SigningRefusal) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{116}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SigningRefusal) GetSeq() uint64 {
@@ -11860,7 +11939,7 @@ type RemotePod struct {
 
 func (x *RemotePod) Reset() {
 	*x = RemotePod{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11872,7 +11951,7 @@ func (x *RemotePod) String() string {
 func (*RemotePod) ProtoMessage() {}
 
 func (x *RemotePod) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[117]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11885,7 +11964,7 @@ func (x *RemotePod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemotePod.ProtoReflect.Descriptor instead.
 func (*RemotePod) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{117}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RemotePod) GetSeq() uint64 {
@@ -11941,7 +12020,7 @@ type Deposit struct {
 
 func (x *Deposit) Reset() {
 	*x = Deposit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11953,7 +12032,7 @@ func (x *Deposit) String() string {
 func (*Deposit) ProtoMessage() {}
 
 func (x *Deposit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[118]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11966,7 +12045,7 @@ func (x *Deposit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deposit.ProtoReflect.Descriptor instead.
 func (*Deposit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{118}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Deposit) GetPubkey() []byte {
@@ -12135,7 +12214,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12147,7 +12226,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[119]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12160,7 +12239,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{119}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Attempt) GetNonce() uint64 {
@@ -12225,7 +12304,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12237,7 +12316,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[120]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12250,7 +12329,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{120}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Loss) GetNonce() uint64 {
@@ -12315,7 +12394,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12327,7 +12406,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[121]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12340,7 +12419,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{121}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Account) GetChainId() uint64 {
@@ -12424,7 +12503,7 @@ type NonceRange struct {
 
 func (x *NonceRange) Reset() {
 	*x = NonceRange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12436,7 +12515,7 @@ func (x *NonceRange) String() string {
 func (*NonceRange) ProtoMessage() {}
 
 func (x *NonceRange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[122]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12449,7 +12528,7 @@ func (x *NonceRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NonceRange.ProtoReflect.Descriptor instead.
 func (*NonceRange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{122}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *NonceRange) GetFirst() uint64 {
@@ -12479,7 +12558,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12491,7 +12570,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[123]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12504,7 +12583,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{123}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Stop) GetReason() string {
@@ -12542,7 +12621,7 @@ type DepositStatus struct {
 
 func (x *DepositStatus) Reset() {
 	*x = DepositStatus{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12554,7 +12633,7 @@ func (x *DepositStatus) String() string {
 func (*DepositStatus) ProtoMessage() {}
 
 func (x *DepositStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[124]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12567,7 +12646,7 @@ func (x *DepositStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DepositStatus.ProtoReflect.Descriptor instead.
 func (*DepositStatus) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{124}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DepositStatus) GetCode() string {
@@ -12635,7 +12714,7 @@ type Funds struct {
 
 func (x *Funds) Reset() {
 	*x = Funds{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12647,7 +12726,7 @@ func (x *Funds) String() string {
 func (*Funds) ProtoMessage() {}
 
 func (x *Funds) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[125]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12660,7 +12739,7 @@ func (x *Funds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Funds.ProtoReflect.Descriptor instead.
 func (*Funds) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{125}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Funds) GetChainId() uint64 {
@@ -12773,7 +12852,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12785,7 +12864,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[126]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12798,7 +12877,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{126}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Audit) GetSeq() uint64 {
@@ -12917,7 +12996,7 @@ type StakeChange struct {
 
 func (x *StakeChange) Reset() {
 	*x = StakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12929,7 +13008,7 @@ func (x *StakeChange) String() string {
 func (*StakeChange) ProtoMessage() {}
 
 func (x *StakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[127]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12942,7 +13021,7 @@ func (x *StakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeChange.ProtoReflect.Descriptor instead.
 func (*StakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{127}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *StakeChange) GetId() string {
@@ -13056,7 +13135,7 @@ type PendingWithdrawals struct {
 
 func (x *PendingWithdrawals) Reset() {
 	*x = PendingWithdrawals{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13068,7 +13147,7 @@ func (x *PendingWithdrawals) String() string {
 func (*PendingWithdrawals) ProtoMessage() {}
 
 func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[128]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13081,7 +13160,7 @@ func (x *PendingWithdrawals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingWithdrawals.ProtoReflect.Descriptor instead.
 func (*PendingWithdrawals) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{128}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *PendingWithdrawals) GetGwei() uint64 {
@@ -13112,7 +13191,7 @@ type StakeOperation struct {
 
 func (x *StakeOperation) Reset() {
 	*x = StakeOperation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13124,7 +13203,7 @@ func (x *StakeOperation) String() string {
 func (*StakeOperation) ProtoMessage() {}
 
 func (x *StakeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[129]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13137,7 +13216,7 @@ func (x *StakeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StakeOperation.ProtoReflect.Descriptor instead.
 func (*StakeOperation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{129}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *StakeOperation) GetKind() StakeOperation_Kind {
@@ -13187,7 +13266,7 @@ type PlanStakeChange struct {
 
 func (x *PlanStakeChange) Reset() {
 	*x = PlanStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13199,7 +13278,7 @@ func (x *PlanStakeChange) String() string {
 func (*PlanStakeChange) ProtoMessage() {}
 
 func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[130]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13212,7 +13291,7 @@ func (x *PlanStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanStakeChange.ProtoReflect.Descriptor instead.
 func (*PlanStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{130}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *PlanStakeChange) GetId() string {
@@ -13275,7 +13354,7 @@ type SignStakeChange struct {
 
 func (x *SignStakeChange) Reset() {
 	*x = SignStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13287,7 +13366,7 @@ func (x *SignStakeChange) String() string {
 func (*SignStakeChange) ProtoMessage() {}
 
 func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[131]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13300,7 +13379,7 @@ func (x *SignStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignStakeChange.ProtoReflect.Descriptor instead.
 func (*SignStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{131}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *SignStakeChange) GetId() string {
@@ -13335,7 +13414,7 @@ type FinishStakeChange struct {
 
 func (x *FinishStakeChange) Reset() {
 	*x = FinishStakeChange{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13347,7 +13426,7 @@ func (x *FinishStakeChange) String() string {
 func (*FinishStakeChange) ProtoMessage() {}
 
 func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[132]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13360,7 +13439,7 @@ func (x *FinishStakeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishStakeChange.ProtoReflect.Descriptor instead.
 func (*FinishStakeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{132}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *FinishStakeChange) GetId() string {
@@ -13425,7 +13504,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13437,7 +13516,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[133]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13450,7 +13529,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{133}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *Metadata) GetName() string {
@@ -13509,7 +13588,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13521,7 +13600,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[134]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13534,7 +13613,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{134}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Object) GetKind() isObject_Kind {
@@ -13751,7 +13830,7 @@ type Project struct {
 
 func (x *Project) Reset() {
 	*x = Project{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13763,7 +13842,7 @@ func (x *Project) String() string {
 func (*Project) ProtoMessage() {}
 
 func (x *Project) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[135]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13776,7 +13855,7 @@ func (x *Project) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Project.ProtoReflect.Descriptor instead.
 func (*Project) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{135}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Project) GetMetadata() *Metadata {
@@ -13797,7 +13876,7 @@ type ClusterProvider struct {
 
 func (x *ClusterProvider) Reset() {
 	*x = ClusterProvider{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13809,7 +13888,7 @@ func (x *ClusterProvider) String() string {
 func (*ClusterProvider) ProtoMessage() {}
 
 func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[136]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13822,7 +13901,7 @@ func (x *ClusterProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterProvider.ProtoReflect.Descriptor instead.
 func (*ClusterProvider) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{136}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ClusterProvider) GetMetadata() *Metadata {
@@ -13852,7 +13931,7 @@ type Rsync struct {
 
 func (x *Rsync) Reset() {
 	*x = Rsync{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13864,7 +13943,7 @@ func (x *Rsync) String() string {
 func (*Rsync) ProtoMessage() {}
 
 func (x *Rsync) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[137]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13877,7 +13956,7 @@ func (x *Rsync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rsync.ProtoReflect.Descriptor instead.
 func (*Rsync) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{137}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Rsync) GetAddress() string {
@@ -13935,7 +14014,7 @@ type KubernetesCluster struct {
 
 func (x *KubernetesCluster) Reset() {
 	*x = KubernetesCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13947,7 +14026,7 @@ func (x *KubernetesCluster) String() string {
 func (*KubernetesCluster) ProtoMessage() {}
 
 func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[138]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13960,7 +14039,7 @@ func (x *KubernetesCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesCluster.ProtoReflect.Descriptor instead.
 func (*KubernetesCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{138}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *KubernetesCluster) GetProvider() string {
@@ -14077,7 +14156,7 @@ type ClusterHealth struct {
 
 func (x *ClusterHealth) Reset() {
 	*x = ClusterHealth{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14089,7 +14168,7 @@ func (x *ClusterHealth) String() string {
 func (*ClusterHealth) ProtoMessage() {}
 
 func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[139]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14102,7 +14181,7 @@ func (x *ClusterHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHealth.ProtoReflect.Descriptor instead.
 func (*ClusterHealth) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{139}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ClusterHealth) GetCode() string {
@@ -14154,7 +14233,7 @@ type ObserveCluster struct {
 
 func (x *ObserveCluster) Reset() {
 	*x = ObserveCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14166,7 +14245,7 @@ func (x *ObserveCluster) String() string {
 func (*ObserveCluster) ProtoMessage() {}
 
 func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[140]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14179,7 +14258,7 @@ func (x *ObserveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCluster.ProtoReflect.Descriptor instead.
 func (*ObserveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{140}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ObserveCluster) GetProvider() string {
@@ -14257,7 +14336,7 @@ type LogicalCloud struct {
 
 func (x *LogicalCloud) Reset() {
 	*x = LogicalCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14269,7 +14348,7 @@ func (x *LogicalCloud) String() string {
 func (*LogicalCloud) ProtoMessage() {}
 
 func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[141]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14282,7 +14361,7 @@ func (x *LogicalCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogicalCloud.ProtoReflect.Descriptor instead.
 func (*LogicalCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{141}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *LogicalCloud) GetProject() string {
@@ -14457,7 +14536,7 @@ type DisputedCloud struct {
 
 func (x *DisputedCloud) Reset() {
 	*x = DisputedCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14469,7 +14548,7 @@ func (x *DisputedCloud) String() string {
 func (*DisputedCloud) ProtoMessage() {}
 
 func (x *DisputedCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[142]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14482,7 +14561,7 @@ func (x *DisputedCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisputedCloud.ProtoReflect.Descriptor instead.
 func (*DisputedCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{142}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DisputedCloud) GetWithheld() []string {
@@ -14507,7 +14586,7 @@ type CloudPlan struct {
 
 func (x *CloudPlan) Reset() {
 	*x = CloudPlan{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14519,7 +14598,7 @@ func (x *CloudPlan) String() string {
 func (*CloudPlan) ProtoMessage() {}
 
 func (x *CloudPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[143]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14532,7 +14611,7 @@ func (x *CloudPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudPlan.ProtoReflect.Descriptor instead.
 func (*CloudPlan) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{143}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *CloudPlan) GetRevision() uint64 {
@@ -14588,7 +14667,7 @@ type CloudSettings struct {
 
 func (x *CloudSettings) Reset() {
 	*x = CloudSettings{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14600,7 +14679,7 @@ func (x *CloudSettings) String() string {
 func (*CloudSettings) ProtoMessage() {}
 
 func (x *CloudSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[144]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14613,7 +14692,7 @@ func (x *CloudSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudSettings.ProtoReflect.Descriptor instead.
 func (*CloudSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{144}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *CloudSettings) GetLabels() map[string]string {
@@ -14685,7 +14764,7 @@ type CloudUser struct {
 
 func (x *CloudUser) Reset() {
 	*x = CloudUser{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14697,7 +14776,7 @@ func (x *CloudUser) String() string {
 func (*CloudUser) ProtoMessage() {}
 
 func (x *CloudUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[145]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14710,7 +14789,7 @@ func (x *CloudUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudUser.ProtoReflect.Descriptor instead.
 func (*CloudUser) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{145}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *CloudUser) GetName() string {
@@ -14744,7 +14823,7 @@ type Identities struct {
 
 func (x *Identities) Reset() {
 	*x = Identities{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14756,7 +14835,7 @@ func (x *Identities) String() string {
 func (*Identities) ProtoMessage() {}
 
 func (x *Identities) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[146]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14769,7 +14848,7 @@ func (x *Identities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identities.ProtoReflect.Descriptor instead.
 func (*Identities) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{146}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *Identities) GetUsers() map[string]*Identity {
@@ -14793,7 +14872,7 @@ type Identity struct {
 
 func (x *Identity) Reset() {
 	*x = Identity{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14805,7 +14884,7 @@ func (x *Identity) String() string {
 func (*Identity) ProtoMessage() {}
 
 func (x *Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[147]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14818,7 +14897,7 @@ func (x *Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identity.ProtoReflect.Descriptor instead.
 func (*Identity) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{147}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Identity) GetEmail() string {
@@ -14864,7 +14943,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14876,7 +14955,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[148]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14889,7 +14968,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{148}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Suspension) GetEmail() string {
@@ -14941,7 +15020,7 @@ type SetSuspension struct {
 
 func (x *SetSuspension) Reset() {
 	*x = SetSuspension{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14953,7 +15032,7 @@ func (x *SetSuspension) String() string {
 func (*SetSuspension) ProtoMessage() {}
 
 func (x *SetSuspension) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[149]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14966,7 +15045,7 @@ func (x *SetSuspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSuspension.ProtoReflect.Descriptor instead.
 func (*SetSuspension) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{149}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SetSuspension) GetEmail() string {
@@ -15010,7 +15089,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15022,7 +15101,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[150]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15035,7 +15114,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{150}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *UserKey) GetProject() string {
@@ -15079,7 +15158,7 @@ type ClusterRoleGrant struct {
 
 func (x *ClusterRoleGrant) Reset() {
 	*x = ClusterRoleGrant{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15091,7 +15170,7 @@ func (x *ClusterRoleGrant) String() string {
 func (*ClusterRoleGrant) ProtoMessage() {}
 
 func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[151]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15104,7 +15183,7 @@ func (x *ClusterRoleGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRoleGrant.ProtoReflect.Descriptor instead.
 func (*ClusterRoleGrant) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{151}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ClusterRoleGrant) GetName() string {
@@ -15144,7 +15223,7 @@ type CloudKey struct {
 
 func (x *CloudKey) Reset() {
 	*x = CloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15156,7 +15235,7 @@ func (x *CloudKey) String() string {
 func (*CloudKey) ProtoMessage() {}
 
 func (x *CloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[152]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15169,7 +15248,7 @@ func (x *CloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudKey.ProtoReflect.Descriptor instead.
 func (*CloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{152}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CloudKey) GetSealed() []byte {
@@ -15213,7 +15292,7 @@ type CloudAction struct {
 
 func (x *CloudAction) Reset() {
 	*x = CloudAction{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15225,7 +15304,7 @@ func (x *CloudAction) String() string {
 func (*CloudAction) ProtoMessage() {}
 
 func (x *CloudAction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[153]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15238,7 +15317,7 @@ func (x *CloudAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudAction.ProtoReflect.Descriptor instead.
 func (*CloudAction) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{153}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CloudAction) GetAction() string {
@@ -15290,7 +15369,7 @@ type ClusterReference struct {
 
 func (x *ClusterReference) Reset() {
 	*x = ClusterReference{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15302,7 +15381,7 @@ func (x *ClusterReference) String() string {
 func (*ClusterReference) ProtoMessage() {}
 
 func (x *ClusterReference) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[154]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15315,7 +15394,7 @@ func (x *ClusterReference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterReference.ProtoReflect.Descriptor instead.
 func (*ClusterReference) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{154}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ClusterReference) GetProject() string {
@@ -15381,7 +15460,7 @@ type UserPermission struct {
 
 func (x *UserPermission) Reset() {
 	*x = UserPermission{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15393,7 +15472,7 @@ func (x *UserPermission) String() string {
 func (*UserPermission) ProtoMessage() {}
 
 func (x *UserPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[155]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15406,7 +15485,7 @@ func (x *UserPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPermission.ProtoReflect.Descriptor instead.
 func (*UserPermission) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{155}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *UserPermission) GetProject() string {
@@ -15492,7 +15571,7 @@ type ClusterQuota struct {
 
 func (x *ClusterQuota) Reset() {
 	*x = ClusterQuota{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15504,7 +15583,7 @@ func (x *ClusterQuota) String() string {
 func (*ClusterQuota) ProtoMessage() {}
 
 func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[156]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15517,7 +15596,7 @@ func (x *ClusterQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterQuota.ProtoReflect.Descriptor instead.
 func (*ClusterQuota) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{156}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ClusterQuota) GetProject() string {
@@ -15561,7 +15640,7 @@ type KeyValues struct {
 
 func (x *KeyValues) Reset() {
 	*x = KeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15573,7 +15652,7 @@ func (x *KeyValues) String() string {
 func (*KeyValues) ProtoMessage() {}
 
 func (x *KeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[157]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15586,7 +15665,7 @@ func (x *KeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValues.ProtoReflect.Descriptor instead.
 func (*KeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{157}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *KeyValues) GetProject() string {
@@ -15629,7 +15708,7 @@ type ClusterLabel struct {
 
 func (x *ClusterLabel) Reset() {
 	*x = ClusterLabel{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15641,7 +15720,7 @@ func (x *ClusterLabel) String() string {
 func (*ClusterLabel) ProtoMessage() {}
 
 func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[158]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15654,7 +15733,7 @@ func (x *ClusterLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLabel.ProtoReflect.Descriptor instead.
 func (*ClusterLabel) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{158}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ClusterLabel) GetProvider() string {
@@ -15691,7 +15770,7 @@ type ClusterKeyValues struct {
 
 func (x *ClusterKeyValues) Reset() {
 	*x = ClusterKeyValues{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15703,7 +15782,7 @@ func (x *ClusterKeyValues) String() string {
 func (*ClusterKeyValues) ProtoMessage() {}
 
 func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[159]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15716,7 +15795,7 @@ func (x *ClusterKeyValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKeyValues.ProtoReflect.Descriptor instead.
 func (*ClusterKeyValues) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{159}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ClusterKeyValues) GetProvider() string {
@@ -15764,7 +15843,7 @@ type Controller struct {
 
 func (x *Controller) Reset() {
 	*x = Controller{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15776,7 +15855,7 @@ func (x *Controller) String() string {
 func (*Controller) ProtoMessage() {}
 
 func (x *Controller) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[160]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15789,7 +15868,7 @@ func (x *Controller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Controller.ProtoReflect.Descriptor instead.
 func (*Controller) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{160}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Controller) GetCollection() string {
@@ -15885,7 +15964,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15897,7 +15976,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[161]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15910,7 +15989,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{161}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Certificate) GetProject() string {
@@ -16114,7 +16193,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16126,7 +16205,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[162]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16139,7 +16218,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{162}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *PutObject) GetObject() *Object {
@@ -16167,7 +16246,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16179,7 +16258,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[163]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16192,7 +16271,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{163}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *DeleteObject) GetObject() *Object {
@@ -16219,7 +16298,7 @@ type ActOnCloud struct {
 
 func (x *ActOnCloud) Reset() {
 	*x = ActOnCloud{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16231,7 +16310,7 @@ func (x *ActOnCloud) String() string {
 func (*ActOnCloud) ProtoMessage() {}
 
 func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[164]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16244,7 +16323,7 @@ func (x *ActOnCloud) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActOnCloud.ProtoReflect.Descriptor instead.
 func (*ActOnCloud) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{164}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ActOnCloud) GetProject() string {
@@ -16297,7 +16376,7 @@ type InstallCloudKey struct {
 
 func (x *InstallCloudKey) Reset() {
 	*x = InstallCloudKey{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16309,7 +16388,7 @@ func (x *InstallCloudKey) String() string {
 func (*InstallCloudKey) ProtoMessage() {}
 
 func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[165]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16322,7 +16401,7 @@ func (x *InstallCloudKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallCloudKey.ProtoReflect.Descriptor instead.
 func (*InstallCloudKey) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{165}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *InstallCloudKey) GetProject() string {
@@ -16370,7 +16449,7 @@ type RequestCertificates struct {
 
 func (x *RequestCertificates) Reset() {
 	*x = RequestCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16382,7 +16461,7 @@ func (x *RequestCertificates) String() string {
 func (*RequestCertificates) ProtoMessage() {}
 
 func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[166]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16395,7 +16474,7 @@ func (x *RequestCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestCertificates.ProtoReflect.Descriptor instead.
 func (*RequestCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{166}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RequestCertificates) GetRequests() []*CertificateRequest {
@@ -16420,7 +16499,7 @@ type CertificateRequest struct {
 
 func (x *CertificateRequest) Reset() {
 	*x = CertificateRequest{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16432,7 +16511,7 @@ func (x *CertificateRequest) String() string {
 func (*CertificateRequest) ProtoMessage() {}
 
 func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[167]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16445,7 +16524,7 @@ func (x *CertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateRequest.ProtoReflect.Descriptor instead.
 func (*CertificateRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{167}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *CertificateRequest) GetProject() string {
@@ -16500,7 +16579,7 @@ type ObserveCertificates struct {
 
 func (x *ObserveCertificates) Reset() {
 	*x = ObserveCertificates{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16512,7 +16591,7 @@ func (x *ObserveCertificates) String() string {
 func (*ObserveCertificates) ProtoMessage() {}
 
 func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[168]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16525,7 +16604,7 @@ func (x *ObserveCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveCertificates.ProtoReflect.Descriptor instead.
 func (*ObserveCertificates) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{168}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ObserveCertificates) GetObservations() []*CertificateObservation {
@@ -16564,7 +16643,7 @@ type CertificateObservation struct {
 
 func (x *CertificateObservation) Reset() {
 	*x = CertificateObservation{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16576,7 +16655,7 @@ func (x *CertificateObservation) String() string {
 func (*CertificateObservation) ProtoMessage() {}
 
 func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[169]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16589,7 +16668,7 @@ func (x *CertificateObservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateObservation.ProtoReflect.Descriptor instead.
 func (*CertificateObservation) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{169}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *CertificateObservation) GetKind() CertificateObservation_Kind {
@@ -16720,7 +16799,7 @@ type IdentifyCluster struct {
 
 func (x *IdentifyCluster) Reset() {
 	*x = IdentifyCluster{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16732,7 +16811,7 @@ func (x *IdentifyCluster) String() string {
 func (*IdentifyCluster) ProtoMessage() {}
 
 func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[170]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16745,7 +16824,7 @@ func (x *IdentifyCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyCluster.ProtoReflect.Descriptor instead.
 func (*IdentifyCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{170}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *IdentifyCluster) GetProvider() string {
@@ -16796,7 +16875,7 @@ type DiscloseKubeconfig struct {
 
 func (x *DiscloseKubeconfig) Reset() {
 	*x = DiscloseKubeconfig{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16808,7 +16887,7 @@ func (x *DiscloseKubeconfig) String() string {
 func (*DiscloseKubeconfig) ProtoMessage() {}
 
 func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[171]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16821,7 +16900,7 @@ func (x *DiscloseKubeconfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscloseKubeconfig.ProtoReflect.Descriptor instead.
 func (*DiscloseKubeconfig) Descriptor() ([]byte, []int) {
-	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{171}
+	return file_fsm_fsmpb_fsm_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *DiscloseKubeconfig) GetProject() string {
@@ -16867,7 +16946,7 @@ type AllowExits_Exit struct {
 
 func (x *AllowExits_Exit) Reset() {
 	*x = AllowExits_Exit{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16879,7 +16958,7 @@ func (x *AllowExits_Exit) String() string {
 func (*AllowExits_Exit) ProtoMessage() {}
 
 func (x *AllowExits_Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[172]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16937,7 +17016,7 @@ type ObserveActivity_Finding struct {
 
 func (x *ObserveActivity_Finding) Reset() {
 	*x = ObserveActivity_Finding{}
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16949,7 +17028,7 @@ func (x *ObserveActivity_Finding) String() string {
 func (*ObserveActivity_Finding) ProtoMessage() {}
 
 func (x *ObserveActivity_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[173]
+	mi := &file_fsm_fsmpb_fsm_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17420,7 +17499,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"SCOPE_POOL\x10\x02\x12\r\n" +
 	"\tSCOPE_POD\x10\x03\x12\r\n" +
-	"\tSCOPE_KEY\x10\x04\"\xdd\x04\n" +
+	"\tSCOPE_KEY\x10\x04\"\xc3\x04\n" +
 	"\x05Pause\x126\n" +
 	"\x06target\x18\x01 \x01(\v2\x1e.keysteward.fsm.v1.PauseTargetR\x06target\x124\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.CauseR\x05cause\x12\x16\n" +
@@ -17435,15 +17514,14 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCAUSE_OPERATOR\x10\x01\x12\x18\n" +
 	"\x14CAUSE_RUNS_ELSEWHERE\x10\x02\x12\x12\n" +
-	"\x0eCAUSE_SLASHING\x10\x03\"\x9c\x01\n" +
+	"\x0eCAUSE_SLASHING\x10\x03\"\x82\x01\n" +
 	"\x05Block\x12\x15\n" +
 	"\x11BLOCK_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eBLOCK_EXPORTED\x10\x01\x12\x11\n" +
 	"\rBLOCK_RETIRED\x10\x02\x12\x11\n" +
 	"\rBLOCK_ADOPTED\x10\x03\x12\x16\n" +
 	"\x12BLOCK_USED_OUTSIDE\x10\x04\x12\x10\n" +
-	"\fBLOCK_IN_POD\x10\x05\x12\x18\n" +
-	"\x14BLOCK_RETIRED_IN_POD\x10\x06\"`\n" +
+	"\fBLOCK_IN_POD\x10\x05\"`\n" +
 	"\fPauseSigning\x128\n" +
 	"\atargets\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.PauseTargetR\atargets\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xac\x01\n" +
@@ -17640,15 +17718,15 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"addedTerms\x120\n" +
 	"\x14keystores_allowed_by\x18\b \x01(\tR\x12keystoresAllowedBy\x129\n" +
 	"\x19keystores_allowed_wall_ms\x18\t \x01(\x03R\x16keystoresAllowedWallMs\x12;\n" +
-	"\bdisputed\x18\x14 \x01(\v2\x1f.keysteward.fsm.v1.DisputedPoolR\bdisputed\"\xa0\x01\n" +
+	"\bdisputed\x18\x14 \x01(\v2\x1f.keysteward.fsm.v1.DisputedPoolR\bdisputed\"\xbe\x01\n" +
 	"\fDisputedPool\x127\n" +
 	"\x06backup\x18\x01 \x01(\v2\x1f.keysteward.fsm.v1.PoolSettingsR\x06backup\x12=\n" +
 	"\tdiscarded\x18\x02 \x01(\v2\x1f.keysteward.fsm.v1.PoolSettingsR\tdiscarded\x12\x18\n" +
-	"\adeleted\x18\x03 \x01(\bR\adeleted\"[\n" +
+	"\adeleted\x18\x03 \x01(\bR\adeleted\x12\x1c\n" +
+	"\tunordered\x18\x04 \x01(\bR\tunordered\"8\n" +
 	"\bLastMove\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
-	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12!\n" +
-	"\fformer_pools\x18\x03 \x03(\rR\vformerPools\"T\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\"T\n" +
 	"\vCountedExit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x12\n" +
 	"\x04pool\x18\x02 \x01(\rR\x04pool\x12\x19\n" +
@@ -17722,7 +17800,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x04Work\x12\x14\n" +
 	"\x10WORK_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fWORK_WORKING\x10\x01\x12\x0f\n" +
-	"\vWORK_FAILED\x10\x02\"\xeb\a\n" +
+	"\vWORK_FAILED\x10\x02\"\xe5\b\n" +
 	"\aRestore\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x0e\n" +
@@ -17757,7 +17835,16 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x10explained_nonces\x18\x19 \x01(\x04R\x0fexplainedNonces\x126\n" +
 	"\x17first_discarded_imports\x18\x1a \x03(\fR\x15firstDiscardedImports\x12!\n" +
 	"\fhold_reasons\x18\x1b \x03(\tR\vholdReasons\x12!\n" +
-	"\fremoved_keks\x18\x1c \x03(\tR\vremovedKeks\"0\n" +
+	"\fremoved_keks\x18\x1c \x03(\tR\vremovedKeks\x12\x14\n" +
+	"\x05dated\x18\x1d \x01(\bR\x05dated\x12B\n" +
+	"\x0fdropped_choices\x18\x1e \x03(\v2\x19.keysteward.fsm.v1.ChoiceR\x0edroppedChoices\x12\x1e\n" +
+	"\n" +
+	"uncompared\x18\x1f \x01(\bR\n" +
+	"uncompared\"D\n" +
+	"\x06Choice\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x10\n" +
+	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
+	"\x04hash\x18\x03 \x01(\fR\x04hash\"0\n" +
 	"\n" +
 	"IndexRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
@@ -18558,7 +18645,7 @@ func file_fsm_fsmpb_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_fsmpb_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
-var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 185)
+var file_fsm_fsmpb_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 186)
 var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(KeyState)(0),                         // 0: keysteward.fsm.v1.KeyState
 	(DepositCheck)(0),                     // 1: keysteward.fsm.v1.DepositCheck
@@ -18677,98 +18764,99 @@ var file_fsm_fsmpb_fsm_proto_goTypes = []any{
 	(*Offer)(nil),                         // 114: keysteward.fsm.v1.Offer
 	(*PoolPod)(nil),                       // 115: keysteward.fsm.v1.PoolPod
 	(*Restore)(nil),                       // 116: keysteward.fsm.v1.Restore
-	(*IndexRange)(nil),                    // 117: keysteward.fsm.v1.IndexRange
-	(*AllowReplacements)(nil),             // 118: keysteward.fsm.v1.AllowReplacements
-	(*Staging)(nil),                       // 119: keysteward.fsm.v1.Staging
-	(*Staged)(nil),                        // 120: keysteward.fsm.v1.Staged
-	(*SealState)(nil),                     // 121: keysteward.fsm.v1.SealState
-	(*DataKeyUse)(nil),                    // 122: keysteward.fsm.v1.DataKeyUse
-	(*SeedSearch)(nil),                    // 123: keysteward.fsm.v1.SeedSearch
-	(*FinalBlock)(nil),                    // 124: keysteward.fsm.v1.FinalBlock
-	(*Stake)(nil),                         // 125: keysteward.fsm.v1.Stake
-	(*Member)(nil),                        // 126: keysteward.fsm.v1.Member
-	(*KeyEncryptionKey)(nil),              // 127: keysteward.fsm.v1.KeyEncryptionKey
-	(*Secret)(nil),                        // 128: keysteward.fsm.v1.Secret
-	(*Token)(nil),                         // 129: keysteward.fsm.v1.Token
-	(*Pod)(nil),                           // 130: keysteward.fsm.v1.Pod
-	(*Key)(nil),                           // 131: keysteward.fsm.v1.Key
-	(*Request)(nil),                       // 132: keysteward.fsm.v1.Request
-	(*Proof)(nil),                         // 133: keysteward.fsm.v1.Proof
-	(*Allocation)(nil),                    // 134: keysteward.fsm.v1.Allocation
-	(*SigningHistory)(nil),                // 135: keysteward.fsm.v1.SigningHistory
-	(*SignedBlock)(nil),                   // 136: keysteward.fsm.v1.SignedBlock
-	(*SignedAttestation)(nil),             // 137: keysteward.fsm.v1.SignedAttestation
-	(*SigningRefusal)(nil),                // 138: keysteward.fsm.v1.SigningRefusal
-	(*RemotePod)(nil),                     // 139: keysteward.fsm.v1.RemotePod
-	(*Deposit)(nil),                       // 140: keysteward.fsm.v1.Deposit
-	(*Attempt)(nil),                       // 141: keysteward.fsm.v1.Attempt
-	(*Loss)(nil),                          // 142: keysteward.fsm.v1.Loss
-	(*Account)(nil),                       // 143: keysteward.fsm.v1.Account
-	(*NonceRange)(nil),                    // 144: keysteward.fsm.v1.NonceRange
-	(*Stop)(nil),                          // 145: keysteward.fsm.v1.Stop
-	(*DepositStatus)(nil),                 // 146: keysteward.fsm.v1.DepositStatus
-	(*Funds)(nil),                         // 147: keysteward.fsm.v1.Funds
-	(*Audit)(nil),                         // 148: keysteward.fsm.v1.Audit
-	(*StakeChange)(nil),                   // 149: keysteward.fsm.v1.StakeChange
-	(*PendingWithdrawals)(nil),            // 150: keysteward.fsm.v1.PendingWithdrawals
-	(*StakeOperation)(nil),                // 151: keysteward.fsm.v1.StakeOperation
-	(*PlanStakeChange)(nil),               // 152: keysteward.fsm.v1.PlanStakeChange
-	(*SignStakeChange)(nil),               // 153: keysteward.fsm.v1.SignStakeChange
-	(*FinishStakeChange)(nil),             // 154: keysteward.fsm.v1.FinishStakeChange
-	(*Metadata)(nil),                      // 155: keysteward.fsm.v1.Metadata
-	(*Object)(nil),                        // 156: keysteward.fsm.v1.Object
-	(*Project)(nil),                       // 157: keysteward.fsm.v1.Project
-	(*ClusterProvider)(nil),               // 158: keysteward.fsm.v1.ClusterProvider
-	(*Rsync)(nil),                         // 159: keysteward.fsm.v1.Rsync
-	(*KubernetesCluster)(nil),             // 160: keysteward.fsm.v1.KubernetesCluster
-	(*ClusterHealth)(nil),                 // 161: keysteward.fsm.v1.ClusterHealth
-	(*ObserveCluster)(nil),                // 162: keysteward.fsm.v1.ObserveCluster
-	(*LogicalCloud)(nil),                  // 163: keysteward.fsm.v1.LogicalCloud
-	(*DisputedCloud)(nil),                 // 164: keysteward.fsm.v1.DisputedCloud
-	(*CloudPlan)(nil),                     // 165: keysteward.fsm.v1.CloudPlan
-	(*CloudSettings)(nil),                 // 166: keysteward.fsm.v1.CloudSettings
-	(*CloudUser)(nil),                     // 167: keysteward.fsm.v1.CloudUser
-	(*Identities)(nil),                    // 168: keysteward.fsm.v1.Identities
-	(*Identity)(nil),                      // 169: keysteward.fsm.v1.Identity
-	(*Suspension)(nil),                    // 170: keysteward.fsm.v1.Suspension
-	(*SetSuspension)(nil),                 // 171: keysteward.fsm.v1.SetSuspension
-	(*UserKey)(nil),                       // 172: keysteward.fsm.v1.UserKey
-	(*ClusterRoleGrant)(nil),              // 173: keysteward.fsm.v1.ClusterRoleGrant
-	(*CloudKey)(nil),                      // 174: keysteward.fsm.v1.CloudKey
-	(*CloudAction)(nil),                   // 175: keysteward.fsm.v1.CloudAction
-	(*ClusterReference)(nil),              // 176: keysteward.fsm.v1.ClusterReference
-	(*UserPermission)(nil),                // 177: keysteward.fsm.v1.UserPermission
-	(*ClusterQuota)(nil),                  // 178: keysteward.fsm.v1.ClusterQuota
-	(*KeyValues)(nil),                     // 179: keysteward.fsm.v1.KeyValues
-	(*ClusterLabel)(nil),                  // 180: keysteward.fsm.v1.ClusterLabel
-	(*ClusterKeyValues)(nil),              // 181: keysteward.fsm.v1.ClusterKeyValues
-	(*Controller)(nil),                    // 182: keysteward.fsm.v1.Controller
-	(*Certificate)(nil),                   // 183: keysteward.fsm.v1.Certificate
-	(*PutObject)(nil),                     // 184: keysteward.fsm.v1.PutObject
-	(*DeleteObject)(nil),                  // 185: keysteward.fsm.v1.DeleteObject
-	(*ActOnCloud)(nil),                    // 186: keysteward.fsm.v1.ActOnCloud
-	(*InstallCloudKey)(nil),               // 187: keysteward.fsm.v1.InstallCloudKey
-	(*RequestCertificates)(nil),           // 188: keysteward.fsm.v1.RequestCertificates
-	(*CertificateRequest)(nil),            // 189: keysteward.fsm.v1.CertificateRequest
-	(*ObserveCertificates)(nil),           // 190: keysteward.fsm.v1.ObserveCertificates
-	(*CertificateObservation)(nil),        // 191: keysteward.fsm.v1.CertificateObservation
-	(*IdentifyCluster)(nil),               // 192: keysteward.fsm.v1.IdentifyCluster
-	(*DiscloseKubeconfig)(nil),            // 193: keysteward.fsm.v1.DiscloseKubeconfig
-	(*AllowExits_Exit)(nil),               // 194: keysteward.fsm.v1.AllowExits.Exit
-	(*ObserveActivity_Finding)(nil),       // 195: keysteward.fsm.v1.ObserveActivity.Finding
-	nil,                                   // 196: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	nil,                                   // 197: keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	nil,                                   // 198: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	nil,                                   // 199: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	nil,                                   // 200: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	nil,                                   // 201: keysteward.fsm.v1.CloudSettings.LabelsEntry
-	nil,                                   // 202: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	nil,                                   // 203: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	nil,                                   // 204: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	nil,                                   // 205: keysteward.fsm.v1.Identities.UsersEntry
-	nil,                                   // 206: keysteward.fsm.v1.ClusterQuota.HardEntry
-	(*descriptorpb.FieldOptions)(nil),     // 207: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 208: google.protobuf.EnumValueOptions
+	(*Choice)(nil),                        // 117: keysteward.fsm.v1.Choice
+	(*IndexRange)(nil),                    // 118: keysteward.fsm.v1.IndexRange
+	(*AllowReplacements)(nil),             // 119: keysteward.fsm.v1.AllowReplacements
+	(*Staging)(nil),                       // 120: keysteward.fsm.v1.Staging
+	(*Staged)(nil),                        // 121: keysteward.fsm.v1.Staged
+	(*SealState)(nil),                     // 122: keysteward.fsm.v1.SealState
+	(*DataKeyUse)(nil),                    // 123: keysteward.fsm.v1.DataKeyUse
+	(*SeedSearch)(nil),                    // 124: keysteward.fsm.v1.SeedSearch
+	(*FinalBlock)(nil),                    // 125: keysteward.fsm.v1.FinalBlock
+	(*Stake)(nil),                         // 126: keysteward.fsm.v1.Stake
+	(*Member)(nil),                        // 127: keysteward.fsm.v1.Member
+	(*KeyEncryptionKey)(nil),              // 128: keysteward.fsm.v1.KeyEncryptionKey
+	(*Secret)(nil),                        // 129: keysteward.fsm.v1.Secret
+	(*Token)(nil),                         // 130: keysteward.fsm.v1.Token
+	(*Pod)(nil),                           // 131: keysteward.fsm.v1.Pod
+	(*Key)(nil),                           // 132: keysteward.fsm.v1.Key
+	(*Request)(nil),                       // 133: keysteward.fsm.v1.Request
+	(*Proof)(nil),                         // 134: keysteward.fsm.v1.Proof
+	(*Allocation)(nil),                    // 135: keysteward.fsm.v1.Allocation
+	(*SigningHistory)(nil),                // 136: keysteward.fsm.v1.SigningHistory
+	(*SignedBlock)(nil),                   // 137: keysteward.fsm.v1.SignedBlock
+	(*SignedAttestation)(nil),             // 138: keysteward.fsm.v1.SignedAttestation
+	(*SigningRefusal)(nil),                // 139: keysteward.fsm.v1.SigningRefusal
+	(*RemotePod)(nil),                     // 140: keysteward.fsm.v1.RemotePod
+	(*Deposit)(nil),                       // 141: keysteward.fsm.v1.Deposit
+	(*Attempt)(nil),                       // 142: keysteward.fsm.v1.Attempt
+	(*Loss)(nil),                          // 143: keysteward.fsm.v1.Loss
+	(*Account)(nil),                       // 144: keysteward.fsm.v1.Account
+	(*NonceRange)(nil),                    // 145: keysteward.fsm.v1.NonceRange
+	(*Stop)(nil),                          // 146: keysteward.fsm.v1.Stop
+	(*DepositStatus)(nil),                 // 147: keysteward.fsm.v1.DepositStatus
+	(*Funds)(nil),                         // 148: keysteward.fsm.v1.Funds
+	(*Audit)(nil),                         // 149: keysteward.fsm.v1.Audit
+	(*StakeChange)(nil),                   // 150: keysteward.fsm.v1.StakeChange
+	(*PendingWithdrawals)(nil),            // 151: keysteward.fsm.v1.PendingWithdrawals
+	(*StakeOperation)(nil),                // 152: keysteward.fsm.v1.StakeOperation
+	(*PlanStakeChange)(nil),               // 153: keysteward.fsm.v1.PlanStakeChange
+	(*SignStakeChange)(nil),               // 154: keysteward.fsm.v1.SignStakeChange
+	(*FinishStakeChange)(nil),             // 155: keysteward.fsm.v1.FinishStakeChange
+	(*Metadata)(nil),                      // 156: keysteward.fsm.v1.Metadata
+	(*Object)(nil),                        // 157: keysteward.fsm.v1.Object
+	(*Project)(nil),                       // 158: keysteward.fsm.v1.Project
+	(*ClusterProvider)(nil),               // 159: keysteward.fsm.v1.ClusterProvider
+	(*Rsync)(nil),                         // 160: keysteward.fsm.v1.Rsync
+	(*KubernetesCluster)(nil),             // 161: keysteward.fsm.v1.KubernetesCluster
+	(*ClusterHealth)(nil),                 // 162: keysteward.fsm.v1.ClusterHealth
+	(*ObserveCluster)(nil),                // 163: keysteward.fsm.v1.ObserveCluster
+	(*LogicalCloud)(nil),                  // 164: keysteward.fsm.v1.LogicalCloud
+	(*DisputedCloud)(nil),                 // 165: keysteward.fsm.v1.DisputedCloud
+	(*CloudPlan)(nil),                     // 166: keysteward.fsm.v1.CloudPlan
+	(*CloudSettings)(nil),                 // 167: keysteward.fsm.v1.CloudSettings
+	(*CloudUser)(nil),                     // 168: keysteward.fsm.v1.CloudUser
+	(*Identities)(nil),                    // 169: keysteward.fsm.v1.Identities
+	(*Identity)(nil),                      // 170: keysteward.fsm.v1.Identity
+	(*Suspension)(nil),                    // 171: keysteward.fsm.v1.Suspension
+	(*SetSuspension)(nil),                 // 172: keysteward.fsm.v1.SetSuspension
+	(*UserKey)(nil),                       // 173: keysteward.fsm.v1.UserKey
+	(*ClusterRoleGrant)(nil),              // 174: keysteward.fsm.v1.ClusterRoleGrant
+	(*CloudKey)(nil),                      // 175: keysteward.fsm.v1.CloudKey
+	(*CloudAction)(nil),                   // 176: keysteward.fsm.v1.CloudAction
+	(*ClusterReference)(nil),              // 177: keysteward.fsm.v1.ClusterReference
+	(*UserPermission)(nil),                // 178: keysteward.fsm.v1.UserPermission
+	(*ClusterQuota)(nil),                  // 179: keysteward.fsm.v1.ClusterQuota
+	(*KeyValues)(nil),                     // 180: keysteward.fsm.v1.KeyValues
+	(*ClusterLabel)(nil),                  // 181: keysteward.fsm.v1.ClusterLabel
+	(*ClusterKeyValues)(nil),              // 182: keysteward.fsm.v1.ClusterKeyValues
+	(*Controller)(nil),                    // 183: keysteward.fsm.v1.Controller
+	(*Certificate)(nil),                   // 184: keysteward.fsm.v1.Certificate
+	(*PutObject)(nil),                     // 185: keysteward.fsm.v1.PutObject
+	(*DeleteObject)(nil),                  // 186: keysteward.fsm.v1.DeleteObject
+	(*ActOnCloud)(nil),                    // 187: keysteward.fsm.v1.ActOnCloud
+	(*InstallCloudKey)(nil),               // 188: keysteward.fsm.v1.InstallCloudKey
+	(*RequestCertificates)(nil),           // 189: keysteward.fsm.v1.RequestCertificates
+	(*CertificateRequest)(nil),            // 190: keysteward.fsm.v1.CertificateRequest
+	(*ObserveCertificates)(nil),           // 191: keysteward.fsm.v1.ObserveCertificates
+	(*CertificateObservation)(nil),        // 192: keysteward.fsm.v1.CertificateObservation
+	(*IdentifyCluster)(nil),               // 193: keysteward.fsm.v1.IdentifyCluster
+	(*DiscloseKubeconfig)(nil),            // 194: keysteward.fsm.v1.DiscloseKubeconfig
+	(*AllowExits_Exit)(nil),               // 195: keysteward.fsm.v1.AllowExits.Exit
+	(*ObserveActivity_Finding)(nil),       // 196: keysteward.fsm.v1.ObserveActivity.Finding
+	nil,                                   // 197: keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	nil,                                   // 198: keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	nil,                                   // 199: keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	nil,                                   // 200: keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	nil,                                   // 201: keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	nil,                                   // 202: keysteward.fsm.v1.CloudSettings.LabelsEntry
+	nil,                                   // 203: keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	nil,                                   // 204: keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	nil,                                   // 205: keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	nil,                                   // 206: keysteward.fsm.v1.Identities.UsersEntry
+	nil,                                   // 207: keysteward.fsm.v1.ClusterQuota.HardEntry
+	(*descriptorpb.FieldOptions)(nil),     // 208: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 209: google.protobuf.EnumValueOptions
 }
 var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	23,  // 0: keysteward.fsm.v1.Batch.commands:type_name -> keysteward.fsm.v1.Command
@@ -18802,15 +18890,15 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	45,  // 28: keysteward.fsm.v1.Command.create_token:type_name -> keysteward.fsm.v1.CreateToken
 	46,  // 29: keysteward.fsm.v1.Command.revoke_token:type_name -> keysteward.fsm.v1.RevokeToken
 	47,  // 30: keysteward.fsm.v1.Command.extend_tokens:type_name -> keysteward.fsm.v1.ExtendTokens
-	171, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
-	184, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
-	185, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
-	186, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
-	187, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	188, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
-	190, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
-	193, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
-	192, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
+	172, // 31: keysteward.fsm.v1.Command.set_suspension:type_name -> keysteward.fsm.v1.SetSuspension
+	185, // 32: keysteward.fsm.v1.Command.put_object:type_name -> keysteward.fsm.v1.PutObject
+	186, // 33: keysteward.fsm.v1.Command.delete_object:type_name -> keysteward.fsm.v1.DeleteObject
+	187, // 34: keysteward.fsm.v1.Command.act_on_cloud:type_name -> keysteward.fsm.v1.ActOnCloud
+	188, // 35: keysteward.fsm.v1.Command.install_cloud_key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	189, // 36: keysteward.fsm.v1.Command.request_certificates:type_name -> keysteward.fsm.v1.RequestCertificates
+	191, // 37: keysteward.fsm.v1.Command.observe_certificates:type_name -> keysteward.fsm.v1.ObserveCertificates
+	194, // 38: keysteward.fsm.v1.Command.disclose_kubeconfig:type_name -> keysteward.fsm.v1.DiscloseKubeconfig
+	193, // 39: keysteward.fsm.v1.Command.identify_cluster:type_name -> keysteward.fsm.v1.IdentifyCluster
 	61,  // 40: keysteward.fsm.v1.Command.observe_pods:type_name -> keysteward.fsm.v1.ObservePods
 	63,  // 41: keysteward.fsm.v1.Command.renew_lease:type_name -> keysteward.fsm.v1.RenewLease
 	41,  // 42: keysteward.fsm.v1.Command.raise_feature_level:type_name -> keysteward.fsm.v1.RaiseFeatureLevel
@@ -18832,11 +18920,11 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	86,  // 58: keysteward.fsm.v1.Command.export_keys:type_name -> keysteward.fsm.v1.ExportKeys
 	84,  // 59: keysteward.fsm.v1.Command.observe_imports:type_name -> keysteward.fsm.v1.ObserveImports
 	85,  // 60: keysteward.fsm.v1.Command.waive_deposit:type_name -> keysteward.fsm.v1.WaiveDeposit
-	152, // 61: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
-	153, // 62: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
-	154, // 63: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
+	153, // 61: keysteward.fsm.v1.Command.plan_stake_change:type_name -> keysteward.fsm.v1.PlanStakeChange
+	154, // 62: keysteward.fsm.v1.Command.sign_stake_change:type_name -> keysteward.fsm.v1.SignStakeChange
+	155, // 63: keysteward.fsm.v1.Command.finish_stake_change:type_name -> keysteward.fsm.v1.FinishStakeChange
 	92,  // 64: keysteward.fsm.v1.Command.adopt_more_keys:type_name -> keysteward.fsm.v1.AdoptMoreKeys
-	162, // 65: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
+	163, // 65: keysteward.fsm.v1.Command.observe_cluster:type_name -> keysteward.fsm.v1.ObserveCluster
 	26,  // 66: keysteward.fsm.v1.Command.put_pool:type_name -> keysteward.fsm.v1.PutPool
 	27,  // 67: keysteward.fsm.v1.Command.delete_pool:type_name -> keysteward.fsm.v1.DeletePool
 	28,  // 68: keysteward.fsm.v1.Command.move_keys:type_name -> keysteward.fsm.v1.MoveKeys
@@ -18847,80 +18935,80 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	33,  // 73: keysteward.fsm.v1.Command.set_pool_pod:type_name -> keysteward.fsm.v1.SetPoolPod
 	24,  // 74: keysteward.fsm.v1.Command.allow_exits:type_name -> keysteward.fsm.v1.AllowExits
 	25,  // 75: keysteward.fsm.v1.Command.drop_rejected_exit:type_name -> keysteward.fsm.v1.DropRejectedExit
-	118, // 76: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
-	194, // 77: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
+	119, // 76: keysteward.fsm.v1.Command.allow_replacements:type_name -> keysteward.fsm.v1.AllowReplacements
+	195, // 77: keysteward.fsm.v1.AllowExits.exits:type_name -> keysteward.fsm.v1.AllowExits.Exit
 	110, // 78: keysteward.fsm.v1.PutPool.settings:type_name -> keysteward.fsm.v1.PoolSettings
 	91,  // 79: keysteward.fsm.v1.RegisterOffers.keys:type_name -> keysteward.fsm.v1.FoundKey
 	91,  // 80: keysteward.fsm.v1.ObserveOffers.found:type_name -> keysteward.fsm.v1.FoundKey
 	115, // 81: keysteward.fsm.v1.SetPoolPod.pod:type_name -> keysteward.fsm.v1.PoolPod
-	130, // 82: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
+	131, // 82: keysteward.fsm.v1.AllocateToSigner.pod:type_name -> keysteward.fsm.v1.Pod
 	38,  // 83: keysteward.fsm.v1.DecideSignatures.requests:type_name -> keysteward.fsm.v1.SigningRequest
 	36,  // 84: keysteward.fsm.v1.SetNetwork.network:type_name -> keysteward.fsm.v1.Network
-	136, // 85: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
-	137, // 86: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	137, // 85: keysteward.fsm.v1.SigningRequest.block:type_name -> keysteward.fsm.v1.SignedBlock
+	138, // 86: keysteward.fsm.v1.SigningRequest.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
 	39,  // 87: keysteward.fsm.v1.SigningRequest.signers:type_name -> keysteward.fsm.v1.KeysOfPod
-	130, // 88: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
-	135, // 89: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
+	131, // 88: keysteward.fsm.v1.KeysOfPod.pod:type_name -> keysteward.fsm.v1.Pod
+	136, // 89: keysteward.fsm.v1.ImportHistory.histories:type_name -> keysteward.fsm.v1.SigningHistory
 	43,  // 90: keysteward.fsm.v1.Checkpoint.confirmed:type_name -> keysteward.fsm.v1.Mark
-	129, // 91: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
-	126, // 92: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
+	130, // 91: keysteward.fsm.v1.CreateToken.token:type_name -> keysteward.fsm.v1.Token
+	127, // 92: keysteward.fsm.v1.SetMember.member:type_name -> keysteward.fsm.v1.Member
 	8,   // 93: keysteward.fsm.v1.UpdateKeyring.change:type_name -> keysteward.fsm.v1.UpdateKeyring.Change
 	57,  // 94: keysteward.fsm.v1.Reseal.records:type_name -> keysteward.fsm.v1.Resealed
-	130, // 95: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
-	133, // 96: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
+	131, // 95: keysteward.fsm.v1.Allocate.pod:type_name -> keysteward.fsm.v1.Pod
+	134, // 96: keysteward.fsm.v1.Release.proof:type_name -> keysteward.fsm.v1.Proof
 	62,  // 97: keysteward.fsm.v1.ObservePods.pods:type_name -> keysteward.fsm.v1.PodObservation
 	9,   // 98: keysteward.fsm.v1.PodObservation.kind:type_name -> keysteward.fsm.v1.PodObservation.Kind
-	130, // 99: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
-	133, // 100: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
-	130, // 101: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
-	143, // 102: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
+	131, // 99: keysteward.fsm.v1.PodObservation.pod:type_name -> keysteward.fsm.v1.Pod
+	134, // 100: keysteward.fsm.v1.PodObservation.proof:type_name -> keysteward.fsm.v1.Proof
+	131, // 101: keysteward.fsm.v1.RenewLease.pod:type_name -> keysteward.fsm.v1.Pod
+	144, // 102: keysteward.fsm.v1.OpenAccount.account:type_name -> keysteward.fsm.v1.Account
 	67,  // 103: keysteward.fsm.v1.SignDeposits.deposits:type_name -> keysteward.fsm.v1.SignedDeposit
-	141, // 104: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	142, // 104: keysteward.fsm.v1.SignedDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
 	69,  // 105: keysteward.fsm.v1.ObserveDeposits.observations:type_name -> keysteward.fsm.v1.Observation
 	10,  // 106: keysteward.fsm.v1.Observation.kind:type_name -> keysteward.fsm.v1.Observation.Kind
-	147, // 107: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	145, // 108: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
-	141, // 109: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
+	148, // 107: keysteward.fsm.v1.SetDepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	146, // 108: keysteward.fsm.v1.StopAccount.stop:type_name -> keysteward.fsm.v1.Stop
+	142, // 109: keysteward.fsm.v1.ReplaceDeposit.attempt:type_name -> keysteward.fsm.v1.Attempt
 	77,  // 110: keysteward.fsm.v1.ImportKeys.keys:type_name -> keysteward.fsm.v1.ImportedKey
-	133, // 111: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
-	195, // 112: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
-	195, // 113: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	134, // 111: keysteward.fsm.v1.ConfirmStopped.proof:type_name -> keysteward.fsm.v1.Proof
+	196, // 112: keysteward.fsm.v1.ObserveActivity.active:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
+	196, // 113: keysteward.fsm.v1.ObserveActivity.quiet:type_name -> keysteward.fsm.v1.ObserveActivity.Finding
 	11,  // 114: keysteward.fsm.v1.PauseTarget.scope:type_name -> keysteward.fsm.v1.PauseTarget.Scope
 	80,  // 115: keysteward.fsm.v1.Pause.target:type_name -> keysteward.fsm.v1.PauseTarget
 	12,  // 116: keysteward.fsm.v1.Pause.cause:type_name -> keysteward.fsm.v1.Pause.Cause
 	13,  // 117: keysteward.fsm.v1.Pause.block:type_name -> keysteward.fsm.v1.Pause.Block
-	130, // 118: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
+	131, // 118: keysteward.fsm.v1.Pause.pods:type_name -> keysteward.fsm.v1.Pod
 	80,  // 119: keysteward.fsm.v1.PauseSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
 	80,  // 120: keysteward.fsm.v1.ResumeSigning.targets:type_name -> keysteward.fsm.v1.PauseTarget
 	89,  // 121: keysteward.fsm.v1.ObserveValidators.validators:type_name -> keysteward.fsm.v1.Validator
-	123, // 122: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
+	124, // 122: keysteward.fsm.v1.AdoptKeys.search:type_name -> keysteward.fsm.v1.SeedSearch
 	91,  // 123: keysteward.fsm.v1.AdoptKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	125, // 124: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
+	126, // 124: keysteward.fsm.v1.FoundKey.stake:type_name -> keysteward.fsm.v1.Stake
 	91,  // 125: keysteward.fsm.v1.AdoptMoreKeys.found:type_name -> keysteward.fsm.v1.FoundKey
-	133, // 126: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
-	124, // 127: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
+	134, // 126: keysteward.fsm.v1.ConfirmRestore.proof:type_name -> keysteward.fsm.v1.Proof
+	125, // 127: keysteward.fsm.v1.SeeFinal.block:type_name -> keysteward.fsm.v1.FinalBlock
 	100, // 128: keysteward.fsm.v1.Record.header:type_name -> keysteward.fsm.v1.Header
 	102, // 129: keysteward.fsm.v1.Record.meta:type_name -> keysteward.fsm.v1.Meta
-	126, // 130: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
-	128, // 131: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
-	131, // 132: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
-	132, // 133: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
-	134, // 134: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
-	140, // 135: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
-	143, // 136: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
-	146, // 137: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
-	148, // 138: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
+	127, // 130: keysteward.fsm.v1.Record.member:type_name -> keysteward.fsm.v1.Member
+	129, // 131: keysteward.fsm.v1.Record.secret:type_name -> keysteward.fsm.v1.Secret
+	132, // 132: keysteward.fsm.v1.Record.key:type_name -> keysteward.fsm.v1.Key
+	133, // 133: keysteward.fsm.v1.Record.request:type_name -> keysteward.fsm.v1.Request
+	135, // 134: keysteward.fsm.v1.Record.allocation:type_name -> keysteward.fsm.v1.Allocation
+	141, // 135: keysteward.fsm.v1.Record.deposit:type_name -> keysteward.fsm.v1.Deposit
+	144, // 136: keysteward.fsm.v1.Record.account:type_name -> keysteward.fsm.v1.Account
+	147, // 137: keysteward.fsm.v1.Record.deposit_status:type_name -> keysteward.fsm.v1.DepositStatus
+	149, // 138: keysteward.fsm.v1.Record.audit:type_name -> keysteward.fsm.v1.Audit
 	101, // 139: keysteward.fsm.v1.Record.trailer:type_name -> keysteward.fsm.v1.Trailer
-	129, // 140: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
-	170, // 141: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
-	156, // 142: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
-	183, // 143: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
-	120, // 144: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
-	135, // 145: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
-	138, // 146: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
-	139, // 147: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
+	130, // 140: keysteward.fsm.v1.Record.token:type_name -> keysteward.fsm.v1.Token
+	171, // 141: keysteward.fsm.v1.Record.suspension:type_name -> keysteward.fsm.v1.Suspension
+	157, // 142: keysteward.fsm.v1.Record.object:type_name -> keysteward.fsm.v1.Object
+	184, // 143: keysteward.fsm.v1.Record.certificate:type_name -> keysteward.fsm.v1.Certificate
+	121, // 144: keysteward.fsm.v1.Record.staged:type_name -> keysteward.fsm.v1.Staged
+	136, // 145: keysteward.fsm.v1.Record.signing_history:type_name -> keysteward.fsm.v1.SigningHistory
+	139, // 146: keysteward.fsm.v1.Record.signing_refusal:type_name -> keysteward.fsm.v1.SigningRefusal
+	140, // 147: keysteward.fsm.v1.Record.remote_pod:type_name -> keysteward.fsm.v1.RemotePod
 	81,  // 148: keysteward.fsm.v1.Record.pause:type_name -> keysteward.fsm.v1.Pause
-	149, // 149: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
+	150, // 149: keysteward.fsm.v1.Record.stake_change:type_name -> keysteward.fsm.v1.StakeChange
 	104, // 150: keysteward.fsm.v1.Record.pool:type_name -> keysteward.fsm.v1.Pool
 	113, // 151: keysteward.fsm.v1.Record.deposit_terms:type_name -> keysteward.fsm.v1.DepositTerms
 	114, // 152: keysteward.fsm.v1.Record.offer:type_name -> keysteward.fsm.v1.Offer
@@ -18929,13 +19017,13 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	107, // 155: keysteward.fsm.v1.Record.counted_exit:type_name -> keysteward.fsm.v1.CountedExit
 	108, // 156: keysteward.fsm.v1.Record.submitted_exit:type_name -> keysteward.fsm.v1.SubmittedExit
 	109, // 157: keysteward.fsm.v1.Record.observed_credentials:type_name -> keysteward.fsm.v1.ObservedCredentials
-	123, // 158: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
-	124, // 159: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
+	124, // 158: keysteward.fsm.v1.Meta.seed_search:type_name -> keysteward.fsm.v1.SeedSearch
+	125, // 159: keysteward.fsm.v1.Meta.final_block:type_name -> keysteward.fsm.v1.FinalBlock
 	36,  // 160: keysteward.fsm.v1.Meta.network:type_name -> keysteward.fsm.v1.Network
-	121, // 161: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
+	122, // 161: keysteward.fsm.v1.Meta.seal:type_name -> keysteward.fsm.v1.SealState
 	43,  // 162: keysteward.fsm.v1.Meta.mark:type_name -> keysteward.fsm.v1.Mark
 	116, // 163: keysteward.fsm.v1.Meta.restore:type_name -> keysteward.fsm.v1.Restore
-	119, // 164: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
+	120, // 164: keysteward.fsm.v1.Meta.staging:type_name -> keysteward.fsm.v1.Staging
 	103, // 165: keysteward.fsm.v1.Meta.offers:type_name -> keysteward.fsm.v1.Offers
 	110, // 166: keysteward.fsm.v1.Pool.settings:type_name -> keysteward.fsm.v1.PoolSettings
 	105, // 167: keysteward.fsm.v1.Pool.disputed:type_name -> keysteward.fsm.v1.DisputedPool
@@ -18943,117 +19031,118 @@ var file_fsm_fsmpb_fsm_proto_depIdxs = []int32{
 	110, // 169: keysteward.fsm.v1.DisputedPool.discarded:type_name -> keysteward.fsm.v1.PoolSettings
 	111, // 170: keysteward.fsm.v1.PoolSettings.bidding:type_name -> keysteward.fsm.v1.Bidding
 	112, // 171: keysteward.fsm.v1.Bidding.builders:type_name -> keysteward.fsm.v1.Builder
-	130, // 172: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
+	131, // 172: keysteward.fsm.v1.PoolPod.pod:type_name -> keysteward.fsm.v1.Pod
 	14,  // 173: keysteward.fsm.v1.PoolPod.state:type_name -> keysteward.fsm.v1.PoolPod.State
 	15,  // 174: keysteward.fsm.v1.PoolPod.work:type_name -> keysteward.fsm.v1.PoolPod.Work
-	117, // 175: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
-	122, // 176: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
-	127, // 177: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
-	0,   // 178: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
-	130, // 179: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
-	133, // 180: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
-	125, // 181: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
-	1,   // 182: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
-	130, // 183: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
-	16,  // 184: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
-	17,  // 185: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
-	130, // 186: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
-	2,   // 187: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
-	133, // 188: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
-	136, // 189: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
-	137, // 190: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
-	130, // 191: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
-	3,   // 192: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
-	141, // 193: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
-	142, // 194: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
-	145, // 195: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
-	144, // 196: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
-	147, // 197: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
-	44,  // 198: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
-	151, // 199: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	18,  // 200: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
-	141, // 201: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
-	4,   // 202: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	150, // 203: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	19,  // 204: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
-	151, // 205: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
-	150, // 206: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
-	141, // 207: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
-	18,  // 208: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
-	18,  // 209: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
-	4,   // 210: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
-	157, // 211: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
-	158, // 212: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
-	160, // 213: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
-	163, // 214: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
-	176, // 215: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
-	177, // 216: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
-	178, // 217: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
-	179, // 218: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
-	172, // 219: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
-	180, // 220: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
-	181, // 221: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
-	182, // 222: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
-	155, // 223: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 224: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
-	159, // 225: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
-	155, // 226: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
-	161, // 227: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 228: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	196, // 229: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
-	161, // 230: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
-	5,   // 231: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	155, // 232: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
-	197, // 233: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
-	173, // 234: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	198, // 235: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
-	199, // 236: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
-	200, // 237: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
-	168, // 238: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
-	6,   // 239: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
-	165, // 240: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
-	174, // 241: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
-	175, // 242: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
-	164, // 243: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
-	177, // 244: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
-	178, // 245: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
-	166, // 246: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
-	201, // 247: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
-	167, // 248: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
-	173, // 249: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
-	202, // 250: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
-	203, // 251: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
-	204, // 252: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
-	169, // 253: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
-	205, // 254: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
-	174, // 255: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	155, // 256: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 257: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 258: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
-	206, // 259: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
-	155, // 260: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 261: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 262: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
-	155, // 263: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
-	7,   // 264: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
-	156, // 265: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
-	156, // 266: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
-	20,  // 267: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
-	187, // 268: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
-	174, // 269: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
-	189, // 270: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	189, // 271: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
-	191, // 272: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
-	21,  // 273: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
-	5,   // 274: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
-	169, // 275: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
-	207, // 276: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
-	208, // 277: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	278, // [278:278] is the sub-list for method output_type
-	278, // [278:278] is the sub-list for method input_type
-	278, // [278:278] is the sub-list for extension type_name
-	276, // [276:278] is the sub-list for extension extendee
-	0,   // [0:276] is the sub-list for field type_name
+	118, // 175: keysteward.fsm.v1.Restore.gaps:type_name -> keysteward.fsm.v1.IndexRange
+	117, // 176: keysteward.fsm.v1.Restore.dropped_choices:type_name -> keysteward.fsm.v1.Choice
+	123, // 177: keysteward.fsm.v1.SealState.versions:type_name -> keysteward.fsm.v1.DataKeyUse
+	128, // 178: keysteward.fsm.v1.Member.keys:type_name -> keysteward.fsm.v1.KeyEncryptionKey
+	0,   // 179: keysteward.fsm.v1.Key.state:type_name -> keysteward.fsm.v1.KeyState
+	131, // 180: keysteward.fsm.v1.Key.holder:type_name -> keysteward.fsm.v1.Pod
+	134, // 181: keysteward.fsm.v1.Key.proof:type_name -> keysteward.fsm.v1.Proof
+	126, // 182: keysteward.fsm.v1.Key.adopted:type_name -> keysteward.fsm.v1.Stake
+	1,   // 183: keysteward.fsm.v1.Key.deposit_check:type_name -> keysteward.fsm.v1.DepositCheck
+	131, // 184: keysteward.fsm.v1.Request.pod:type_name -> keysteward.fsm.v1.Pod
+	16,  // 185: keysteward.fsm.v1.Proof.kind:type_name -> keysteward.fsm.v1.Proof.Kind
+	17,  // 186: keysteward.fsm.v1.Proof.check:type_name -> keysteward.fsm.v1.Proof.Check
+	131, // 187: keysteward.fsm.v1.Allocation.pod:type_name -> keysteward.fsm.v1.Pod
+	2,   // 188: keysteward.fsm.v1.Allocation.state:type_name -> keysteward.fsm.v1.AllocationState
+	134, // 189: keysteward.fsm.v1.Allocation.proof:type_name -> keysteward.fsm.v1.Proof
+	137, // 190: keysteward.fsm.v1.SigningHistory.block:type_name -> keysteward.fsm.v1.SignedBlock
+	138, // 191: keysteward.fsm.v1.SigningHistory.attestation:type_name -> keysteward.fsm.v1.SignedAttestation
+	131, // 192: keysteward.fsm.v1.RemotePod.pod:type_name -> keysteward.fsm.v1.Pod
+	3,   // 193: keysteward.fsm.v1.Deposit.state:type_name -> keysteward.fsm.v1.DepositState
+	142, // 194: keysteward.fsm.v1.Deposit.attempts:type_name -> keysteward.fsm.v1.Attempt
+	143, // 195: keysteward.fsm.v1.Deposit.losses:type_name -> keysteward.fsm.v1.Loss
+	146, // 196: keysteward.fsm.v1.Account.stop:type_name -> keysteward.fsm.v1.Stop
+	145, // 197: keysteward.fsm.v1.Account.given_up:type_name -> keysteward.fsm.v1.NonceRange
+	148, // 198: keysteward.fsm.v1.DepositStatus.funds:type_name -> keysteward.fsm.v1.Funds
+	44,  // 199: keysteward.fsm.v1.Audit.caller:type_name -> keysteward.fsm.v1.Caller
+	152, // 200: keysteward.fsm.v1.StakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	18,  // 201: keysteward.fsm.v1.StakeChange.state:type_name -> keysteward.fsm.v1.StakeChange.State
+	142, // 202: keysteward.fsm.v1.StakeChange.attempts:type_name -> keysteward.fsm.v1.Attempt
+	4,   // 203: keysteward.fsm.v1.StakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	151, // 204: keysteward.fsm.v1.StakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	19,  // 205: keysteward.fsm.v1.StakeOperation.kind:type_name -> keysteward.fsm.v1.StakeOperation.Kind
+	152, // 206: keysteward.fsm.v1.PlanStakeChange.operation:type_name -> keysteward.fsm.v1.StakeOperation
+	151, // 207: keysteward.fsm.v1.PlanStakeChange.earlier:type_name -> keysteward.fsm.v1.PendingWithdrawals
+	142, // 208: keysteward.fsm.v1.SignStakeChange.attempt:type_name -> keysteward.fsm.v1.Attempt
+	18,  // 209: keysteward.fsm.v1.FinishStakeChange.from:type_name -> keysteward.fsm.v1.StakeChange.State
+	18,  // 210: keysteward.fsm.v1.FinishStakeChange.to:type_name -> keysteward.fsm.v1.StakeChange.State
+	4,   // 211: keysteward.fsm.v1.FinishStakeChange.verdict:type_name -> keysteward.fsm.v1.Verdict
+	158, // 212: keysteward.fsm.v1.Object.project:type_name -> keysteward.fsm.v1.Project
+	159, // 213: keysteward.fsm.v1.Object.provider:type_name -> keysteward.fsm.v1.ClusterProvider
+	161, // 214: keysteward.fsm.v1.Object.cluster:type_name -> keysteward.fsm.v1.KubernetesCluster
+	164, // 215: keysteward.fsm.v1.Object.cloud:type_name -> keysteward.fsm.v1.LogicalCloud
+	177, // 216: keysteward.fsm.v1.Object.reference:type_name -> keysteward.fsm.v1.ClusterReference
+	178, // 217: keysteward.fsm.v1.Object.permission:type_name -> keysteward.fsm.v1.UserPermission
+	179, // 218: keysteward.fsm.v1.Object.quota:type_name -> keysteward.fsm.v1.ClusterQuota
+	180, // 219: keysteward.fsm.v1.Object.key_values:type_name -> keysteward.fsm.v1.KeyValues
+	173, // 220: keysteward.fsm.v1.Object.user_key:type_name -> keysteward.fsm.v1.UserKey
+	181, // 221: keysteward.fsm.v1.Object.cluster_label:type_name -> keysteward.fsm.v1.ClusterLabel
+	182, // 222: keysteward.fsm.v1.Object.cluster_key_values:type_name -> keysteward.fsm.v1.ClusterKeyValues
+	183, // 223: keysteward.fsm.v1.Object.controller:type_name -> keysteward.fsm.v1.Controller
+	156, // 224: keysteward.fsm.v1.Project.metadata:type_name -> keysteward.fsm.v1.Metadata
+	156, // 225: keysteward.fsm.v1.ClusterProvider.metadata:type_name -> keysteward.fsm.v1.Metadata
+	160, // 226: keysteward.fsm.v1.ClusterProvider.rsync:type_name -> keysteward.fsm.v1.Rsync
+	156, // 227: keysteward.fsm.v1.KubernetesCluster.metadata:type_name -> keysteward.fsm.v1.Metadata
+	162, // 228: keysteward.fsm.v1.KubernetesCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 229: keysteward.fsm.v1.KubernetesCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	197, // 230: keysteward.fsm.v1.KubernetesCluster.kept_namespaces:type_name -> keysteward.fsm.v1.KubernetesCluster.KeptNamespacesEntry
+	162, // 231: keysteward.fsm.v1.ObserveCluster.health:type_name -> keysteward.fsm.v1.ClusterHealth
+	5,   // 232: keysteward.fsm.v1.ObserveCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	156, // 233: keysteward.fsm.v1.LogicalCloud.metadata:type_name -> keysteward.fsm.v1.Metadata
+	198, // 234: keysteward.fsm.v1.LogicalCloud.labels:type_name -> keysteward.fsm.v1.LogicalCloud.LabelsEntry
+	174, // 235: keysteward.fsm.v1.LogicalCloud.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	199, // 236: keysteward.fsm.v1.LogicalCloud.default_requests:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultRequestsEntry
+	200, // 237: keysteward.fsm.v1.LogicalCloud.default_limits:type_name -> keysteward.fsm.v1.LogicalCloud.DefaultLimitsEntry
+	201, // 238: keysteward.fsm.v1.LogicalCloud.annotations:type_name -> keysteward.fsm.v1.LogicalCloud.AnnotationsEntry
+	169, // 239: keysteward.fsm.v1.LogicalCloud.identities:type_name -> keysteward.fsm.v1.Identities
+	6,   // 240: keysteward.fsm.v1.LogicalCloud.state:type_name -> keysteward.fsm.v1.CloudState
+	166, // 241: keysteward.fsm.v1.LogicalCloud.plan:type_name -> keysteward.fsm.v1.CloudPlan
+	175, // 242: keysteward.fsm.v1.LogicalCloud.key:type_name -> keysteward.fsm.v1.CloudKey
+	176, // 243: keysteward.fsm.v1.LogicalCloud.actions:type_name -> keysteward.fsm.v1.CloudAction
+	165, // 244: keysteward.fsm.v1.LogicalCloud.disputed:type_name -> keysteward.fsm.v1.DisputedCloud
+	178, // 245: keysteward.fsm.v1.CloudPlan.permissions:type_name -> keysteward.fsm.v1.UserPermission
+	179, // 246: keysteward.fsm.v1.CloudPlan.quotas:type_name -> keysteward.fsm.v1.ClusterQuota
+	167, // 247: keysteward.fsm.v1.CloudPlan.settings:type_name -> keysteward.fsm.v1.CloudSettings
+	202, // 248: keysteward.fsm.v1.CloudSettings.labels:type_name -> keysteward.fsm.v1.CloudSettings.LabelsEntry
+	168, // 249: keysteward.fsm.v1.CloudSettings.users:type_name -> keysteward.fsm.v1.CloudUser
+	174, // 250: keysteward.fsm.v1.CloudSettings.cluster_roles:type_name -> keysteward.fsm.v1.ClusterRoleGrant
+	203, // 251: keysteward.fsm.v1.CloudSettings.default_requests:type_name -> keysteward.fsm.v1.CloudSettings.DefaultRequestsEntry
+	204, // 252: keysteward.fsm.v1.CloudSettings.default_limits:type_name -> keysteward.fsm.v1.CloudSettings.DefaultLimitsEntry
+	205, // 253: keysteward.fsm.v1.CloudSettings.annotations:type_name -> keysteward.fsm.v1.CloudSettings.AnnotationsEntry
+	170, // 254: keysteward.fsm.v1.CloudUser.identity:type_name -> keysteward.fsm.v1.Identity
+	206, // 255: keysteward.fsm.v1.Identities.users:type_name -> keysteward.fsm.v1.Identities.UsersEntry
+	175, // 256: keysteward.fsm.v1.UserKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	156, // 257: keysteward.fsm.v1.ClusterReference.metadata:type_name -> keysteward.fsm.v1.Metadata
+	156, // 258: keysteward.fsm.v1.UserPermission.metadata:type_name -> keysteward.fsm.v1.Metadata
+	156, // 259: keysteward.fsm.v1.ClusterQuota.metadata:type_name -> keysteward.fsm.v1.Metadata
+	207, // 260: keysteward.fsm.v1.ClusterQuota.hard:type_name -> keysteward.fsm.v1.ClusterQuota.HardEntry
+	156, // 261: keysteward.fsm.v1.KeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	156, // 262: keysteward.fsm.v1.ClusterLabel.metadata:type_name -> keysteward.fsm.v1.Metadata
+	156, // 263: keysteward.fsm.v1.ClusterKeyValues.metadata:type_name -> keysteward.fsm.v1.Metadata
+	156, // 264: keysteward.fsm.v1.Controller.metadata:type_name -> keysteward.fsm.v1.Metadata
+	7,   // 265: keysteward.fsm.v1.Certificate.state:type_name -> keysteward.fsm.v1.CertificateState
+	157, // 266: keysteward.fsm.v1.PutObject.object:type_name -> keysteward.fsm.v1.Object
+	157, // 267: keysteward.fsm.v1.DeleteObject.object:type_name -> keysteward.fsm.v1.Object
+	20,  // 268: keysteward.fsm.v1.ActOnCloud.action:type_name -> keysteward.fsm.v1.ActOnCloud.Action
+	188, // 269: keysteward.fsm.v1.ActOnCloud.key:type_name -> keysteward.fsm.v1.InstallCloudKey
+	175, // 270: keysteward.fsm.v1.InstallCloudKey.key:type_name -> keysteward.fsm.v1.CloudKey
+	190, // 271: keysteward.fsm.v1.InstallCloudKey.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	190, // 272: keysteward.fsm.v1.RequestCertificates.requests:type_name -> keysteward.fsm.v1.CertificateRequest
+	192, // 273: keysteward.fsm.v1.ObserveCertificates.observations:type_name -> keysteward.fsm.v1.CertificateObservation
+	21,  // 274: keysteward.fsm.v1.CertificateObservation.kind:type_name -> keysteward.fsm.v1.CertificateObservation.Kind
+	5,   // 275: keysteward.fsm.v1.IdentifyCluster.user_credential:type_name -> keysteward.fsm.v1.UserCredential
+	170, // 276: keysteward.fsm.v1.Identities.UsersEntry.value:type_name -> keysteward.fsm.v1.Identity
+	208, // 277: keysteward.fsm.v1.level:extendee -> google.protobuf.FieldOptions
+	209, // 278: keysteward.fsm.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	279, // [279:279] is the sub-list for method output_type
+	279, // [279:279] is the sub-list for method input_type
+	279, // [279:279] is the sub-list for extension type_name
+	277, // [277:279] is the sub-list for extension extendee
+	0,   // [0:277] is the sub-list for field type_name
 }
 
 func init() { file_fsm_fsmpb_fsm_proto_init() }
@@ -19170,7 +19259,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 		(*Record_SubmittedExit)(nil),
 		(*Record_ObservedCredentials)(nil),
 	}
-	file_fsm_fsmpb_fsm_proto_msgTypes[134].OneofWrappers = []any{
+	file_fsm_fsmpb_fsm_proto_msgTypes[135].OneofWrappers = []any{
 		(*Object_Project)(nil),
 		(*Object_Provider)(nil),
 		(*Object_Cluster)(nil),
@@ -19190,7 +19279,7 @@ func file_fsm_fsmpb_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_fsmpb_fsm_proto_rawDesc), len(file_fsm_fsmpb_fsm_proto_rawDesc)),
 			NumEnums:      22,
-			NumMessages:   185,
+			NumMessages:   186,
 			NumExtensions: 2,
 			NumServices:   0,
 		},
