@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -40,36 +42,82 @@ func StopKindOf(reason string) StopKind {
 	return StoppedByOtherSender
 }
 
-// recordStop stops deposits from an account. If the account is already stopped, it only updates the stop when nonce is
-// higher than the recorded one.
-func (w depositTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
-	since := w.cmd.GetWallMs()
-	if old := a.GetStop(); old != nil {
-		if nonce <= old.GetNonce() {
-			return
+// stopSeparator joins the reasons of a stop.
+const stopSeparator = "; also: "
+
+// maxReasonsOfKind bounds a stop, since every pending deposit can add a reason. The audit log has them all.
+const maxReasonsOfKind = 4
+
+// StopKindsOf returns the kinds of all reasons of a stop, each once.
+func StopKindsOf(reasons string) (kinds []StopKind) {
+	for reason := range strings.SplitSeq(reasons, stopSeparator) {
+		if kind := StopKindOf(reason); !slices.Contains(kinds, kind) {
+			kinds = append(kinds, kind)
 		}
-		since = old.GetSinceWallMs()
 	}
-	a = proto.CloneOf(a)
-	a.Stop = &fsmpb.Stop{Reason: truncate(reason), Nonce: nonce, SinceWallMs: since}
-	mustInsert(w.txn, tableAccounts, a)
-	w.record("account.stop", hexName(a.GetAddress()), a.GetStop().GetReason())
+	return kinds
 }
 
-// addStop stops an account for one more reason. The operator ends all of them with one command, and so must see all. A
-// front-run deposit comes first, because the reason's beginning decides what the operator is advised to do.
-func (w depositTxn) addStop(a *fsmpb.Account, reason string, nonce uint64) {
-	switch earlier := a.GetStop().GetReason(); {
-	case strings.Contains(earlier, reason):
-		reason = earlier
-	case strings.Contains(reason, earlier):
-	case StopKindOf(reason) == StoppedByFrontRun:
-		reason += "; also: " + earlier
-	default:
-		reason = earlier + "; also: " + reason
+// recordStop is [depositTxn.addStop] for a reason that a command has brought.
+func (w depositTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
+	if !w.follows(stopsKeepTheirReasons) {
+		w.replaceStop(a, reason, nonce)
+		return
 	}
-	nonce = max(nonce, a.GetStop().GetNonce())
+	w.addStop(a, truncate(reason), nonce)
+}
+
+// addStop stops an account for further reasons. The operator ends all of them with one command, and so must see all.
+func (w depositTxn) addStop(a *fsmpb.Account, further string, nonce uint64) {
+	if !w.follows(stopsKeepTheirReasons) {
+		w.extendStop(a, further, nonce)
+		return
+	}
+	old := a.GetStop()
+	var reasons []string
+	if old != nil {
+		reasons = strings.Split(old.GetReason(), stopSeparator)
+	}
+	for reason := range strings.SplitSeq(further, stopSeparator) {
+		reasons = withStopReason(reasons, truncate(reason), nonce > old.GetNonce())
+	}
 	a = proto.CloneOf(a)
-	a.Stop = nil
-	w.recordStop(a, reason, nonce)
+	a.Stop = &fsmpb.Stop{
+		Reason: strings.Join(reasons, stopSeparator), Nonce: max(nonce, old.GetNonce()),
+		SinceWallMs: cmp.Or(old.GetSinceWallMs(), w.cmd.GetWallMs()),
+	}
+	if !proto.Equal(a.GetStop(), old) {
+		mustInsert(w.txn, tableAccounts, a)
+		w.record("account.stop", hexName(a.GetAddress()), further)
+	}
+}
+
+// withStopReason adds a reason, or updates the details of a known one if they are newer. A front-run deposit comes first, because
+// older programs advise by the beginning alone.
+func withStopReason(reasons []string, reason string, newer bool) []string {
+	var ofKind []int
+	for i, known := range reasons {
+		if withoutDetails(known) == withoutDetails(reason) {
+			if newer {
+				reasons[i] = reason
+			}
+			return reasons
+		}
+		if StopKindOf(known) == StopKindOf(reason) {
+			ofKind = append(ofKind, i)
+		}
+	}
+	switch {
+	case len(ofKind) >= maxReasonsOfKind:
+		reasons[slices.Max(ofKind)] = reason
+		return reasons
+	case StopKindOf(reason) == StoppedByFrontRun:
+		return slices.Insert(reasons, 0, reason)
+	}
+	return append(reasons, reason)
+}
+
+func withoutDetails(reason string) string {
+	cause, _, _ := strings.Cut(strings.TrimPrefix(reason, FrontRun), ": ")
+	return cause
 }

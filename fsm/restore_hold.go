@@ -47,7 +47,7 @@ func stopOf(m *fsmpb.Meta, a *fsmpb.Account) *fsmpb.Stop {
 	// Every waiting pod is shown this text, so it names no pool and no other pod.
 	reason := HeldStop + ": check in keysteward restore status what would be paid, then run keysteward deposits resume"
 	if own != nil {
-		reason = own.GetReason() + "; also: " + reason
+		reason = own.GetReason() + stopSeparator + reason
 	}
 	return &fsmpb.Stop{
 		Reason: reason, Nonce: max(own.GetNonce(), a.GetNextNonce()), SinceWallMs: cmp.Or(own.GetSinceWallMs(), r.GetConfirmedWallMs()),

@@ -64,7 +64,7 @@ var subjectFiles = map[string]*regexp.Regexp{
 	"clusterTxn": regexp.MustCompile(`^(session|feature|network)\.`),
 	"keyTxn":     regexp.MustCompile(`^key_`),
 	"poolTxn":    regexp.MustCompile(`^pool[_.]`),
-	"depositTxn": regexp.MustCompile(`^deposit[_.]`),
+	"depositTxn": regexp.MustCompile(`^(legacy_)?deposit[_.]`),
 	"signingTxn": regexp.MustCompile(`^(legacy_)?signing[_.]`),
 	"cloudTxn":   regexp.MustCompile(`^cloud[_.]`),
 	"restoreTxn": regexp.MustCompile(`^(legacy_)?restore[_.]`),

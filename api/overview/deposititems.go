@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/access"
@@ -65,25 +66,38 @@ func (c *census) stopItem(a *fsmpb.Account, stop *fsmpb.Stop) item {
 		kind: attention.DepositsStopped, object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped",
 		since: httpserver.Time(stop.GetSinceWallMs()), concerns: c.podsWait, command: "keysteward deposits resume",
 	}
-	switch reason := stop.GetReason(); fsm.StopKindOf(reason) {
-	case fsm.StoppedByFrontRun:
-		it.text = withReason("A deposit went to another owner", reason)
-		it.action = frontRunAction
-	case fsm.StoppedByUnexplainedNonces:
-		it.text = withReason("The cluster may lack keys that it paid for", reason)
-		it.action = "Top-ups are harmless. For missing keys, restore a newer backup or restart the nodes with --seed-start-indexes."
-	case fsm.StoppedByFork:
-		it.text = withReason("A deposit could be lost", reason)
-		it.action = "Upgrade Keysteward, or make sure that the fork leaves deposits as they are. Then resume."
-	case fsm.StoppedByHold:
-		it.text = "Payments are held after a restore, because the backup can have orders that were withdrawn or corrected since."
-		it.action = "Check what would be paid, correct it, and then resume deposits."
+	kinds := fsm.StopKindsOf(stop.GetReason())
+	it.text = withReason(stopAdvice[kinds[0]].text, stop.GetReason())
+	if kinds[0] == fsm.StoppedByHold {
+		it.text = stopAdvice[fsm.StoppedByHold].text
 		it.command = "keysteward restore status"
-	case fsm.StoppedByOtherSender:
-		it.text = withReason("Another program used the funding account", reason)
-		it.action = "Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice."
 	}
+	var actions []string
+	if len(kinds) > 1 {
+		actions = []string{"Resuming ends all these stops, so first deal with each."}
+	}
+	for _, kind := range kinds {
+		actions = append(actions, stopAdvice[kind].action)
+	}
+	it.action = strings.Join(actions, " ")
 	return it
+}
+
+var stopAdvice = map[fsm.StopKind]struct{ text, action string }{
+	fsm.StoppedByFrontRun: {"A deposit went to another owner", frontRunAction},
+	fsm.StoppedByUnexplainedNonces: {
+		"The cluster may lack keys that it paid for",
+		"Top-ups are harmless. For missing keys, restore a newer backup or restart the nodes with --seed-start-indexes.",
+	},
+	fsm.StoppedByFork: {"A deposit could be lost", "Upgrade Keysteward, or make sure that the fork leaves deposits as they are. Then resume."},
+	fsm.StoppedByHold: {
+		"Payments are held after a restore, because the backup can have orders that were withdrawn or corrected since.",
+		"Check what would be paid, correct it, and then resume deposits.",
+	},
+	fsm.StoppedByOtherSender: {
+		"Another program used the funding account",
+		"Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice.",
+	},
 }
 
 func (c *census) depositItems(view *fsm.View, network string) (items []item) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -22,7 +23,7 @@ func resume(r Request) (*Dialog, error) {
 		}
 		seen := wire.SeenStop{Account: address, ChainID: httpserver.Int(a.GetChainId()), Nonce: httpserver.Int(stop.GetNonce())}
 		d := &Dialog{
-			Title: "Resume deposits", Seen: fmt.Sprint(seen.ChainID, seen.Nonce),
+			Title: "Resume deposits", Seen: fmt.Sprint(seen.ChainID, seen.Nonce, fsm.StopKindsOf(stop.GetReason())),
 			Text: fmt.Sprintf("Deposits from %s stopped before nonce %d: %s", address, seen.Nonce, stop.GetReason()),
 			Danger: &Danger{
 				Title: "Another party may have the key of the funding account", Name: address[:8], Button: "Resume deposits",
@@ -31,9 +32,12 @@ func resume(r Request) (*Dialog, error) {
 			},
 			run: func(url.Values) error { return r.Invoke(http.MethodPost, "/v1/deposits/resume", seen, nil) },
 		}
-		if fsm.StopKindOf(stop.GetReason()) == fsm.StoppedByFork {
-			d.Danger.Title = "A deposit cannot be taken back"
-			d.Danger.Text = "You confirm that deposits still work as before the fork."
+		if kinds := fsm.StopKindsOf(a.GetStop().GetReason()); slices.Contains(kinds, fsm.StoppedByFork) {
+			if len(kinds) == 1 {
+				d.Danger.Title = "A deposit cannot be taken back"
+				d.Danger.Text = ""
+			}
+			d.Danger.Text = strings.TrimSpace(d.Danger.Text + " You confirm that deposits still work as before the fork.")
 		}
 		if !r.View.PaymentsHeld() {
 			return d, nil
