@@ -151,7 +151,7 @@ func (w depositTxn) signDeposits(c *fsmpb.SignDeposits) Result {
 		if d == nil || !w.isWanted(d) || seen[string(s.GetPubkey())] {
 			return Result{Refusal: refuseDepositNotPlanned(s.GetPubkey())}
 		}
-		if refusal := checkSigned(s); refusal != nil {
+		if refusal := cmp.Or(checkSigned(s), w.restores().refuseDisputedOwner(w.key(s.GetPubkey()), s.GetCredentials())); refusal != nil {
 			return Result{Refusal: refusal}
 		}
 		t := termsOf(w.txn, w.key(s.GetPubkey()).GetOrigin())

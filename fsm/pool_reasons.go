@@ -28,6 +28,7 @@ var (
 	refuseOfferDiffers        = reason3(Exists, "offer-differs", "batch count gwei", "")
 	refuseOfferInvalid        = reason1(Invalid, "offer-invalid", "batch", "")
 	refuseOffersUnknown       = reason0(OffersUnknown, "offers-unknown", "", "")
+	refuseOwnerDisputed       = reason1(WrongState, "owner-disputed", "pool", "")
 	refusePoolDiffers         = reason2(WrongState, "pool-differs", "pod pool", "")
 	refusePoolInUse           = reason3(InUse, "pool-in-use", "pool keys pods", "")
 	refusePoolInvalid         = reason1(Invalid, "pool-invalid", "pool", "")

@@ -33,7 +33,7 @@ func KeepsNamespace(c *fsmpb.LogicalCloud) bool {
 
 // narrowClouds compares each cloud with the discarded state, if that is one of this cluster. The argument later is false if that
 // state is known not to continue the backup.
-func (w restoreTxn) narrowClouds(old *entryTxn, later bool) {
+func (w restoreTxn) narrowClouds(old *entryTxn, order ages, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		old = nil
 	} else {
@@ -42,25 +42,29 @@ func (w restoreTxn) narrowClouds(old *entryTxn, later bool) {
 	for _, o := range gather(objectsUnder(w.txn, kindCloud)) {
 		// An admin cloud has neither users nor a namespace.
 		if !o.GetCloud().GetAdmin() {
-			w.narrowCloud(o, old, later)
+			topic := topicCloud + objectPath(o)
+			w.narrowCloud(o, old, order.of(topic, topicClusters), later || order.onlyDiscarded[topic])
 		}
 	}
 }
 
 // narrowCloud gets a nil state if there is none to compare with.
-func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, later bool) {
+func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, itsAge age, later bool) {
 	next, c := copyCloud(o)
 	var was *fsmpb.LogicalCloud
 	if old != nil {
 		was = old.clouds().cloud(c.GetProject(), c.GetMetadata().GetName()).GetCloud()
 	}
 	c.KeepNamespace = c.GetKeepNamespace() || was.GetKeepNamespace()
+	if itsAge == ageOlder && w.meta.GetRestore().GetUncompared() {
+		old = nil
+	}
 	deletesAlike, withheld := w.compareRemovals(c, old)
 	switch {
 	case !IsUp(c):
 	case old == nil:
 		withheld = append(withheld, suspendGroups(c)...)
-	default:
+	case itsAge != ageOlder:
 		withheld = slices.Concat(withheld, w.narrowGrants(c, was, old, later), was.GetDisputed().GetWithheld())
 	}
 	withheld = append(withheld, c.GetDisputed().GetWithheld()...)

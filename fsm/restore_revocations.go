@@ -17,13 +17,16 @@ import (
 // It cannot simply keep the discarded state's settings, because it may be meant to undo an attacker's. So where the states
 // disagree, the safe side of each field is in force (restore_sides.go), and the row is marked as disputed. The mark keeps what the
 // operator needs in order to choose. It survives further restores, and ends when she applies the row again, in either version.
+// What the backup has since replaced is not disputed (restore_ages.go).
 
 // keepRevocations runs after the pools of the discarded state (old) were copied, and before the clouds get new generations.
 func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *entryTxn) {
-	w.narrowPools(backup, old)
+	order := w.compareAges(backup, old)
+	w.doubtUndatedDisputes(backup.Meta().GetRestore())
+	w.narrowPools(backup, old, order)
 	later := old.restores().mayHaveSeen(backup)
-	w.narrowClouds(old, later)
-	w.markRevokedTokens(old, later)
+	w.narrowClouds(old, order, later)
+	w.markRevokedTokens(old, order, later)
 	w.tokens().keepSuspensions(old)
 	if !c.GetKeepRemovedKeks() {
 		removed := slices.Concat(c.GetRemovedKeks(), old.meta.GetRestore().GetRemovedKeks(), backup.RemovedKEKs())
@@ -36,28 +39,54 @@ func (v *View) KeepsRevocations() bool { return restoresKeepRevocations.holdsIn(
 
 // narrowPools compares each pool with the discarded one of its name. That also counts if the discarded state is another
 // cluster's, because an operator may have applied her present files to the new cluster.
-func (w restoreTxn) narrowPools(backup *View, old *entryTxn) {
+func (w restoreTxn) narrowPools(backup *View, old *entryTxn, order ages) {
 	for _, p := range gather(w.view().Pools()) {
 		p = copyPool(p)
 		states := []*View{backup, old.view()}
+		itsAge := order.of(topicPool + p.GetName())
 		switch was := poolByName(old.txn, p.GetName()); {
 		case was == nil:
 			states = []*View{backup}
+		case poolByName(backup.txn, p.GetName()).GetDeleted() && itsAge != ageLater:
+			w.closeAgain(p, itsAge)
 		case backup.Pool(p.GetName()) == nil:
 			p.Disputed = was.GetDisputed() // keepPools has copied the pool.
-		default:
-			narrowPool(p, was)
+		case itsAge != ageOlder:
+			narrowPool(p, was, itsAge == ageUnknown || was.GetDisputed().GetUnordered())
 		}
 		mustInsert(w.txn, tablePools, p)
 		w.takeKeysFromBarredPods(p, states)
 	}
 }
 
-func narrowPool(p, was *fsmpb.Pool) {
+// closeAgain handles a pool that the backup has deleted, and that keepPools took for a new one of that name.
+func (w restoreTxn) closeAgain(p *fsmpb.Pool, itsAge age) {
+	p.Deleted = itsAge == ageOlder
+	for k := range w.view().Keys(nil) {
+		if PoolID(k) == p.GetId() && k.GetRetiredReason() == "" {
+			p.Deleted = false
+		}
+	}
+	if !p.GetDeleted() {
+		p.Disputed = &fsmpb.DisputedPool{Backup: p.GetSettings(), Discarded: p.GetSettings(), Deleted: true, Unordered: true}
+		p.Settings = proto.CloneOf(p.GetSettings())
+		p.Settings.Namespaces = nil
+	}
+}
+
+func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	// The settings of a disputed pool are a restore's doing. What the operator last chose is in the dispute.
 	chosen := cmp.Or(was.GetDisputed().GetDiscarded(), was.GetSettings())
 	deleted := was.GetDeleted() || was.GetDisputed().GetDeleted()
 	saved := p.GetSettings()
+	original := cmp.Or(p.GetDisputed().GetBackup(), saved)
+	if was.GetDisputed().GetUnordered() {
+		chosen = joinRivals(original, chosen, was.GetDisputed().GetBackup())
+	}
+	if unordered && p.GetDisputed() != nil {
+		chosen = joinRivals(original, chosen, p.GetDisputed().GetDiscarded())
+		deleted = deleted || p.GetDisputed().GetDeleted()
+	}
 	p.Settings = narrowSettings(saved, chosen)
 	if deleted {
 		p.Settings.Namespaces = nil
@@ -65,8 +94,24 @@ func narrowPool(p, was *fsmpb.Pool) {
 	narrowed := differIn(common, saved.ProtoReflect(), p.GetSettings().ProtoReflect())
 	redirected := differIn(neither, saved.ProtoReflect(), chosen.ProtoReflect())
 	if deleted || narrowed || redirected || p.GetDisputed() != nil {
-		p.Disputed = &fsmpb.DisputedPool{Backup: cmp.Or(p.GetDisputed().GetBackup(), saved), Discarded: chosen, Deleted: deleted}
+		p.Disputed = &fsmpb.DisputedPool{Backup: original, Discarded: chosen, Deleted: deleted, Unordered: unordered}
 	}
+}
+
+// joinRivals makes one version of two, either of which can be the latest. It disagrees with the backup's wherever one of them does.
+func joinRivals(saved, a, b *fsmpb.PoolSettings) *fsmpb.PoolSettings {
+	if proto.Equal(b, saved) {
+		return a
+	}
+	s := narrowSettings(a, b)
+	s.Bidding = commonBidding(a.GetBidding(), b.GetBidding())
+	if bytes.Equal(a.GetFeeRecipient(), saved.GetFeeRecipient()) {
+		s.FeeRecipient = b.GetFeeRecipient()
+	}
+	if bytes.Equal(a.GetWithdrawalAddress(), saved.GetWithdrawalAddress()) {
+		s.WithdrawalAddress = b.GetWithdrawalAddress()
+	}
+	return s
 }
 
 // narrowSettings returns the backup's settings with the safe side of each field.
@@ -149,7 +194,7 @@ func (w restoreTxn) keepFeeRecipients() {
 
 // markRevokedTokens marks the tokens that the discarded state of this cluster no longer accepted. If that state is older than the
 // backup, it lacks tokens that nobody has revoked, so only its audit records count.
-func (w restoreTxn) markRevokedTokens(old *entryTxn, later bool) {
+func (w restoreTxn) markRevokedTokens(old *entryTxn, order ages, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		return
 	}
@@ -160,9 +205,14 @@ func (w restoreTxn) markRevokedTokens(old *entryTxn, later bool) {
 		}
 	}
 	for _, t := range gather(w.view().Tokens("")) {
+		topic := topicToken + t.GetId()
+		if order.of(topic) == ageOlder {
+			continue
+		}
 		was := old.view().Token(t.GetId())
-		gone := was == nil && (later || recorded[t.GetId()])
-		if gone || was.GetRevoked() || (was != nil && allowsOtherwise(t, was, later)) {
+		changed := later || order.onlyDiscarded[topic]
+		gone := was == nil && (changed || recorded[t.GetId()])
+		if gone || was.GetRevoked() || (was != nil && allowsOtherwise(t, was, changed)) {
 			t = proto.CloneOf(t)
 			t.Revoked = true
 			mustInsert(w.txn, tableTokens, t)
@@ -180,9 +230,7 @@ func allowsOtherwise(t, was *fsmpb.Token, later bool) bool {
 
 // mayHaveSeen reports whether this state continues the backup's history, or has replaced a state that may have.
 func (w restoreTxn) mayHaveSeen(backup *View) bool {
-	head := backup.AuditHead()
-	continues := head.Seq < w.meta.GetFirstAudit() || bytes.Equal(w.view().AuditBy(head.Seq).GetHash(), head.Hash)
-	return continues || w.meta.GetRestore().GetReplacedCluster() == w.meta.GetClusterId()
+	return w.continues(backup) || w.meta.GetRestore().GetReplacedCluster() == w.meta.GetClusterId()
 }
 
 // RemovedKEKs returns the IDs of the key-encryption keys whose removal a restore has undone. Until they are removed again, their

@@ -34,8 +34,9 @@ const (
 
 // safeSides declares the side of every field of settings, objects, tokens and the keyring. A test fails for a field without one.
 //
-// The entry for PoolSettings is executed by [narrowSettings], so a new setting needs only its word here. The other entries
-// describe restore_revocations.go and restore_clouds.go. A released field never changes its side without a new feature level.
+// The entry for PoolSettings is executed by [narrowSettings], so a new setting needs only its word here. Of disputed
+// builders, pods get [BiddingOf]. The other entries describe restore_revocations.go and restore_clouds.go. A released field never
+// changes its side without a new feature level.
 var safeSides = map[protoreflect.Name]map[side]string{
 	"PoolSettings": {
 		neither:  "fee_recipient withdrawal_address bidding",

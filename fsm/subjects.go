@@ -70,6 +70,7 @@ type cloudTxn struct{ *entryTxn }
 //
 //   - Keys: blockAdopted, endCarriedPause, explainNonce, quarantineWithoutPod and samePool.
 //   - The restore's record: changeRestore, holdAfterUpgrade and settleRemovedKEK.
+//   - Disputes: refuseDisputedOwner and doubtUndatedDisputes.
 //   - The end of an upload: dropStaged.
 type restoreTxn struct{ *entryTxn }
 

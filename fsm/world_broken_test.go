@@ -44,7 +44,7 @@ var brokenRules = map[string]brokenRule{
 	"removals keep namespaces":    {"restore_clouds.go", "w.clouds().keepNamespace(c)", ""},
 	"groups are suspended":        {"restore_clouds.go", "c.Plan.Settings.Groups = nil", ""},
 	"pools are narrowed":          {"restore_revocations.go", "narrowSettings(saved, chosen)\n", "proto.CloneOf(saved)\n"},
-	"pools stay closed":           {"restore_revocations.go", "p.Settings.Namespaces = nil", ""},
+	"pools stay closed":           {"restore_revocations.go", "if deleted {", "if false {"},
 	"barred pods lose their keys": {"restore_revocations.go", "w.takeKeysFromBarredPods(p, states)", "_ = states"},
 	"fee recipients are named":    {"restore_revocations.go", "redirected := ", "redirected := false && "},
 	"disputes carry over":         {"restore_revocations.go", "was.GetDisputed().GetDiscarded(), ", ""},
@@ -52,6 +52,15 @@ var brokenRules = map[string]brokenRule{
 	"tokens stay revoked":         {"restore_revocations.go", "t.Revoked = true", ""},
 	"removed keys are listed":     {"restore_revocations.go", "!c.GetKeepRemovedKeks()", "false"},
 	"canceled deposits retire":    {"deposit_canceled.go", "if isLost(d) && pool", "if false && pool"},
+
+	"older values lapse":         {"restore_ages.go", "case !in(a.onlyDiscarded):", "case false:"},
+	"dropped choices count":      {"restore_ages.go", "slices.Concat(droppedChoices(backup), dropped)", "nil"},
+	"unknown ages are named":     {"restore_ages.go", "return ageUnknown", "return ageLater"},
+	"a loss is remembered":       {"restore_ages.go", "a.onlyDiscarded[topicLoss] ||", ""},
+	"older pools stay deleted":   {"restore_revocations.go", "w.closeAgain(p, itsAge)", ""},
+	"disputed owners are unpaid": {"restore_disputes.go", "w.follows(disputesMoveNoMoney)", "false"},
+	"disputed builders are cut":  {"restore_disputes.go", "p.GetDisputed() == nil", "true"},
+	"the lower cap holds":        {"restore_disputes.go", "min(a.GetMaxExec", "max(a.GetMaxExec"},
 }
 
 // secondGuards has the rules that another file enforces too. Their build must lack both.

@@ -62,6 +62,9 @@ func (w *world) grantAll() {
 	w.cloud.permission.Verbs = []string{"delete", "get"}
 	w.applyCloud()
 	w.manifests[customerPool] = poolSettings(2, func(s *fsmpb.PoolSettings) { s.FeeRecipient = s.GetWithdrawalAddress() })
+	if w.level >= RevocationLevel {
+		w.manifests[customerPool].Bidding = &fsmpb.Bidding{Builders: []*fsmpb.Builder{{Url: "a", MaxExecutionPaymentGwei: 9}, {Url: "b"}}}
+	}
 	w.manifests[closingPool] = poolSettings(3)
 	w.applyManifests()
 	w.createToken()
@@ -266,6 +269,43 @@ func (w *world) replaceFeeRecipient() {
 	}
 }
 
+// chooseUnorderedRecipients applies the pools for which "restore status" advises neither fee recipient.
+func (w *world) chooseUnorderedRecipients() {
+	for p := range w.view().Pools() {
+		if FeeRecipientReverted(p) && p.GetDisputed().GetUnordered() {
+			w.changePool(p.GetName(), func(*fsmpb.PoolSettings) {})
+		}
+	}
+}
+
+// distrustBuilder removes the last builder, or stops counting the promises of the first.
+func (w *world) distrustBuilder() {
+	before := rightsOfBuilders(w.manifests[customerPool].GetBidding())
+	if len(before) == 0 {
+		return
+	}
+	w.changePool(customerPool, func(s *fsmpb.PoolSettings) {
+		if builders := s.GetBidding().GetBuilders(); w.oneIn(2) {
+			s.Bidding.Builders = builders[:len(builders)-1]
+		} else {
+			builders[0].MaxExecutionPaymentGwei = 0
+		}
+	})
+	for _, r := range before {
+		w.takenBack[r] = !slices.Contains(rightsOfBuilders(w.manifests[customerPool].GetBidding()), r)
+	}
+}
+
+func rightsOfBuilders(bidding *fsmpb.Bidding) (rights []right) {
+	for _, b := range bidding.GetBuilders() {
+		rights = append(rights, right("builder "+b.GetUrl()))
+		if b.GetMaxExecutionPaymentGwei() > 0 {
+			rights = append(rights, right("promise "+b.GetUrl()))
+		}
+	}
+	return rights
+}
+
 // barNamespace takes the customer's pool away from the namespace of its pod.
 func (w *world) barNamespace() {
 	if !w.changePool(customerPool, func(s *fsmpb.PoolSettings) { s.Namespaces = []string{"other"} }) {
@@ -312,6 +352,7 @@ func (w *world) rightsInForce() (rights []right) {
 		if AllowsNamespace(p, "ns") || holds {
 			rights = append(rights, right("namespace "+p.GetName()))
 		}
+		rights = append(rights, rightsOfBuilders(BiddingOf(p))...)
 		// To confirm without the flag, while the status names both addresses, is to choose the backup's.
 		named := cmp.Or(p.GetDisputed().GetDiscarded(), p.GetSettings())
 		if w.keptRecipients || proto.Equal(named, p.GetSettings()) {

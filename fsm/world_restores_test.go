@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,11 +15,13 @@ type worldBackup struct {
 	view *View
 	// serial orders the backup among other events.
 	serial uint64
+	// takenBack is what the backup knows to be taken back.
+	takenBack map[right]bool
 }
 
 func (w *world) backup() {
 	w.serial++
-	w.backups = append(w.backups, worldBackup{w.view(), w.serial})
+	w.backups = append(w.backups, worldBackup{w.view(), w.serial, maps.Clone(w.takenBack)})
 }
 
 func (w *world) latestBackup(skip int) worldBackup { return w.backups[max(0, len(w.backups)-1-skip)] }
@@ -60,8 +63,43 @@ func (w *world) totalLoss() {
 	w.restore(w.latestBackup(w.random.IntN(2)))
 }
 
+// totalLossAndTwoRestores restores the last two backups in either order. What the newer one knows must hold afterwards.
+func (w *world) totalLossAndTwoRestores() {
+	older := w.latestBackup(1)
+	newer := w.latestBackup(0)
+	known := maps.Clone(w.takenBack)
+	maps.DeleteFunc(known, func(r right, _ bool) bool { return !newer.takenBack[r] })
+	w.loseDisks()
+	w.forgetRevocations("group", "deletion")
+	maps.Copy(w.takenBack, known)
+	if w.oneIn(2) {
+		w.restore(newer)
+		w.restore(older)
+		return
+	}
+	w.restore(older)
+	w.restore(newer)
+	// A needless dispute would end every history before it can do worse.
+	if newer.view.Meta().GetRestore() == nil && w.oneIn(2) {
+		w.checkNothingOlderIsDisputed()
+	}
+}
+
+// checkNothingOlderIsDisputed allows only what every restore into a new cluster withholds.
+func (w *world) checkNothingOlderIsDisputed() {
+	for p := range w.view().Pools() {
+		w.forbid(p.GetDisputed() != nil, olderDisputed, "pool %s", p.GetName())
+	}
+	for t := range w.view().Tokens("") {
+		w.forbid(t.GetRevoked(), olderDisputed, "token %s", t.GetId())
+	}
+	for _, what := range w.storedCloud().GetDisputed().GetWithheld() {
+		w.forbid(!strings.HasPrefix(what, "group ") && !strings.HasPrefix(what, WithheldDeletion), olderDisputed, "%s", what)
+	}
+}
+
 // recoverNode is "cluster recover" on a node that has the whole log.
-func (w *world) recoverNode() { w.restore(worldBackup{w.view(), w.serial}) }
+func (w *world) recoverNode() { w.restore(worldBackup{view: w.view(), serial: w.serial}) }
 
 // recoverStaleNode is "cluster recover" on a node that stopped when the last backup was made.
 func (w *world) recoverStaleNode() {
@@ -148,6 +186,7 @@ func (w *world) confirm() {
 	}
 	w.untold = false
 	w.confirmTokens()
+	w.chooseUnorderedRecipients()
 	w.keptRecipients = w.oneIn(2) && w.view().KeepsRevocations()
 	w.r.ok(&fsmpb.ConfirmRestore{
 		Number: number, Proof: proof(), WaitMs: worldWaitMS, QuietEpoch: quiet, HoldDeposits: hold, KeepFeeRecipients: w.keptRecipients,

@@ -63,6 +63,9 @@ var rareHistories = []string{
 	"grant-all ask-customer lead mine lead backup restore-any lead restore-last resume bar-namespace backup restore-last confirm",
 	// A new cluster revokes a token, and then gets a newer backup that has it.
 	"grant-all backup create-token backup total-loss revoke-token restore-last confirm",
+	// Two backups come from different histories, or lack what only the lost disks knew.
+	"grant-all backup replace-recipient backup total-loss replace-recipient backup total-loss-two-restores confirm",
+	"grant-all backup backup narrow-cloud total-loss-two-restores confirm",
 }
 
 func playRareHistories(t *testing.T) {
@@ -102,6 +105,11 @@ func TestModelFindsTheFaultsOfLevel8(t *testing.T) {
 	requireHarms(t, HoldLevel, harms...)
 }
 
+func TestModelFindsTheFaultsOfLevel9(t *testing.T) {
+	t.Parallel()
+	requireHarms(t, RevocationLevel, wrongOwner, olderDisputed, takenBackHarm("fee-recipient"))
+}
+
 func requireHarms(t *testing.T, level uint32, missing ...harm) {
 	t.Helper()
 	for seed := uint64(0); seed < 4000 && len(missing) > 0; seed++ {
@@ -139,6 +147,7 @@ const (
 	secretUnnamed      harm = "a secret is discarded silently"
 	cannotReturn       harm = "an exported key cannot be imported"
 	retiredByOldExport harm = "an old export retires a key that has returned"
+	olderDisputed      harm = "a value is disputed although the backup has a later one"
 	numberReused       harm = "a fence or a seed index is used twice"
 	stuck              harm = "the manual does not lead back to work"
 	inconsistent       harm = "the state contradicts itself"
@@ -181,14 +190,14 @@ var actions = map[string]func(*world){
 	"terminate": (*world).terminateCloud, "save-namespace": (*world).saveNamespace, "delete-cloud": (*world).deleteCloud,
 	"create-token": (*world).createToken, "revoke-token": (*world).revokeToken, "remove-kek": func(w *world) { w.removeKEK(w.newID()) },
 	"replace-recipient": (*world).replaceFeeRecipient, "bar-namespace": (*world).barNamespace, "delete-pool": (*world).deletePool,
-	"reconcile": (*world).reconcile,
+	"reconcile": (*world).reconcile, "distrust-builder": (*world).distrustBuilder,
 
 	"backup":        (*world).backup,
 	"restore-last":  func(w *world) { w.restore(w.latestBackup(0)) },
 	"restore-older": func(w *world) { w.restore(w.latestBackup(1)) },
 	"restore-any":   func(w *world) { w.restore(pick(w, w.backups)) },
 	"total-loss":    (*world).totalLoss, "recover": (*world).recoverNode, "recover-stale": (*world).recoverStaleNode,
-	"confirm": (*world).confirm, "repair": (*world).repair,
+	"confirm": (*world).confirm, "repair": (*world).repair, "total-loss-two-restores": (*world).totalLossAndTwoRestores,
 }
 
 // These are the phrases that histories are made of. Steps that are drawn evenly almost never add up to an incident.
@@ -211,7 +220,7 @@ var (
 	revocations = []string{
 		"narrow-cloud", "narrow-cloud", "narrow-cloud", "narrow-cloud reconcile", "terminate", "terminate delete-cloud", "save-namespace",
 		"terminate backup save-namespace", "terminate backup apply-cloud", "create-token", "revoke-token", "remove-kek", "replace-recipient",
-		"bar-namespace", "delete-pool",
+		"bar-namespace", "delete-pool", "distrust-builder",
 	}
 	cancellations = []string{
 		"correct-address stranger lead", "stranger lead correct-address", "stranger lead", "resume-deposits lead", "grow-pool lead",
@@ -258,6 +267,12 @@ var themes = []theme{
 		revocations,
 		slices.Concat(disasters, []string{"restore-last restore-last", "restore-last backup restore-last", "restore-last recover"}),
 		slices.Concat(revocations, []string{"reconcile", "apply-cloud", "resume-deposits", "restore-any confirm", "recover confirm"}),
+	},
+	{
+		[]string{"grant-all reconcile backup", "grant-all reconcile backup replace-recipient"},
+		slices.Concat(revocations, []string{"replace-recipient", "correct-address", "backup"}),
+		[]string{"total-loss-two-restores", "total-loss-two-restores", "restore-older restore-last", "restore-any restore-any", "total-loss"},
+		slices.Concat(revocations, []string{"resume-deposits ask-customer lead", "restore-any confirm", "recover confirm"}),
 	},
 	{[]string{"remote lead", "remote lead backup replace mine lead export"}, moneyPhrases, disasters, aftermath},
 	{

@@ -30,9 +30,12 @@ func newWishes() wishes {
 	return wishes{manifests: map[string]*fsmpb.PoolSettings{}, gonePods: map[string]bool{}, brought: map[string]bool{}}
 }
 
+// applyManifests can leave a disputed withdrawal address undecided.
 func (w *world) applyManifests() {
 	for _, name := range slices.Sorted(maps.Keys(w.manifests)) {
-		w.try(&fsmpb.PutPool{Name: name, Settings: w.manifests[name]})
+		if !WithdrawalAddressReverted(w.view().Pool(name)) || w.oneIn(2) {
+			w.try(&fsmpb.PutPool{Name: name, Settings: w.manifests[name]})
+		}
 	}
 }
 

@@ -82,6 +82,7 @@ func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answ
 	}
 	answer := restoredBackupOf(file, before)
 	answer.Changes = new(restoreChanges(running, restored))
+	answer.SubmittedExits = submittedExits(running, restored)
 	if dryRun {
 		return httpserver.OK(answer), nil
 	}

@@ -39,6 +39,25 @@ func restoreChanges(running, restored *fsm.View) []wire.RestoreChange {
 	return append(list, disputes(restored)...)
 }
 
+// submittedExits names the exits that outlast a restore, or returns nil. One whose key the backup lacks is sent when the key is back.
+func submittedExits(running, restored *fsm.View) *[]string {
+	keys := make(map[string]bool)
+	for k := range running.AwaitedExits() {
+		if restored.SubmittedExit(k.GetPubkey()) != nil {
+			keys[httpserver.Hex(k.GetPubkey())] = true
+		}
+	}
+	for k := range restored.AwaitedExits() {
+		if !fsm.HasExitEpoch(running.Key(k.GetPubkey())) {
+			keys[httpserver.Hex(k.GetPubkey())] = true
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return new(slices.Sorted(maps.Keys(keys)))
+}
+
 func compare(kind string, before, after map[string]fields) (list []wire.RestoreChange) {
 	for _, name := range namesIn(before, after) {
 		was, existed := before[name]
@@ -80,7 +99,7 @@ func differingFields(a, b fields) []string {
 func poolsOf(view *fsm.View) map[string]fields {
 	all := make(map[string]fields)
 	for p := range view.Pools() {
-		all[p.GetName()] = fieldsOf(p.GetSettings())
+		all[p.GetName()] = settingsInForce(p)
 	}
 	return all
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ethereum/go-ethereum/common"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
@@ -50,17 +51,31 @@ func kekDispute(view *fsm.View, id string) string {
 
 func poolDispute(p *fsmpb.Pool) (details []string) {
 	d := p.GetDisputed()
-	if d.GetDeleted() {
+	if d.GetUnordered() {
+		details = append(details, "it is unknown which version you chose last")
+	}
+	if d.GetDeleted() && d.GetUnordered() {
+		details = append(details, "is deleted in one version, and gives keys to no namespace")
+	} else if d.GetDeleted() {
 		details = append(details, "was deleted after the backup, and gives keys to no namespace")
 	}
 	saved := fieldsOf(d.GetBackup())
 	earlier := fieldsOf(d.GetDiscarded())
-	now := fieldsOf(p.GetSettings())
+	now := settingsInForce(p)
 	for _, field := range differingFields(saved, earlier) {
 		details = append(details, fmt.Sprintf("%s: %s in the backup, %s before the restore; now %s",
 			field, orNone(saved[field]), orNone(earlier[field]), orNone(now[field])))
 	}
+	if fsm.WithdrawalAddressReverted(p) {
+		details = append(details, "nothing new is paid to either withdrawal address until you choose one")
+	}
 	return details
+}
+
+func settingsInForce(p *fsmpb.Pool) fields {
+	s := proto.CloneOf(p.GetSettings())
+	s.Bidding = fsm.BiddingOf(p)
+	return fieldsOf(s)
 }
 
 func cloudDispute(c *fsmpb.LogicalCloud) (details []string) {
@@ -89,12 +104,18 @@ func orNone(value string) string { return cmp.Or(value, "(none)") }
 
 // addFeeRecipients adds what the operator needs to know about fee recipients before the confirmation lets pools sign for them.
 func addFeeRecipients(w *wire.Restore, view *fsm.View) {
-	uncompared := w.ReplacedCluster != view.Meta().GetClusterId()
+	uncompared := w.ReplacedCluster != view.Meta().GetClusterId() || view.Meta().GetRestore().GetUncompared()
 	if uncompared {
 		w.FeeRecipients = make(map[string]string)
 	}
 	for p := range view.Pools() {
-		w.FeeRecipientsDiffer = w.FeeRecipientsDiffer || fsm.FeeRecipientReverted(p)
+		switch {
+		case !fsm.FeeRecipientReverted(p):
+		case p.GetDisputed().GetUnordered():
+			w.UnorderedFeeRecipients = append(w.UnorderedFeeRecipients, p.GetName())
+		default:
+			w.FeeRecipientsDiffer = true
+		}
 		if !uncompared {
 			continue
 		}

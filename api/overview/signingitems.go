@@ -141,7 +141,7 @@ func (s *snapshot) refusalItems(view *fsm.View, epoch time.Duration) (items []it
 		}
 		if pool, _ := shares.PoolOfPod(view, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}); r.Reason == "fee-recipient" &&
 			fsm.FeeRecipientReverted(view.Pool(pool)) {
-			it.action = "A restore gave the pool a former fee recipient. Do not change the client before you have read keysteward restore status."
+			it.action = "A restore gave the pool another fee recipient. Do not change the client before you have read keysteward restore status."
 		}
 		if r.Reason == "unconfirmed" {
 			it.kind = attention.AttestationRefused

@@ -3,6 +3,7 @@ package servertest
 import (
 	"bytes"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/ethereum/go-ethereum/common"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -61,4 +63,43 @@ func TestRestoreNamesWhatWasTakenBack(t *testing.T) {
 	require.Contains(t, h.get("/v1/overview").Body.String(), "restore-redirects")
 	put("acme", 0x22, "a")
 	require.Equal(t, disputes[1:], read[wire.Restore](t, h.get("/v1/restore")).Disputes)
+}
+
+func TestRestorePreviewNamesSubmittedExits(t *testing.T) {
+	t.Parallel()
+	h, v, _ := restorable(t)
+	h.node.RaiseFeatureLevel()
+	_, withoutKey := h.snapshot(v, "/v1/snapshot")
+	h.held("web", "u1", 1)
+	_, withKey := h.snapshot(v, "/v1/snapshot")
+	key := slices.Collect(h.node.View().Allocations())[0].GetKeys()[0]
+	h.propose(&fsmpb.Command{Body: &fsmpb.Command_AllowExits{AllowExits: &fsmpb.AllowExits{
+		Exits: []*fsmpb.AllowExits_Exit{{Pubkey: key, Submit: true}},
+	}}})
+	for _, file := range [][]byte{withKey, withoutKey} {
+		would := read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true&dryRun=true"))
+		require.Equal(t, &[]string{"0x" + common.Bytes2Hex(key)}, would.SubmittedExits)
+	}
+}
+
+func TestRestoreAdvisesNoFeeRecipientOfUnknownAge(t *testing.T) {
+	t.Parallel()
+	h, v, _ := restorable(t)
+	h.propose(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.RevocationLevel}}})
+	var files [][]byte
+	for recipient := range byte(3) {
+		h.propose(&fsmpb.Command{Body: &fsmpb.Command_PutPool{PutPool: &fsmpb.PutPool{Name: "acme", Settings: &fsmpb.PoolSettings{
+			WithdrawalAddress: common.HexToAddress(poolOwner).Bytes(), AmountGwei: 32e9, FeeRecipient: common.Address{recipient}.Bytes(),
+		}}}})
+		_, file := h.snapshot(v, "/v1/snapshot")
+		files = append(files, file)
+	}
+	for _, file := range files[:2] {
+		require.Equal(t, http.StatusOK, h.restore(file, "?forceOlder=true").Code)
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{NodeId: "node-a"}}})
+		h.node.RaiseFeatureLevel()
+	}
+	status := read[wire.Restore](t, h.get("/v1/restore"))
+	require.False(t, status.FeeRecipientsDiffer)
+	require.Equal(t, []string{"acme"}, status.UnorderedFeeRecipients)
 }

@@ -259,6 +259,7 @@ var words = map[string]string{ //nolint:gosec // no credentials
 	"too-many-pool-terms":  "pool {pool} has used {most} combinations of withdrawal credentials and amount, the maximum: use one of them",
 	"credentials-differ":   "key {key} is recorded with the withdrawal credentials {recorded}, not {asked}: use another key for these",
 	"deposit-terms-differ": "the deposit for key {key} has other credentials, or another amount, than the key is recorded with",
+	"owner-disputed":       "a restore disputes the withdrawal address of pool {pool}: see keysteward restore status, and apply the pool",
 	"key-not-offered":      "key {key} is neither offered nor an imported key without a deposit: create one with keysteward keys generate",
 	"key-offered": "key {key} is offered: its secret stays in the cluster, and nothing is paid for it, " +
 		"until its first deposit is final",

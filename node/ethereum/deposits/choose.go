@@ -74,11 +74,14 @@ func (p *pass) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, er
 
 // checkTerms holds back a deposit if the key's pool has set a withdrawal address or an amount that this leader's command-line
 // flags forbid. It returns the reason, or nil. The flags override the pool's settings, so that an admin's API credential
-// alone is not enough to redirect the funding account's ETH.
+// alone is not enough to redirect the funding account's ETH. A disputed address is held back too.
 func (p *pass) checkTerms(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
 	t := view.TermsOf(k)
 	switch {
 	case t == nil:
+	case view.DisputesOwner(k, t.GetCredentials()):
+		return waiting.For(waiting.OwnerNotAllowed, "a restore disputes the withdrawal address of pool %s: "+
+			"see keysteward restore status, and apply the pool", view.PoolOf(k))
 	case !p.StakePlanner().Allows(validator.Credentials(t.GetCredentials())):
 		return waiting.For(waiting.OwnerNotAllowed, "keys of pool %s have the withdrawal address %s: "+
 			"add it to the servers' --allowed-withdrawal-addresses", view.PoolOf(k), common.BytesToAddress(t.GetCredentials()))

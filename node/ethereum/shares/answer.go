@@ -58,7 +58,7 @@ type lendable struct {
 func (s *Shares) shareOf(pool *fsmpb.Pool) Share {
 	share := Share{GasLimit: pool.GetSettings().GetGasLimit(), SecondsPerSlot: s.cfg.SecondsPerSlot, SlotsPerEpoch: s.cfg.SlotsPerEpoch}
 	share.Graffiti = pool.GetSettings().GetGraffiti()
-	share.BuilderConfig = builderConfigOf(pool.GetSettings().GetBidding())
+	share.BuilderConfig = builderConfigOf(fsm.BiddingOf(pool))
 	if address := pool.GetSettings().GetFeeRecipient(); len(address) > 0 {
 		share.FeeRecipient = validator.FormatAddress([20]byte(address))
 	}

@@ -21,3 +21,12 @@ func TestDefaultAuthDataIsTheCanonicalHost(t *testing.T) {
 		require.Equal(t, want, string(AuthDataOf(&fsmpb.Builder{Url: url})), url)
 	}
 }
+
+func TestPodsGetNoDisputedBuilder(t *testing.T) {
+	t.Parallel()
+	pool := &fsmpb.Pool{
+		Settings: &fsmpb.PoolSettings{Bidding: &fsmpb.Bidding{Builders: []*fsmpb.Builder{{Url: "https://removed.example"}}}},
+		Disputed: &fsmpb.DisputedPool{Discarded: &fsmpb.PoolSettings{Bidding: &fsmpb.Bidding{}}},
+	}
+	require.Empty(t, new(Shares).shareOf(pool).BuilderConfig)
+}

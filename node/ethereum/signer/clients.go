@@ -117,7 +117,7 @@ func (c *clients) notes(view *fsm.View, now time.Time) (notes []ClientNote) {
 			delete(c.pods, id)
 			continue
 		}
-		n := known.note(now, view.Pool(pool).GetSettings().GetBidding() != nil)
+		n := known.note(now, fsm.BiddingOf(view.Pool(pool)) != nil)
 		if n == (ClientNote{}) {
 			continue
 		}

@@ -46,7 +46,7 @@ const (
 	DepositsOff Code = "deposits-off"
 	// DailyLimit means that the limit of deposits within 24 hours is reached.
 	DailyLimit Code = "daily-limit"
-	// OwnerNotAllowed means that a pool's withdrawal address is not allowed by the leader's flags. Deposits of other pools continue.
+	// OwnerNotAllowed means that a pool's withdrawal address is disputed, or not allowed by the leader's flags. Other pools continue.
 	OwnerNotAllowed Code = "owner-not-allowed"
 	// BLSCredentials means that a scheduled fork can burn deposits with BLS withdrawal credentials. Other deposits continue.
 	BLSCredentials Code = "bls-credentials"

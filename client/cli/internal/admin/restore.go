@@ -121,6 +121,9 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		if before.FeeRecipientsDiffer && !f.keepFeeRecipients {
 			kit.Warn(cmd, "pools return to the backup's fee recipients, which were changed since: see keysteward restore status")
 		}
+		for _, pool := range before.UnorderedFeeRecipients {
+			kit.Warn(cmd, "pool "+pool+" may sign for a fee recipient that you have replaced: see keysteward restore status")
+		}
 		if err := f.confirm(ctx, cmd, a, c, confirmation); err != nil {
 			return err
 		}

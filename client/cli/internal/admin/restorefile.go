@@ -163,6 +163,11 @@ func (f *restoreFlags) preview(ctx context.Context, cmd *cobra.Command, a *kit.A
 
 // printRestoreChanges uses the form of "apply --dry-run".
 func printRestoreChanges(out io.Writer, r wire.RestoredBackup) {
+	if r.SubmittedExits != nil {
+		for _, pubkey := range *r.SubmittedExits {
+			fmt.Fprintf(out, "Not undone: the submitted exit of key %s, which is sent until the chain shows it.\n", kit.OneLine(pubkey))
+		}
+	}
 	if r.Changes == nil {
 		return
 	}

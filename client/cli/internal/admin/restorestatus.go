@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -135,6 +136,11 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		{
 			r.Open && r.ListedPods > 0, "keysteward assignments",
 			"run keysteward release --confirm-stopped for each pod that no longer exists, or other pods cause deposits in place of its keys",
+		},
+		{
+			len(r.UnorderedFeeRecipients) > 0, "keysteward apply -f FILE",
+			"choose the fee recipient of pool " + strings.Join(r.UnorderedFeeRecipients, ", ") +
+				" before you confirm: it is unknown which of the two addresses above is the later one",
 		},
 		{r.Open, confirm, stop},
 		{

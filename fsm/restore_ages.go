@@ -1,0 +1,213 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// A value dates from when the operator chose it, whichever restore carried it.
+//
+// No clock or counter orders two states, because a new cluster starts again from its backup's. But every choice has an audit record,
+// also in the backups of older releases. A state has seen a choice if its log has that record, or if a restore has noted the record
+// when it dropped it. If the backup has seen all that the discarded state has about a topic, that state has taken nothing back.
+
+// age says how the discarded state's version of something relates to the backup's.
+type age int
+
+const (
+	ageUnknown age = iota
+	// ageOlder includes the same age.
+	ageOlder
+	ageLater
+)
+
+// These topics of a [fsmpb.Choice] are stored, so they never change.
+const (
+	// A name follows these three.
+	topicPool  = "pool "
+	topicCloud = "cloud "
+	topicToken = "token "
+	// topicClusters has the registrations of Kubernetes clusters, which can concern any cloud.
+	topicClusters = "clusters"
+	// topicLoss has the restores that had no state of this cluster to compare with.
+	topicLoss = "loss"
+	// topicAny stands for records that are no longer known one by one.
+	topicAny = ""
+)
+
+// maxDroppedChoices bounds the record of a restore. One choice of [topicAny] replaces a longer list.
+const maxDroppedChoices = 1000
+
+// progressActions take nothing back. Every other action on a pool, a cloud or a token counts as a choice, and so does a new one.
+var progressActions = []string{
+	"pool.pod", "pool.leave", "token.confirm", "cluster.state", "cluster.check", "cluster.identify",
+	"cloud.state", "cloud.key", "cloud.rotate-key", "cloud.apply", "cloud.remove", "cloud.keep-namespace",
+}
+
+func topicOf(a *fsmpb.Audit) (topic string, isChoice bool) {
+	refused := a.GetOutcome() != "" && a.GetOutcome() != audit.OutcomeDone
+	if refused || slices.Contains(progressActions, a.GetAction()) {
+		return "", false
+	}
+	switch kind, _, _ := strings.Cut(a.GetAction(), "."); kind {
+	case "pool":
+		return topicPool + a.GetObject(), true
+	case "cloud":
+		return topicCloud + a.GetObject(), true
+	case "token":
+		return topicToken + a.GetObject(), true
+	case "cluster":
+		return topicClusters, true
+	case "restore":
+		detail, finishes := audit.ParseRestore(a.GetDetail())
+		return topicLoss, finishes && detail.ReplacedCluster != a.GetObject()
+	}
+	return "", false
+}
+
+// lastRestoreRecord returns nil if the audit log keeps none.
+func lastRestoreRecord(v *View) *fsmpb.Audit {
+	for _, a := range slices.Backward(auditLogOf(v.txn).records) {
+		if a.GetAction() == audit.ActionRestore && a.GetOutcome() == audit.OutcomeDone {
+			return a
+		}
+	}
+	return nil
+}
+
+func choiceOf(topic string, a *fsmpb.Audit) *fsmpb.Choice {
+	return &fsmpb.Choice{Topic: topic, Seq: a.GetSeq(), Hash: a.GetHash()}
+}
+
+// droppedChoices returns the choices that restores have dropped. A restore of an earlier feature level can have dropped any.
+func droppedChoices(v *View) []*fsmpb.Choice {
+	if r := v.Meta().GetRestore(); r == nil || r.GetDated() {
+		return r.GetDroppedChoices()
+	}
+	if a := lastRestoreRecord(v); a != nil {
+		return []*fsmpb.Choice{choiceOf(topicAny, a)}
+	}
+	return nil // The oldest record that is kept stands for it.
+}
+
+// lastSharedRecord returns the number of the last audit record that both states keep, or 0 if there is none.
+func lastSharedRecord(v, other *View) uint64 {
+	log := auditLogOf(other.txn)
+	for _, a := range slices.Backward(auditLogOf(v.txn).records) {
+		if bytes.Equal(log.by(a.GetSeq()).GetHash(), a.GetHash()) {
+			return a.GetSeq()
+		}
+	}
+	return 0
+}
+
+// unseenChoices returns the choices of a state that the other one is not known to have seen.
+func unseenChoices(v, other *View) []*fsmpb.Choice {
+	choices := slices.Clone(droppedChoices(v))
+	shared := lastSharedRecord(v, other)
+	if kept := auditLogOf(v.txn).records; len(kept) > 0 && kept[0].GetSeq() > shared+1 {
+		choices = append(choices, choiceOf(topicAny, kept[0]))
+	}
+	for a := range v.Audit(shared + 1) {
+		if topic, isChoice := topicOf(a); isChoice {
+			choices = append(choices, choiceOf(topic, a))
+		}
+	}
+	noted := make(map[string]bool)
+	for _, c := range droppedChoices(other) {
+		noted[string(c.GetHash())] = true
+	}
+	return slices.DeleteFunc(choices, func(c *fsmpb.Choice) bool { return noted[string(c.GetHash())] || hasRecordOf(other, c) })
+}
+
+func hasRecordOf(v *View, c *fsmpb.Choice) bool {
+	a := v.AuditBy(c.GetSeq())
+	return a != nil && bytes.Equal(a.GetHash(), c.GetHash())
+}
+
+// continues reports whether this state has the backup's last audit record, or is too far ahead to keep it.
+func (w restoreTxn) continues(backup *View) bool {
+	head := backup.AuditHead()
+	return head.Seq < w.meta.GetFirstAudit() || bytes.Equal(w.view().AuditBy(head.Seq).GetHash(), head.Hash)
+}
+
+// ages compares the discarded state with the backup. Its maps are sets of topics.
+type ages struct {
+	// allLater is set if the discarded state simply continues the backup.
+	allLater bool
+	// onlyDiscarded and onlyBackup have the choices that only one state has seen.
+	onlyDiscarded, onlyBackup map[string]bool
+	// fresh has those that were made in the running cluster since its last restore. No backup that lacks them can be later.
+	fresh map[string]bool
+}
+
+// compareAges also notes in the restore's record what the next restore needs for that.
+func (w restoreTxn) compareAges(backup *View, old *entryTxn) ages {
+	if !w.follows(valuesKeepTheirAge) {
+		return ages{allLater: true}
+	}
+	discarded := old.view()
+	sameCluster := old.meta.GetClusterId() == w.meta.GetClusterId()
+	noRestoreSince := old.meta.GetRestore().GetId() == backup.Meta().GetRestore().GetId()
+	a := ages{
+		allLater:      sameCluster && noRestoreSince && old.restores().continues(backup),
+		onlyDiscarded: map[string]bool{}, onlyBackup: map[string]bool{}, fresh: map[string]bool{},
+	}
+	dropped := unseenChoices(discarded, backup)
+	restoredAt := lastRestoreRecord(discarded).GetSeq()
+	for _, c := range dropped {
+		a.onlyDiscarded[c.GetTopic()] = true
+		if c.GetTopic() != topicAny && c.GetSeq() > restoredAt && hasRecordOf(discarded, c) {
+			a.fresh[c.GetTopic()] = true
+		}
+	}
+	for _, c := range unseenChoices(backup, discarded) {
+		a.onlyBackup[c.GetTopic()] = true
+	}
+	r := w.changeRestore()
+	r.Dated = true
+	hasGap := a.onlyDiscarded[topicLoss] || len(a.onlyBackup) > 0
+	r.Uncompared = !sameCluster || (hasGap && !a.allLater)
+	r.DroppedChoices = slices.Concat(droppedChoices(backup), dropped)
+	if len(r.GetDroppedChoices()) > maxDroppedChoices {
+		r.DroppedChoices = []*fsmpb.Choice{choiceOf(topicAny, lastRestoreRecord(w.view()))}
+	}
+	return a
+}
+
+// of returns the age of something that depends on these topics.
+func (a ages) of(topics ...string) age {
+	in := func(set map[string]bool) bool {
+		return set[topicAny] || slices.ContainsFunc(topics, func(topic string) bool { return set[topic] })
+	}
+	switch {
+	case a.allLater:
+		return ageLater
+	case !in(a.onlyDiscarded):
+		return ageOlder
+	case in(a.fresh) || !in(a.onlyBackup):
+		return ageLater
+	}
+	return ageUnknown
+}
+
+// doubtUndatedDisputes marks the disputes of an earlier feature level, which took every discarded state for the later one. That
+// is certain only for a cluster's first restore.
+func (w restoreTxn) doubtUndatedDisputes(r *fsmpb.Restore) {
+	if !w.follows(valuesKeepTheirAge) || r.GetDated() || r.GetNumber() < 2 {
+		return
+	}
+	for _, p := range gather(w.view().Pools()) {
+		if p.GetDisputed() != nil {
+			p = proto.CloneOf(p)
+			p.Disputed.Unordered = true
+			mustInsert(w.txn, tablePools, p)
+		}
+	}
+}
