@@ -340,9 +340,11 @@ func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	searchedInVain := lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING
 	undeposited := k.GetImported() && k.GetValidatorStatus() == "" && k.GetRetiredReason() == "" &&
 		(unsearchable || searchedInVain)
-	switch {
+	switch disputed := w.restores().refuseDisputedOwner(k, c.GetCredentials()); {
 	case k == nil:
 		return Result{Refusal: refuseKeyUnknown(hexName(c.GetPubkey()))}
+	case disputed != nil:
+		return Result{Refusal: disputed}
 	case k.GetState() != fsmpb.KeyState_KEY_STATE_OFFERED && !undeposited, len(c.GetCredentials()) != rootLength:
 		return Result{Refusal: refuseKeyNotOffered(hexName(c.GetPubkey()))}
 	case t != nil && !bytes.Equal(t.GetCredentials(), c.GetCredentials()):

@@ -3,6 +3,7 @@ package deposits
 import (
 	"bytes"
 	"crypto/sha256"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/chaintest"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
@@ -137,4 +139,37 @@ func TestSecondRestoreFindsDepositsSinceTheFirst(t *testing.T) {
 
 	restore()
 	require.Equal(t, []uint64{paid}, s.adopted())
+}
+
+func TestDisputedAddressIsNotPaidWhileOtherPoolsAre(t *testing.T) {
+	t.Parallel()
+	s := freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.AllowedOwners = append(cfg.AllowedOwners, poolOwner) })
+	s.raiseLevel()
+	s.putPool("disputed", &fsmpb.PoolSettings{Copies: 1, SharedKeys: 1})
+	s.putPool("same", &fsmpb.PoolSettings{Copies: 1, SharedKeys: 1})
+	data, index := s.backup()
+	s.putPool("disputed", &fsmpb.PoolSettings{WithdrawalAddress: bytes.Repeat([]byte{6}, 20)})
+	s.restore(data, index)
+	d := s.controller()
+	leader := s.Begin()
+	s.runUntilStable(d, leader)
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ConfirmRestore{ConfirmRestore: &fsmpb.ConfirmRestore{
+		Number: 1, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
+	}}})
+	s.runUntilStable(d, leader)
+	address := s.address()
+	s.Propose(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
+		ChainId: chaintest.SimulatedChainID, Account: address[:],
+	}}})
+	s.runUntilStable(d, leader)
+	require.Equal(t, s.existing+1, s.Count())
+	require.Contains(t, s.Detail(), "disputes the withdrawal address of pool disputed")
+
+	topUp := &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_TOP_UP, Pubkey: slices.Collect(s.View().ToSign())[0].GetPubkey()}
+	_, err := d.StakePlanner().CheckReceiver(s.View(), topUp, validator.AddressCredentials(poolOwner))
+	require.ErrorContains(t, err, "disputes the withdrawal address")
+
+	s.putPool("disputed", &fsmpb.PoolSettings{Copies: 1, SharedKeys: 1})
+	s.runUntilStable(d, leader)
+	require.Equal(t, s.existing+2, s.Count())
 }

@@ -45,6 +45,10 @@ func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, creden
 		return "", nil // A consolidation does not change the owner of the stake.
 	}
 	k := view.Key(key)
+	if view.DisputesOwner(k, credentials[:]) {
+		return "", impossible("a restore disputes the withdrawal address of pool %s: see keysteward restore status, and apply the pool first",
+			view.PoolOf(k))
+	}
 	return p.checkOwner(v, deposited, fsm.PoolID(k) != 0 || view.TermsOf(k) != nil)
 }
 
