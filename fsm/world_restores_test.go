@@ -68,7 +68,11 @@ func (w *world) totalLossAndTwoRestores() {
 	older := w.latestBackup(1)
 	newer := w.latestBackup(0)
 	known := maps.Clone(w.takenBack)
-	maps.DeleteFunc(known, func(r right, _ bool) bool { return !newer.takenBack[r] })
+	// Labels have no safe side, so they are only named if the backups come from two histories.
+	twoHistories := lastSharedRecord(older.view, newer.view) < older.view.AuditHead().Seq
+	maps.DeleteFunc(known, func(r right, _ bool) bool {
+		return !newer.takenBack[r] || (twoHistories && r.harm() == takenBackHarm("label"))
+	})
 	w.loseDisks()
 	w.forgetRevocations("group", "deletion")
 	maps.Copy(w.takenBack, known)
