@@ -34,6 +34,23 @@ func (w *entryTxn) record(action, object, detail string) {
 	})
 }
 
+// recordKeys records a change of several keys. The detail has their number, then the text, and from [recordsListKeys] on their
+// ordinals. If those do not fit, the keys are divided among several records, each of which is complete in itself.
+func (w *entryTxn) recordKeys(action, object string, pubkeys [][]byte, text string) {
+	summary := plural(len(pubkeys), "key") + text
+	if !w.follows(recordsListKeys) {
+		w.record(action, object, summary)
+		return
+	}
+	ordinals := make([]uint32, len(pubkeys))
+	for i, pubkey := range pubkeys {
+		ordinals[i] = w.key(pubkey).GetOrdinal()
+	}
+	for list, n := range audit.SplitKeyList(ordinals, maxStoredText-len(summary)) {
+		w.record(action, object, plural(n, "key")+text+list)
+	}
+}
+
 // plainCaller returns a copy of the caller with only the fields of the old audit format, [audit.VersionPlain].
 func plainCaller(c *fsmpb.Caller) *fsmpb.Caller {
 	if c == nil {

@@ -2,8 +2,8 @@ package fsm
 
 import (
 	"cmp"
-	"strconv"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -155,7 +155,8 @@ func (w keyTxn) grantKey(k *fsmpb.Key, a *fsmpb.Allocation, p *fsmpb.Pod) {
 func (w keyTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 	w.signing().rememberRemote(a)
-	w.record("allocation.grant", podName(r.GetPod()), plural(int(r.GetWant()), "key")+w.holderText(a))
+	granted := a.GetKeys()[size(a.GetKeys())-r.GetWant():]
+	w.recordKeys(audit.ActionGrant, podName(r.GetPod()), granted, w.holderText(a))
 }
 
 // requestFromPredecessor stores the request of a pod while an earlier pod with the same name still has an allocation. The
@@ -255,11 +256,18 @@ func (w keyTxn) holderText(a *fsmpb.Allocation) string {
 	if !w.audited() {
 		return ""
 	}
-	text := ", UID " + a.GetPod().GetUid() + ", fence " + strconv.FormatUint(a.GetFence(), 10)
-	if a.GetRemote() {
-		text += ", remote signer"
+	return audit.Holder{UID: a.GetPod().GetUid(), Fence: a.GetFence(), Remote: a.GetRemote()}.String()
+}
+
+// recordRemoval records that some keys leave an allocation, which must still list them.
+func (w keyTxn) recordRemoval(action string, a *fsmpb.Allocation, removed map[string]bool) {
+	var pubkeys [][]byte
+	for _, pubkey := range a.GetKeys() {
+		if removed[string(pubkey)] {
+			pubkeys = append(pubkeys, pubkey)
+		}
 	}
-	return text
+	w.recordKeys(action, podName(a.GetPod()), pubkeys, w.holderText(a))
 }
 
 // checkFreeKeys refuses a request that forbids new deposits (PoolOnly) if the pool's existing keys cannot satisfy it. It

@@ -3,6 +3,7 @@ package fsm
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -185,7 +186,7 @@ func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 		}
 		keys[i] = k
 	}
-	w.record("allocation.free", podName(a.GetPod()), plural(len(a.GetKeys()), "key")+w.holderText(a))
+	w.recordKeys(audit.ActionFree, podName(a.GetPod()), a.GetKeys(), w.holderText(a))
 	w.free(keys)
 	// A successor may skip the wait for its predecessor, but not the wait for a signer outside the cluster.
 	if successor := w.allocation(a.GetPod()); successor != nil && a.GetWithheldUntilMs() > w.meta.GetClusterTimeMs() {

@@ -45,9 +45,11 @@ func checkPod(p *fsmpb.Pod) *Refusal {
 	return nil
 }
 
-// truncate cuts external text to 1,024 bytes of valid UTF-8, so that it can be stored permanently.
+const maxStoredText = 1024
+
+// truncate cuts external text to [maxStoredText] bytes of valid UTF-8, so that it can be stored permanently.
 func truncate(s string) string {
-	s = s[:min(len(s), 1024)]
+	s = s[:min(len(s), maxStoredText)]
 	// Checking is faster than converting.
 	if utf8.ValidString(s) {
 		return s

@@ -3,6 +3,7 @@ package fsm
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keysteward/keysteward/fsm/audit"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -18,7 +19,7 @@ func (w signingTxn) importHistory(c *fsmpb.ImportHistory) Result {
 			return Result{Refusal: refusal}
 		}
 	}
-	changed := 0
+	var changed [][]byte
 	for _, h := range c.GetHistories() {
 		old := w.signingHistory(h.GetPubkey())
 		next := mergeHistory(old, h)
@@ -28,10 +29,10 @@ func (w signingTxn) importHistory(c *fsmpb.ImportHistory) Result {
 		}
 		next.Pubkey = w.key(h.GetPubkey()).GetPubkey()
 		mustInsert(w.txn, tableSigningHistory, next)
-		changed++
+		changed = append(changed, h.GetPubkey())
 	}
-	if changed > 0 {
-		w.record("key.history", "", plural(changed, "key"))
+	if len(changed) > 0 {
+		w.recordKeys(audit.ActionImportHistory, "", changed, "")
 	}
 	return Result{}
 }
