@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/keysteward/keysteward/fsm/fsmpb"
+import (
+	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
 
 // exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the only one in use. Every
 // disclosure is recorded, even a repeated one.
@@ -98,6 +101,9 @@ func (w keyTxn) returnKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmp
 	w.restores().endCarriedPause(k.GetPubkey())
 	w.markHistoryUnknown(k.GetPubkey())
 	w.record("key.import", hexName(k.GetPubkey()), "was retired: "+old.GetRetiredReason())
+	if PoolID(old) != PoolID(k) && w.follows(recordsListKeys) {
+		w.record(audit.ActionMove, hexName(k.GetPubkey()), audit.Move{From: w.view().PoolOf(old), To: w.view().PoolOf(k)}.String())
+	}
 	return true
 }
 

@@ -173,6 +173,9 @@ func (w keyTxn) dropRetired(g *retirement) {
 	var ended []*fsmpb.Allocation
 	for _, p := range g.holders {
 		a := w.allocation(p)
+		if w.follows(recordsListKeys) {
+			w.recordRemoval(audit.ActionDrop, a, g.removed)
+		}
 		w.dropHeld(p, g.removed)
 		if a.GetProof() != nil && w.allocation(p) == nil {
 			ended = append(ended, a)

@@ -234,7 +234,7 @@ func (w poolTxn) takeBack(a *fsmpb.Allocation, removed map[string]bool) (keys []
 		}
 	}
 	w.keys().dropHeld(a.GetPod(), removed)
-	w.record("allocation.free", podName(a.GetPod()), plural(len(keys), "key")+w.keys().holderText(a))
+	w.keys().recordRemoval(audit.ActionFree, a, removed)
 	return keys
 }
 

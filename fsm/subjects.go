@@ -27,7 +27,7 @@ type clusterTxn struct{ *entryTxn }
 //   - Entry and exit of a key: adopt, firstDepositCheck, free, retire, retireExported, dropRetired and refuseInUse.
 //   - Assignment: assignKeys, and the notes that say when it is due (markKeyChanged, markPoolChanged, reassignAfterCommand).
 //   - Requests: allocateKeys, grantIfReady, trim, withdraw, withdrawKeystoreRequests, leaveRequest, takeFromRequest and dropPlanned.
-//   - Allocations: resumeHolding, dropHeld and holderText.
+//   - Allocations: resumeHolding, dropHeld and recordRemoval.
 //   - Quarantines: quarantineAfterOtherSigner, confirmStoppedElsewhere, prolongWait, endLeases, endQuarantine and
 //     endQuarantinesWithoutPod.
 //   - The gate, which says whether a key may be used: gate.
