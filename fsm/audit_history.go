@@ -1,0 +1,176 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// KeyRecords is what the audit log says about one key.
+type KeyRecords struct {
+	// Records are in the order of the log.
+	Records []*fsmpb.Audit
+	// Unlisted is the newest record that freed keys without listing them, as before [HistoryLevel], or nil if none can concern
+	// this key. Pods that lost the key up to that record are missing.
+	Unlisted *fsmpb.Audit
+}
+
+// RecordsOfKey returns the audit records that name the key, those of each pod while it had the key, the pauses that covered it,
+// and restores.
+//
+// It reads the log backward from the key's present holder and pool. So it also finds a pod whose grant has left the log, or
+// has no list of keys.
+func (v *View) RecordsOfKey(k *fsmpb.Key) KeyRecords {
+	s := keySearch{key: k, name: hexName(k.GetPubkey()), pool: v.PoolOf(k), log: auditLogOf(v.txn)}
+	if h := k.GetHolder(); h != nil {
+		s.holder = recordedPod{name: podName(h), uid: h.GetUid()}
+	}
+	for _, a := range slices.Backward(s.log.records) {
+		if s.visit(a) {
+			s.Records = append(s.Records, a)
+		}
+	}
+	slices.SortFunc(s.Records, func(a, b *fsmpb.Audit) int { return cmp.Compare(a.GetSeq(), b.GetSeq()) })
+	s.Records = slices.Compact(s.Records)
+	s.beginAtArrival()
+	return s.KeyRecords
+}
+
+// recordedPod is a pod as records name it. The zero value stands for no pod.
+type recordedPod struct{ name, uid string }
+
+// owns reports whether the record is about the pod's allocation.
+func (p recordedPod) owns(a *fsmpb.Audit) bool {
+	if p.name == "" || a.GetObject() != p.name || wasRefused(a) {
+		return false
+	}
+	h, ok := audit.ParseHolder(a.GetDetail())
+	return ok && h.UID == p.uid
+}
+
+func wasRefused(a *fsmpb.Audit) bool {
+	return a.GetOutcome() != "" && a.GetOutcome() != audit.OutcomeDone
+}
+
+type keySearch struct {
+	KeyRecords
+
+	key  *fsmpb.Key
+	name string
+	log  auditLog
+	// holder and pool are those that the key had just after the record that is visited next.
+	holder recordedPod
+	pool   string
+}
+
+// visit steps back over a record, and reports whether the record concerns the key.
+func (s *keySearch) visit(a *fsmpb.Audit) bool {
+	// An object can be a list of keys. One with a slash is a pod or a cloud, whose name a user has chosen.
+	namesKey := strings.Contains(a.GetObject(), s.name) && !strings.Contains(a.GetObject(), "/")
+	if wasRefused(a) {
+		return namesKey
+	}
+	switch a.GetAction() {
+	case audit.ActionGrant, audit.ActionFree, audit.ActionDrop, audit.ActionImportHistory:
+		return s.visitList(a)
+	case audit.ActionRestore, "restore.confirm":
+		return true
+	case "keys.generate", "keys.offer":
+		return !s.key.GetImported() && audit.CoversIndex(a.GetDetail(), s.key.GetIndex())
+	case "signing.pause", "signing.resume":
+		return namesKey || s.isCoveredBy(ParseTarget(a.GetObject()))
+	case audit.ActionPlanStake:
+		plan, _ := audit.ParseStakePlan(a.GetDetail())
+		return namesKey || bytes.Equal(plan.Target, s.key.GetPubkey())
+	case audit.ActionMove:
+		if move, ok := audit.ParseMove(a.GetDetail()); ok && namesKey {
+			s.pool = move.From
+		}
+	}
+	return namesKey || s.holder.owns(a)
+}
+
+func (s *keySearch) visitList(a *fsmpb.Audit) bool {
+	detail, list := audit.CutKeyList(a.GetAction(), a.GetDetail())
+	if list == "" {
+		return s.visitUnlisted(a)
+	}
+	if !list.Has(s.key.GetOrdinal()) {
+		return false
+	}
+	switch a.GetAction() {
+	case audit.ActionGrant:
+		s.holder = recordedPod{}
+	case audit.ActionFree, audit.ActionDrop:
+		h, _ := audit.ParseHolder(detail)
+		s.holder = recordedPod{name: a.GetObject(), uid: h.UID}
+		if a.GetAction() == audit.ActionDrop && !h.Remote {
+			s.addEndOfHolder(a)
+		}
+	}
+	return true
+}
+
+// visitUnlisted handles a record from before [recordsListKeys]. The holder certainly had the key after its last grant, but
+// perhaps not before.
+func (s *keySearch) visitUnlisted(a *fsmpb.Audit) bool {
+	if a.GetAction() == audit.ActionFree && s.Unlisted == nil {
+		s.Unlisted = a
+	}
+	if a.GetAction() != audit.ActionGrant || !s.holder.owns(a) {
+		return false
+	}
+	s.holder = recordedPod{}
+	return true
+}
+
+// addEndOfHolder adds how a pod ended after the key was retired out of it. The pod had the keystore until then.
+func (s *keySearch) addEndOfHolder(drop *fsmpb.Audit) {
+	for _, a := range s.log.from(drop.GetSeq()) {
+		if !s.holder.owns(a) {
+			continue
+		}
+		switch a.GetAction() {
+		case "allocation.rest", "allocation.proof", "allocation.wake":
+			s.Records = append(s.Records, a)
+		case audit.ActionFree:
+			return
+		}
+	}
+}
+
+// isCoveredBy reports whether the pause of a pod, a pool or all keys applies to the key.
+func (s *keySearch) isCoveredBy(t *fsmpb.PauseTarget) bool {
+	switch t.GetScope() {
+	case fsmpb.PauseTarget_SCOPE_POD:
+		return t.GetName() == s.holder.name && cmp.Or(t.GetPool(), s.pool) == s.pool
+	case fsmpb.PauseTarget_SCOPE_POOL:
+		return t.GetName() == s.pool
+	default:
+		return t.GetScope() == fsmpb.PauseTarget_SCOPE_ALL
+	}
+}
+
+// beginAtArrival drops what happened before the cluster had the key. Unless the cluster has generated the key, earlier restores
+// stay, because one of them may have made the cluster forget it.
+func (s *keySearch) beginAtArrival() {
+	isPause := func(a *fsmpb.Audit) bool { return strings.HasPrefix(a.GetAction(), "signing.") }
+	at := slices.IndexFunc(s.Records, func(a *fsmpb.Audit) bool { return !isPause(a) && !strings.HasPrefix(a.GetAction(), "restore.") })
+	if at < 0 {
+		return
+	}
+	arrival := s.Records[at]
+	switch arrival.GetAction() {
+	case "keys.generate":
+		s.Records = s.Records[at:]
+		if s.Unlisted.GetSeq() < arrival.GetSeq() {
+			s.Unlisted = nil
+		}
+	case "key.import", "key.adopt", "key.register", "keys.offer":
+		s.Records = slices.Concat(slices.DeleteFunc(s.Records[:at], isPause), s.Records[at:])
+	}
+}
