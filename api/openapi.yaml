@@ -344,6 +344,25 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Key"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/keys/{pubkey}/events:
+    parameters:
+      - {$ref: "#/components/parameters/Pubkey"}
+      - {$ref: "#/components/parameters/Forward"}
+    get:
+      operationId: listKeyEvents
+      tags: [audit]
+      summary: List the events of a key
+      description: "The records of `GET /v1/audit?key=` in words. Roles: admin."
+      parameters:
+        - {$ref: "#/components/parameters/Consistency"}
+      responses:
+        "200":
+          description: The key's events.
+          headers: *readHeaders
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyEvents"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/keys/import:
     parameters:
       - {$ref: "#/components/parameters/Forward"}
@@ -1343,6 +1362,12 @@ paths:
           in: query
           description: Only this object, such as `default/validator-0` or a public key.
           schema: {type: string, maxLength: 1024}
+        - name: key
+          in: query
+          description: |
+            Only the history of this public key: its own records, those of each pod while it had
+            the key, the pauses that covered it, and restores. An unknown key gets 404.
+          schema: {type: string}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
         "200":
@@ -4417,6 +4442,7 @@ components:
         state: {$ref: "#/components/schemas/KeyState"}
         index: {type: integer, format: int64, description: Derivation index of the seed; 0 for an imported key.}
         path: {type: string, description: "EIP-2334 path of the signing key; empty for an imported key."}
+        ordinal: {type: integer, format: int64, description: "Number of the key in audit records. Only in the answer for one key, to callers who may read those records."}
         fence: {type: integer, format: int64}
         imported: {type: boolean, description: "The key was created outside the cluster."}
         adopted: {$ref: "#/components/schemas/Stake"}
@@ -6328,8 +6354,15 @@ components:
         title: {type: string, description: "The action in words."}
         object: {type: string}
         detail: {type: string}
-        by: {type: string, description: "Name of the caller or controller."}
+        by: {type: string, description: "Name of the caller or controller, or `leader` and the name of that member."}
         refused: {type: string, description: "Code of the refusal; absent for a change."}
+    KeyEvents:
+      type: object
+      additionalProperties: false
+      required: [events, notes]
+      properties:
+        events: {type: array, items: {$ref: "#/components/schemas/Event"}, description: "The newest 1,000, oldest first. Consecutive equal records are one event."}
+        notes: {type: array, items: {type: string}, description: "Sentences that say where the records begin, and what they cannot show."}
     Heartbeat:
       type: object
       additionalProperties: false

@@ -803,6 +803,24 @@ func (e GetKeyParamsConsistency) Valid() bool {
 	}
 }
 
+// Defines values for ListKeyEventsParamsConsistency.
+const (
+	ListKeyEventsParamsConsistencyLinearizable ListKeyEventsParamsConsistency = "linearizable"
+	ListKeyEventsParamsConsistencyStale        ListKeyEventsParamsConsistency = "stale"
+)
+
+// Valid indicates whether the value is a known member of the ListKeyEventsParamsConsistency enum.
+func (e ListKeyEventsParamsConsistency) Valid() bool {
+	switch e {
+	case ListKeyEventsParamsConsistencyLinearizable:
+		return true
+	case ListKeyEventsParamsConsistencyStale:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for ListPoolsParamsConsistency.
 const (
 	ListPoolsParamsConsistencyLinearizable ListPoolsParamsConsistency = "linearizable"
@@ -2495,7 +2513,7 @@ type Event struct {
 	Area   Area      `json:"area"`
 	At     time.Time `json:"at"`
 
-	// By Name of the caller or controller.
+	// By Name of the caller or controller, or `leader` and the name of that member.
 	By     string `json:"by,omitempty,omitzero"`
 	Detail string `json:"detail,omitempty,omitzero"`
 
@@ -2749,6 +2767,9 @@ type Key struct {
 	// NoDeposit The chain has no final deposit for this imported key. It is not allocated until there is one, or an operator allows it.
 	NoDeposit bool `json:"noDeposit,omitempty,omitzero"`
 
+	// Ordinal Number of the key in audit records. Only in the answer for one key, to callers who may read those records.
+	Ordinal int64 `json:"ordinal,omitempty,omitzero"`
+
 	// Path EIP-2334 path of the signing key; empty for an imported key.
 	Path  string `json:"path"`
 	Pause Pause  `json:"pause,omitempty,omitzero"`
@@ -2809,6 +2830,15 @@ type KeyDuties struct {
 
 	// Why Why a duty was missed, by what held in its slot. If that is not known, as for keystores, it is unknown for a proposal and absent for attestations. starting: the key had just left its quarantine or changed its pool. chain: the votes of all other validators are missing too. builder: a builder withheld the payload. outage: the cluster had no leader. not-signed is not-asked or refused. late: signed, but not included.
 	Why MissReason `json:"why,omitempty,omitzero"`
+}
+
+// KeyEvents defines model for KeyEvents.
+type KeyEvents struct {
+	// Events The newest 1,000, oldest first. Consecutive equal records are one event.
+	Events []Event `json:"events"`
+
+	// Notes Sentences that say where the records begin, and what they cannot show.
+	Notes []string `json:"notes"`
 }
 
 // KeyExit A voluntary exit that the cluster has submitted. Absent once the validator has exited.
@@ -4863,7 +4893,11 @@ type ListAuditParams struct {
 	Caller string `form:"caller,omitempty" json:"caller,omitempty,omitzero"`
 
 	// Object Only this object, such as `default/validator-0` or a public key.
-	Object      string                     `form:"object,omitempty" json:"object,omitempty,omitzero"`
+	Object string `form:"object,omitempty" json:"object,omitempty,omitzero"`
+
+	// Key Only the history of this public key: its own records, those of each pod while it had
+	// the key, the pauses that covered it, and restores. An unknown key gets 404.
+	Key         string                     `form:"key,omitempty" json:"key,omitempty,omitzero"`
 	Consistency ListAuditParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 }
 
@@ -4974,6 +5008,14 @@ type GetKeyParams struct {
 
 // GetKeyParamsConsistency defines parameters for GetKey.
 type GetKeyParamsConsistency string
+
+// ListKeyEventsParams defines parameters for ListKeyEvents.
+type ListKeyEventsParams struct {
+	Consistency ListKeyEventsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
+}
+
+// ListKeyEventsParamsConsistency defines parameters for ListKeyEvents.
+type ListKeyEventsParamsConsistency string
 
 // ListPoolsParams defines parameters for ListPools.
 type ListPoolsParams struct {
