@@ -9,6 +9,7 @@ import (
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
 const pathAudit = "/v1/audit"
@@ -21,12 +22,14 @@ type AuditFilter struct {
 	Caller string
 	// Object is the object of the action, such as default/validator-0 or a public key.
 	Object string
+	// Key is a public key. It selects the records of that key, and of each pod while it had the key. Servers before 0.8.0 refuse it.
+	Key string
 }
 
 // AuditPage returns a page of matching audit records, beginning at the sequence number from.
 func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire.AuditPage, error) {
 	query := url.Values{}
-	for name, value := range map[string]string{"action": f.Action, "caller": f.Caller, "object": f.Object} {
+	for name, value := range map[string]string{"action": f.Action, "caller": f.Caller, "object": f.Object, "key": f.Key} {
 		if value != "" {
 			query.Set(name, value)
 		}
@@ -42,6 +45,15 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 		return page, fmt.Errorf("audit records: %w: its pages repeat", ErrAnswer)
 	}
 	return page, nil
+}
+
+// KeyEvents returns what happened to a key, including the pods that had it. Only admins without limits may call it.
+func (c *Client) KeyEvents(ctx context.Context, pubkey validator.PublicKey) (wire.KeyEvents, error) {
+	list, err := get[wire.KeyEvents](ctx, c, call{method: http.MethodGet, path: pathKeys + "/" + pubkey.String() + "/events"})
+	if err != nil {
+		return list, fmt.Errorf("events of key %s: %w", pubkey, err)
+	}
+	return list, nil
 }
 
 // AuditRecord converts a record from the API into the type that package audit can verify. Errors wrap [ErrAnswer].

@@ -56,6 +56,7 @@ func TestPages(t *testing.T) {
 	key, err := c.Key(t.Context(), cluster.Key(6).PublicKey())
 	require.NoError(t, err)
 	key.Uses = wire.KeyUses{} // Lists omit them.
+	key.Ordinal = 0
 	require.Contains(t, keys, key)
 	_, err = c.Key(t.Context(), cluster.Key(7).PublicKey())
 	require.True(t, IsType(err, TypeNotFound))

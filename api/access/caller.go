@@ -227,3 +227,6 @@ func CheckLimits(namespaces, projects, pools []string) error {
 	}
 	return nil
 }
+
+// ReadsAudit reports whether the caller may read audit records.
+func (c Caller) ReadsAudit() bool { return c.Role == RoleAdmin && !c.Limited() }

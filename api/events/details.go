@@ -34,7 +34,30 @@ func detailOf(a *fsmpb.Audit) string {
 			return resultSentence(result)
 		}
 	}
-	return audit.ReplaceTimes(detail, readableTime)
+	return audit.ReplaceTimes(searchedDetail(a), readableTime)
+}
+
+// proofPhrases says how a pod or key was proven stopped. The name of the proof's source follows.
+var proofPhrases = map[string]string{
+	fsmpb.Proof_KIND_CALLER.String():         "released without a check by ",
+	fsmpb.Proof_KIND_OPERATOR.String():       "confirmed as stopped by ",
+	fsmpb.Proof_KIND_POD_TERMINATED.String(): "terminated in Kubernetes, as seen by ",
+	fsmpb.Proof_KIND_OUT_OF_SERVICE.String(): "Kubernetes node out of service, as seen by ",
+	fsmpb.Proof_KIND_LEASE_EXPIRED.String():  "lease expired in ",
+	fsmpb.Proof_KIND_REMOTE_SIGNER.String():  "refused from now on by the ",
+}
+
+// searchedDetail does the part of [detailOf] that is cheap enough for a search through all records. It removes the ordinals of
+// keys, which would show a caller with limits how many keys others have.
+func searchedDetail(a *fsmpb.Audit) string {
+	detail, _ := audit.CutKeyList(a.GetAction(), a.GetDetail())
+	if !strings.HasSuffix(a.GetAction(), ".proof") {
+		return detail
+	}
+	if kind, source, _ := strings.Cut(detail, " by "); proofPhrases[kind] != "" {
+		return proofPhrases[kind] + source
+	}
+	return detail
 }
 
 func readableTime(t audit.Time) string {

@@ -30,3 +30,12 @@ func TestDetailsAreSentences(t *testing.T) {
 		require.Equal(t, tc.want, detailOf(&fsmpb.Audit{Action: tc.action, Detail: tc.detail, Outcome: audit.OutcomeDone}))
 	}
 }
+
+func TestEveryKindOfProofHasWords(t *testing.T) {
+	t.Parallel()
+	for number, kind := range fsmpb.Proof_Kind_name {
+		if number != 0 {
+			require.NotContains(t, detailOf(&fsmpb.Audit{Action: "key.proof", Detail: kind + " by ann"}), "KIND_")
+		}
+	}
+}

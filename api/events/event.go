@@ -54,6 +54,8 @@ func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
 	switch a.GetAction() {
 	case "key.disclose", "pool.pod", "pool.leave":
 		return wire.AreaKeys, ofPod
+	case audit.ActionDrop: // Callers with limits see no events of retired keys.
+		return wire.AreaKeys, unlimited
 	case "keys.offer":
 		return wire.AreaKeys, ofPool
 	}
@@ -103,14 +105,23 @@ func refusalOf(a *fsmpb.Audit) string {
 	return ""
 }
 
-func eventOf(history string, a *fsmpb.Audit, hideDetail bool) wire.Event {
+// authorOf returns the name of the record's caller. A leader that acts on its own can have none, and has its node ID in place of
+// an address.
+func authorOf(view *fsm.View, a *fsmpb.Audit) string {
+	if name := a.GetCaller().GetName(); name != "" {
+		return name
+	}
+	return strings.TrimSpace("leader " + view.Member(a.GetCaller().GetRemote()).GetName())
+}
+
+func eventOf(view *fsm.View, history string, a *fsmpb.Audit, hideDetail bool) wire.Event {
 	area, _ := topicOf(a)
 	e := wire.Event{
 		ID: position{history, a.GetSeq()}.String(), Seq: httpserver.Int(a.GetSeq()), At: httpserver.Time(a.GetWallMs()),
 		Area: area, Action: a.GetAction(), Title: titleOf(a), Object: a.GetObject(), Refused: refusalOf(a),
 	}
 	if !hideDetail {
-		e.By = a.GetCaller().GetName()
+		e.By = authorOf(view, a)
 		e.Detail = detailOf(a)
 	}
 	return e

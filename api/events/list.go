@@ -36,14 +36,14 @@ func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, ne
 		}
 		hide := hidesDetail(&caller, a)
 		found := search == "" || contains(search, a.GetAction(), a.GetObject(), titleOf(a)) ||
-			(!hide && contains(search, a.GetDetail(), a.GetCaller().GetName()))
+			(!hide && contains(search, searchedDetail(a), authorOf(view, a)))
 		if !found || !sees(view, &caller, a) {
 			continue
 		}
 		if len(list) == cmp.Or(f.Limit, defaultLimit) {
 			return list, a.GetSeq() + 1
 		}
-		list = append(list, eventOf(head.history, a, hide))
+		list = append(list, eventOf(view, head.history, a, hide))
 	}
 	return list, 0
 }

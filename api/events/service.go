@@ -12,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -44,7 +45,9 @@ func New(server httpserver.Config, attention func(access.Caller) (leader string,
 // Routes are the operations on events.
 func (s *Service) Routes() []httpserver.Route {
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
+	auditors := httpserver.Access{Rule: access.Admins}
 	return []httpserver.Route{
+		httpserver.NewRoute(http.MethodGet, "/v1/keys/{pubkey}/events", auditors.WithSessions(), httpserver.Reads, listKeyEvents),
 		httpserver.NewRoute(http.MethodGet, "/v1/events", readers.WithSessions(), httpserver.LocalState, s.open, "after", "follow"),
 	}
 }
@@ -90,12 +93,12 @@ func start(c *httpserver.Call) (position, error) {
 	return headOf(c.View), nil
 }
 
-func (s *Service) change(history string, a *fsmpb.Audit, hideDetail bool) []byte {
+func (s *Service) change(view *fsm.View, history string, a *fsmpb.Audit, hideDetail bool) []byte {
 	slot := &s.recent[a.GetSeq()%uint64(len(s.recent))]
 	if e := slot.Load(); !hideDetail && e != nil && e.record == a {
 		return e.frame
 	}
-	f := frame("change", position{history, a.GetSeq()}, eventOf(history, a, hideDetail))
+	f := frame("change", position{history, a.GetSeq()}, eventOf(view, history, a, hideDetail))
 	if !hideDetail {
 		slot.Store(&encoded{a, f})
 	}

@@ -93,7 +93,7 @@ func (s *stream) addChanges(view *fsm.View) (complete bool) {
 		}
 		s.at.seq = a.GetSeq()
 		if sees(view, caller, a) {
-			s.pending = append(s.pending, s.service.change(head.history, a, hidesDetail(caller, a))...)
+			s.pending = append(s.pending, s.service.change(view, head.history, a, hidesDetail(caller, a))...)
 		}
 	}
 	return true

@@ -33,6 +33,7 @@ var titles = map[string]string{ //nolint:gosec // no credentials
 	"account.open":               "Funding account added",
 	"account.settle":             "Next nonce found",
 	"account.stop":               "Deposits stopped",
+	"allocation.drop":            "Retired keys left a pod",
 	"allocation.free":            "Keys freed",
 	"allocation.grant":           "Keys assigned",
 	"allocation.holder":          "Pod status changed",

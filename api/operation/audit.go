@@ -1,10 +1,13 @@
 package operation
 
 import (
+	"iter"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/keysteward/keysteward/api/events"
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
@@ -27,9 +30,13 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	records, err := recordsFrom(c, from)
+	if err != nil {
+		return httpserver.Answer{}, err
+	}
 	view := c.View
 	page := wire.AuditPage{Records: []wire.AuditRecord{}, Anchor: auditHead(view.AuditAnchor()), Head: auditHead(view.AuditHead())}
-	for a := range view.Audit(from) {
+	for a := range records {
 		if !matches(a) {
 			continue
 		}
@@ -40,6 +47,19 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 		page.Records = append(page.Records, auditRecord(a))
 	}
 	return httpserver.OK(page), nil
+}
+
+// recordsFrom returns the records from a sequence number on. The query parameter "key" selects those of one key.
+func recordsFrom(c *httpserver.Call, from uint64) (iter.Seq[*fsmpb.Audit], error) {
+	if !c.Query.Has("key") {
+		return c.View.Audit(from), nil
+	}
+	k, err := events.FindKey(c.View, "key", c.Query.Get("key"))
+	if err != nil {
+		return nil, err
+	}
+	records := slices.DeleteFunc(c.View.RecordsOfKey(k).Records, func(a *fsmpb.Audit) bool { return a.GetSeq() < from })
+	return slices.Values(records), nil
 }
 
 // fromSeq returns the query parameter "from", which is the sequence number of the first record to list.

@@ -127,7 +127,7 @@ func (s *Service) Routes() []httpserver.Route {
 	}
 	restoreParams := []string{"replaceCluster", "forceOlder", "dryRun", "keepRemovedKeks"}
 	return append([]httpserver.Route{
-		op(get, "/v1/audit", admins.WithSessions(), reads, s.listAudit, "from", "limit", "action", "caller", "object"),
+		op(get, "/v1/audit", admins.WithSessions(), reads, s.listAudit, "from", "limit", "action", "caller", "object", "key"),
 		op(get, "/v1/tokens", admins.WithSessions(), reads, s.listTokens),
 		op(post, "/v1/tokens", admins.NoSessions(), onLeader, httpserver.WithBody(s.createToken)),
 		op(post, "/v1/tokens/extend", admins.NoSessions(), onLeader, httpserver.WithBody(s.extendTokens)),

@@ -17,7 +17,7 @@ type keyRow struct {
 	Pubkey, Pool, Detail                        string
 	Status                                      status
 	Index, Validator, Explorer, Balance, Signed string
-	MayRetire, MayPause                         bool
+	MayRetire, MayPause, MayAudit               bool
 }
 
 var keyStates = [...]struct {
@@ -54,6 +54,7 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 		Validator: validatorStatus(k.GetValidatorStatus()), Balance: billions(k.GetEffectiveBalanceGwei()),
 		Signed:    v.epochText(v.signedEpoch(k.GetPubkey())),
 		MayRetire: k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && v.May("retire"),
+		MayAudit:  v.call.Caller.ReadsAudit(),
 	}
 	v.showPause(&row, k)
 	if row.Validator != "" {

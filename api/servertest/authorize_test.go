@@ -82,6 +82,7 @@ var routeRights = map[string]rights{
 	"GET /v1/signing/pauses":                       {"admin operator viewer", shown, nothing},
 	"POST /v1/signing/pause":                       {"admin operator", shown, nothing},
 	"POST /v1/signing/resume":                      {"admin operator", shown, nothing},
+	"GET /v1/keys/{pubkey}/events":                 {"admin", nothing, nothing},
 	"GET /v1/audit":                                {"admin", nothing, nothing},
 	"GET /v1/tokens":                               {"admin", nothing, nothing},
 	"POST /v1/tokens":                              {"admin", nothing, nothing},

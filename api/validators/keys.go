@@ -54,6 +54,9 @@ func (s *Service) getKey(c *httpserver.Call) (httpserver.Answer, error) {
 	if holderShown := k.GetHolder().GetName() == w.Holder.Pod; holderShown {
 		w.Uses = usesOf(c.View, k)
 	}
+	if c.Caller.ReadsAudit() {
+		w.Ordinal = int64(k.GetOrdinal())
+	}
 	s.showSigning(&w, c.View, k)
 	return httpserver.OK(w), nil
 }

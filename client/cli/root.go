@@ -86,7 +86,7 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 	addGroup(root, "clouds", "Logical clouds", clouds.CloudsCommand(a), clouds.KubeconfigCommand(a), clouds.CredentialCommand(a))
 	addGroup(root, ClusterGroup, "The cluster", admin.ClusterCommand(a), admin.BackupCommand(a), admin.RestoreCommand(a), admin.SealCommand(a))
 	addGroup(root, "access", "Access", admin.WhoamiCommand(a), admin.LogoutCommand(a), admin.TokensCommand(a),
-		admin.PeopleCommand(a), admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a))
+		admin.PeopleCommand(a), admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a, keys.KeyOfFlag))
 	root.AddCommand(admin.VersionCommand(a))
 	addConventions(root)
 	return root

@@ -18,8 +18,13 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
+// keyResolver returns the public key that a flag names.
+type keyResolver func(cmd *cobra.Command, c *client.Client, flag string) (string, error)
+
 type auditListFlags struct {
 	kit.Listing
+
+	keyOfFlag keyResolver
 
 	filter client.AuditFilter
 	from   int64
@@ -28,8 +33,8 @@ type auditListFlags struct {
 	continued bool
 }
 
-func AuditCommand(a *kit.App) *cobra.Command {
-	l := &auditListFlags{}
+func AuditCommand(a *kit.App, keyOfFlag keyResolver) *cobra.Command {
+	l := &auditListFlags{keyOfFlag: keyOfFlag}
 	l.Appends = true
 	list := l.List(a, "list", "List audit records", kit.NoArguments, l.run)
 	list.Example = "  keysteward audit list --last 20\n  keysteward audit list --object staking/validator-0"
@@ -37,6 +42,8 @@ func AuditCommand(a *kit.App) *cobra.Command {
 	flags.StringVar(&l.filter.Action, "action", "", "show only this action, such as key.disclose, or all that begin with key.")
 	flags.StringVar(&l.filter.Caller, "caller", "", "show only actions of the caller with this name")
 	flags.StringVar(&l.filter.Object, "object", "", "show only actions on this object, such as default/validator-0 or a public key")
+	flags.String("key", "", "show only the history of this public key or validator index, with the pods that had the key")
+	kit.WithoutVariable(list, "key")
 	flags.Int64Var(&l.from, "from", 0, "first sequence number (default: the oldest record)")
 	flags.IntVar(&l.last, "last", 0, "show only this many of the newest records (default: all)")
 	return kit.Group("audit", "List and verify audit records", list, auditVerifyCommand(a))
@@ -52,6 +59,13 @@ type AuditListing struct {
 func (l *auditListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 	if l.from < 0 || l.last < 0 {
 		return kit.Usagef("--from and --last must not be negative")
+	}
+	if cmd.Flags().Changed("key") && l.filter.Key == "" {
+		key, err := l.keyOfFlag(cmd, c, "key")
+		if err != nil {
+			return err
+		}
+		l.filter.Key = key
 	}
 	all := AuditListing{Records: []wire.AuditRecord{}}
 	for from, more := l.from, true; more; {
@@ -79,7 +93,12 @@ func (l *auditListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.
 			l.NoHeaders = true
 		}()
 	}
-	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) { auditTable(g, all) })
+	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
+		auditTable(g, all)
+		if l.filter.Key != "" {
+			g.Note("keysteward keys show says which pods these records can lack")
+		}
+	})
 }
 
 func auditTable(g *kit.Grid, all AuditListing) {

@@ -30,7 +30,7 @@ func KeysCommand(a *kit.App) *cobra.Command {
 	listCommand := list.ByState(list.ByPod(list.ByPool(list.List(a, "list", "List keys", kit.NoArguments, list.keys))), kit.KeyStates)
 	return kit.Group("keys", "Manage validator keys",
 		list.credentials.addTo(listCommand),
-		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its pods; its first digits are enough", nil, show.key), shownKey),
+		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show a key and its history; its first digits are enough", nil, show.key), shownKey),
 		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
 		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
 }
@@ -111,6 +111,7 @@ func (l *listing) key(ctx context.Context, cmd *cobra.Command, c *client.Client,
 			g.Row("paused", pauseText(key.Pause))
 		}
 		useRows(g, key.Uses)
+		printEvents(ctx, g, c, pubkey, key)
 	})
 }
 
