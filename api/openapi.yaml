@@ -624,7 +624,8 @@ paths:
       summary: Sign the voluntary exit of a validator
       description: |
         With `submit` the leader sends the exit to all its beacon nodes, and again until the chain
-        shows it, even if none answered. **This cannot be undone.** The exit is recorded before it
+        shows it. If none answered, the answer is 200 with a `warning`.
+        **This cannot be undone.** The exit is recorded before it
         is signed. Whoever has a signed exit can submit it at any time.
         409 `wrong-state` if the validator cannot exit now, and `exit-rejected` if every beacon node
         considers the exit invalid. Repeating is safe. Roles: admin, operator.
@@ -696,6 +697,31 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/MoveEffects"}
         "204": {description: The keys are in the pool.}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/key-checks:
+    parameters:
+      - {$ref: "#/components/parameters/Forward"}
+    post:
+      operationId: checkKeys
+      tags: [keys]
+      summary: Show the conditions of keys that matter to an operation
+      description: |
+        Changes nothing. It uses the cluster's state, and for an exit also the beacon chain's queues
+        of deposits and consolidations; a queue that is not read in time is a finding. Unknown keys
+        are ignored. The operation itself can refuse for further reasons. For stake changes, see
+        `/v1/stake-preview`. Roles: admin, operator.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyCheck"}
+      responses:
+        "200":
+          description: One finding for each condition.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyFindings"}
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/exit-previews:
@@ -4342,6 +4368,29 @@ components:
         pubkeys: {type: array, items: {type: string}}
         capellaForkVersion: {type: string, description: "0x and 8 hex digits: replaces the beacon node's on a custom network."}
 
+    KeyCheck:
+      type: object
+      additionalProperties: false
+      required: [operation, pubkeys]
+      properties:
+        operation: {type: string, enum: [exit, export, import, move, retire]}
+        pubkeys: {type: array, items: {type: string}, description: "1 to 10,000 public keys. A move is checked in batches of 1,000."}
+        pool: {type: string, description: The destination of a move.}
+    KeyFindings:
+      type: object
+      additionalProperties: false
+      required: [findings]
+      properties:
+        findings: {type: array, items: {$ref: "#/components/schemas/KeyFinding"}}
+    KeyFinding:
+      type: object
+      additionalProperties: false
+      required: [condition, decision, text, pubkeys]
+      properties:
+        condition: {type: string, description: "A stable code, such as exported, paused or exit-submitted. Later versions add codes."}
+        decision: {type: string, enum: [warn, force, refuse], description: "With `force`, the operation is refused unless it is forced."}
+        text: {type: string}
+        pubkeys: {type: array, items: {type: string}, description: The keys that have the condition.}
     ExitPreviews:
       type: object
       additionalProperties: false
@@ -4365,6 +4414,7 @@ components:
         podsLosingKeys: {type: object, additionalProperties: {type: integer}, description: "The number of keys that each pod loses, by NAMESPACE/POD."}
         sharedPoolsLosingKeys: {type: object, additionalProperties: {type: integer}, description: "The number of keys that the pods of each shared pool lose."}
         pausedPoolsLosingKeys: {type: object, additionalProperties: {type: integer}, description: "The number of keys that leave the pause of each pool."}
+        findings: {type: array, items: {$ref: "#/components/schemas/KeyFinding"}}
 
     EjectorRequest:
       type: object
@@ -5036,6 +5086,7 @@ components:
         syncDutyEndsAt: {type: string, format: date-time, description: "Until when a sync committee can still need the validator, if it exits at `exitsAt`."}
         withdrawableAt: {type: string, format: date-time, description: Earliest time at which the stake can be withdrawn.}
         obstacle: {type: string, description: Why the validator cannot exit now.}
+        warnings: {type: array, items: {type: string}, description: "In a batch, only those that `/v1/key-checks` lacks."}
     ExitRequest:
       type: object
       additionalProperties: false
@@ -5049,6 +5100,7 @@ components:
       required: [pubkey, validatorIndex, epoch, signature, submitted]
       properties:
         obstacle: {type: string, description: "Of an exit that was only signed: why the beacon chain would not accept it now."}
+        warning: {type: string, description: "Of a submitted exit: why no beacon node has accepted it yet. The cluster keeps sending it."}
         pubkey: {type: string}
         validatorIndex: {type: integer, format: int64}
         epoch: {type: integer, format: int64}

@@ -248,6 +248,54 @@ func (e KeyAlgorithm) Valid() bool {
 	}
 }
 
+// Defines values for KeyCheckOperation.
+const (
+	KeyCheckOperationExit   KeyCheckOperation = "exit"
+	KeyCheckOperationExport KeyCheckOperation = "export"
+	KeyCheckOperationImport KeyCheckOperation = "import"
+	KeyCheckOperationMove   KeyCheckOperation = "move"
+	KeyCheckOperationRetire KeyCheckOperation = "retire"
+)
+
+// Valid indicates whether the value is a known member of the KeyCheckOperation enum.
+func (e KeyCheckOperation) Valid() bool {
+	switch e {
+	case KeyCheckOperationExit:
+		return true
+	case KeyCheckOperationExport:
+		return true
+	case KeyCheckOperationImport:
+		return true
+	case KeyCheckOperationMove:
+		return true
+	case KeyCheckOperationRetire:
+		return true
+	default:
+		return false
+	}
+}
+
+// Defines values for KeyFindingDecision.
+const (
+	KeyFindingDecisionForce  KeyFindingDecision = "force"
+	KeyFindingDecisionRefuse KeyFindingDecision = "refuse"
+	KeyFindingDecisionWarn   KeyFindingDecision = "warn"
+)
+
+// Valid indicates whether the value is a known member of the KeyFindingDecision enum.
+func (e KeyFindingDecision) Valid() bool {
+	switch e {
+	case KeyFindingDecisionForce:
+		return true
+	case KeyFindingDecisionRefuse:
+		return true
+	case KeyFindingDecisionWarn:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for KeyState.
 const (
 	KeyStateDepositing KeyState = "depositing"
@@ -2556,6 +2604,9 @@ type ExitPreview struct {
 	SyncDutyEndsAt time.Time `json:"syncDutyEndsAt,omitempty,omitzero"`
 	ValidatorIndex int64     `json:"validatorIndex"`
 
+	// Warnings In a batch, only those that `/v1/key-checks` lacks.
+	Warnings []string `json:"warnings,omitempty,omitzero"`
+
 	// WithdrawableAt Earliest time at which the stake can be withdrawn.
 	WithdrawableAt        time.Time `json:"withdrawableAt,omitempty,omitzero"`
 	WithdrawalCredentials string    `json:"withdrawalCredentials"`
@@ -2817,6 +2868,20 @@ type Key struct {
 // KeyAlgorithm Algorithm of the private key, which all clusters of the cloud share. The default is ECDSA-P256.
 type KeyAlgorithm string
 
+// KeyCheck defines model for KeyCheck.
+type KeyCheck struct {
+	Operation KeyCheckOperation `json:"operation"`
+
+	// Pool The destination of a move.
+	Pool string `json:"pool,omitempty,omitzero"`
+
+	// Pubkeys 1 to 10,000 public keys. A move is checked in batches of 1,000.
+	Pubkeys []string `json:"pubkeys"`
+}
+
+// KeyCheckOperation defines model for KeyCheck.Operation.
+type KeyCheckOperation string
+
 // KeyDuties What the chain recorded of a validator during the present leadership. Like pause, only in the answer about one key.
 type KeyDuties struct {
 	Counts DutyCounts `json:"counts"`
@@ -2885,6 +2950,27 @@ type KeyFigures struct {
 
 	// WaitingPods Pods with a pending request.
 	WaitingPods int `json:"waitingPods"`
+}
+
+// KeyFinding defines model for KeyFinding.
+type KeyFinding struct {
+	// Condition A stable code, such as exported, paused or exit-submitted. Later versions add codes.
+	Condition string `json:"condition"`
+
+	// Decision With `force`, the operation is refused unless it is forced.
+	Decision KeyFindingDecision `json:"decision"`
+
+	// Pubkeys The keys that have the condition.
+	Pubkeys []string `json:"pubkeys"`
+	Text    string   `json:"text"`
+}
+
+// KeyFindingDecision With `force`, the operation is refused unless it is forced.
+type KeyFindingDecision string
+
+// KeyFindings defines model for KeyFindings.
+type KeyFindings struct {
+	Findings []KeyFinding `json:"findings"`
 }
 
 // KeyMove defines model for KeyMove.
@@ -3202,6 +3288,8 @@ type Money struct {
 
 // MoveEffects defines model for MoveEffects.
 type MoveEffects struct {
+	Findings []KeyFinding `json:"findings,omitempty,omitzero"`
+
 	// PausedPoolsLosingKeys The number of keys that leave the pause of each pool.
 	PausedPoolsLosingKeys map[string]int `json:"pausedPoolsLosingKeys,omitempty,omitzero"`
 
@@ -4335,6 +4423,9 @@ type SignedExit struct {
 	Signature      string `json:"signature"`
 	Submitted      bool   `json:"submitted"`
 	ValidatorIndex int64  `json:"validatorIndex"`
+
+	// Warning Of a submitted exit: why no beacon node has accepted it yet. The cluster keeps sending it.
+	Warning string `json:"warning,omitempty,omitzero"`
 }
 
 // SignedExits defines model for SignedExits.
@@ -5573,6 +5664,9 @@ type PreviewExitsJSONRequestBody = ExitBatch
 
 // RequestExitJSONRequestBody defines body for RequestExit for application/json ContentType.
 type RequestExitJSONRequestBody = EjectorRequest
+
+// CheckKeysJSONRequestBody defines body for CheckKeys for application/json ContentType.
+type CheckKeysJSONRequestBody = KeyCheck
 
 // ExportKeysJSONRequestBody defines body for ExportKeys for application/json ContentType.
 type ExportKeysJSONRequestBody = KeyExport
