@@ -166,7 +166,8 @@ func TestIncomingStake(t *testing.T) {
 	require.Equal(t, Incoming{DepositsGwei: 12, Sources: map[validator.PublicKey]uint64{sourceKey: 32e9}}, in)
 
 	r.fail(pathDeposits, http.StatusInternalServerError)
-	_, err = r.exits().Incoming(t.Context(), targetKey)
+	in, err = r.exits().Incoming(t.Context(), targetKey)
+	require.Len(t, in.Sources, 1, "one queue does not hide the other")
 	require.ErrorContains(t, err, "pending_deposits")
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -26,6 +25,8 @@ type Exits struct {
 	nodes *beaconapi.Nodes
 	// rules caches the chain's rules, which never change.
 	rules atomic.Pointer[Rules]
+	// withdrawals is the last read for [TryQueue] or [RecallQueue].
+	withdrawals atomic.Pointer[withdrawalQueue]
 }
 
 // NewExits returns an Exits without connecting to a beacon node. Errors wrap ErrConfig.
@@ -50,6 +51,8 @@ type Validator struct {
 	// PendingGwei is the sum of the validator's queued partial withdrawals. LastPendingEpoch is the epoch in which the last
 	// of these withdrawals becomes payable.
 	PendingGwei, LastPendingEpoch uint64
+	// PendingUnknown says why the queue of partial withdrawals could not be read.
+	PendingUnknown string
 	// HeadSlot is the slot of the beacon node's newest block.
 	HeadSlot uint64
 }
@@ -62,6 +65,11 @@ func (e *Exits) Validator(ctx context.Context, pubkey validator.PublicKey) (*Val
 
 // Validators returns the validator of each public key. It omits keys that the chain does not know.
 func (e *Exits) Validators(ctx context.Context, pubkeys []validator.PublicKey) (map[validator.PublicKey]*Validator, error) {
+	return e.Lookup(ctx, pubkeys, RequireQueue)
+}
+
+// Lookup is like [Exits.Validators], for callers that can do without the pending withdrawals.
+func (e *Exits) Lookup(ctx context.Context, pubkeys []validator.PublicKey, use QueueUse) (map[validator.PublicKey]*Validator, error) {
 	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, head uint64) (map[validator.PublicKey]*Validator, error) {
 		found := make(map[validator.PublicKey]*Validator, len(pubkeys))
 		for batch := range slices.Chunk(pubkeys, c.Config.Batch) {
@@ -76,8 +84,7 @@ func (e *Exits) Validators(ctx context.Context, pubkeys []validator.PublicKey) (
 				compounding[v.Index] = v
 			}
 		}
-		// ErrUnsupported is ignored, because exits must work even if the beacon node cannot list pending withdrawals.
-		if err := addPending(ctx, c, compounding); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		if err := e.useQueue(ctx, c, compounding, use); err != nil {
 			return nil, err
 		}
 		return found, nil

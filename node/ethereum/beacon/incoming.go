@@ -1,11 +1,13 @@
 package beacon
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strconv"
+	"sync"
 
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -20,53 +22,100 @@ type Incoming struct {
 	Sources map[validator.PublicKey]uint64
 }
 
-// Incoming reads the queues of deposits and consolidations. On mainnet that can take seconds.
+// Incoming is [Exits.IncomingOf] for one key.
 func (e *Exits) Incoming(ctx context.Context, pubkey validator.PublicKey) (Incoming, error) {
-	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (in Incoming, err error) {
-		_, depositsErr := beaconapi.ReadList(ctx, c, pathDeposits, func(entry beaconapi.DepositEntry) error {
-			deposit, err := entry.Data()
-			if deposit.PublicKey == pubkey {
-				in.DepositsGwei += deposit.AmountGwei
-			}
-			return err
-		})
-		in.Sources, err = readSources(ctx, c, pubkey)
-		return in, errors.Join(depositsErr, err)
+	all, err := e.IncomingOf(ctx, []*fsmpb.Key{{Pubkey: pubkey[:]}})
+	return all[pubkey], err
+}
+
+// IncomingOf reads the queues of deposits and consolidations once for all keys. On mainnet that can take seconds. With an error
+// it returns what it has found, so that a slow queue does not hide the other.
+func (e *Exits) IncomingOf(ctx context.Context, keys []*fsmpb.Key) (map[validator.PublicKey]Incoming, error) {
+	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (map[validator.PublicKey]Incoming, error) {
+		var deposits map[validator.PublicKey]uint64
+		var depositsErr error
+		var reading sync.WaitGroup
+		reading.Go(func() { deposits, depositsErr = sumDeposits(ctx, c, keys) })
+		all := make(map[validator.PublicKey]Incoming)
+		err := addSources(ctx, c, keys, all)
+		reading.Wait()
+		for pubkey, gwei := range deposits {
+			all[pubkey] = Incoming{DepositsGwei: gwei, Sources: all[pubkey].Sources}
+		}
+		return all, cmp.Or(depositsErr, err)
 	})
 }
 
-// readSources leaves out slashed validators, because the chain drops their consolidations.
-func readSources(ctx context.Context, c *beaconapi.Client, pubkey validator.PublicKey) (map[validator.PublicKey]uint64, error) {
-	target, err := readValidator(ctx, c, pubkey)
-	if err != nil || target == nil {
-		return nil, err
+func sumDeposits(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[validator.PublicKey]uint64, error) {
+	sums := make(map[validator.PublicKey]uint64, len(keys))
+	for _, k := range keys {
+		sums[validator.PublicKey(k.GetPubkey())] = 0
+	}
+	_, err := beaconapi.ReadList(ctx, c, pathDeposits, func(entry beaconapi.DepositEntry) error {
+		deposit, err := entry.Data()
+		if _, wanted := sums[deposit.PublicKey]; wanted {
+			sums[deposit.PublicKey] += deposit.AmountGwei
+		}
+		return err
+	})
+	return sums, err
+}
+
+// addSources leaves out slashed validators, because the chain drops their consolidations.
+func addSources(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key, all map[validator.PublicKey]Incoming) error {
+	byIndex, err := keysByIndex(ctx, c, keys)
+	if err != nil || len(byIndex) == 0 {
+		return err
 	}
 	var indexes []string
-	queued := make(map[beaconapi.Number]bool)
+	targets := make(map[beaconapi.Number]validator.PublicKey)
 	if _, err := beaconapi.ReadList(ctx, c, pathConsolidations, func(p pendingConsolidation) error {
-		if uint64(p.Target) == target.Index {
+		if target, wanted := byIndex[uint64(p.Target)]; wanted {
 			indexes = append(indexes, strconv.FormatUint(uint64(p.Source), 10))
-			queued[p.Source] = true
+			targets[p.Source] = target
+			all[target] = Incoming{Sources: make(map[validator.PublicKey]uint64)}
 		}
 		return nil
 	}); err != nil {
-		return nil, err
+		return err
 	}
-	sources := make(map[validator.PublicKey]uint64)
 	for batch := range slices.Chunk(indexes, c.Config.Batch) {
 		answer, err := c.Validators(ctx, beaconapi.StateHead, batch)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, raw := range answer.Data {
 			source, v, err := beaconapi.ParseValidator(raw)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			if queued[*v.Index] && !*v.Validator.Slashed {
-				sources[source] = uint64(*v.Validator.EffectiveBalance)
+			if target, queued := targets[*v.Index]; queued && !*v.Validator.Slashed {
+				all[target].Sources[source] = uint64(*v.Validator.EffectiveBalance)
 			}
 		}
 	}
-	return sources, nil
+	return nil
+}
+
+// keysByIndex asks the beacon node only about the keys whose validator index the cluster has not recorded yet.
+func keysByIndex(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[uint64]validator.PublicKey, error) {
+	byIndex := make(map[uint64]validator.PublicKey, len(keys))
+	var unknown []validator.PublicKey
+	for _, k := range keys {
+		if k.GetValidatorStatus() == "" {
+			unknown = append(unknown, validator.PublicKey(k.GetPubkey()))
+		} else {
+			byIndex[k.GetValidatorIndex()] = validator.PublicKey(k.GetPubkey())
+		}
+	}
+	found := make(map[validator.PublicKey]*Validator)
+	for batch := range slices.Chunk(unknown, c.Config.Batch) {
+		if err := addValidators(ctx, c, batch, found); err != nil {
+			return nil, err
+		}
+	}
+	for pubkey, v := range found {
+		byIndex[v.Index] = pubkey
+	}
+	return byIndex, nil
 }

@@ -40,21 +40,6 @@ type queueRules struct {
 	GloasQuotient     beaconapi.Number `json:"CONSOLIDATION_CHURN_LIMIT_QUOTIENT"`
 }
 
-// addPending adds the pending partial withdrawals to the given validators. The map's keys are validator indexes.
-func addPending(ctx context.Context, c *beaconapi.Client, validators map[uint64]*Validator) error {
-	if len(validators) == 0 {
-		return nil
-	}
-	_, err := beaconapi.ReadList(ctx, c, pathWithdrawals, func(w pendingWithdrawal) error {
-		if v := validators[uint64(w.Index)]; v != nil {
-			v.PendingGwei += uint64(w.Gwei)
-			v.LastPendingEpoch = max(v.LastPendingEpoch, uint64(w.Epoch))
-		}
-		return nil
-	})
-	return err
-}
-
 // QueueObstacle checks whether the beacon chain currently ignores all requests of op's kind, for example because their queue
 // is full. It returns the reason, or "" if there is no obstacle.
 func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (string, error) {

@@ -1,0 +1,97 @@
+package beacon
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+)
+
+// QueueUse says what a lookup of validators does about the queue of partial withdrawals.
+type QueueUse int
+
+const (
+	// RequireQueue fails unless the queue is read, or the beacon node does not offer it.
+	RequireQueue QueueUse = iota
+	// SkipQueue does not read the queue.
+	SkipQueue
+	// TryQueue reads the queue for a short time, unless that has just timed out.
+	TryQueue
+	// RecallQueue is like TryQueue, but reuses any recent result, so that the exits of one command share the read of their
+	// preview. A beacon node rejects an exit that a newer withdrawal prevents.
+	RecallQueue
+)
+
+const (
+	queuePatience = 3 * time.Second
+	queueMemory   = time.Minute
+)
+
+// withdrawalQueue is the result of one read of the queue.
+type withdrawalQueue struct {
+	// byIndex has the sum and the last epoch of each validator's withdrawals.
+	byIndex map[uint64]pendingWithdrawal
+	readAt  time.Time
+	err     error
+}
+
+func readWithdrawals(ctx context.Context, c *beaconapi.Client) *withdrawalQueue {
+	byIndex := make(map[uint64]pendingWithdrawal)
+	_, err := beaconapi.ReadList(ctx, c, pathWithdrawals, func(w pendingWithdrawal) error {
+		sum := byIndex[uint64(w.Index)]
+		byIndex[uint64(w.Index)] = pendingWithdrawal{Gwei: sum.Gwei + w.Gwei, Epoch: max(sum.Epoch, w.Epoch)}
+		return nil
+	})
+	return &withdrawalQueue{byIndex: byIndex, readAt: time.Now(), err: err}
+}
+
+// addTo sets the pending withdrawals of validators. The map's keys are validator indexes.
+func (q *withdrawalQueue) addTo(validators map[uint64]*Validator) {
+	for index, v := range validators {
+		v.PendingGwei = uint64(q.byIndex[index].Gwei)
+		v.LastPendingEpoch = uint64(q.byIndex[index].Epoch)
+		if q.err != nil {
+			v.PendingUnknown = q.err.Error()
+		}
+	}
+}
+
+func addPending(ctx context.Context, c *beaconapi.Client, validators map[uint64]*Validator) error {
+	queue := readWithdrawals(ctx, c)
+	queue.addTo(validators)
+	return queue.err
+}
+
+func (e *Exits) useQueue(ctx context.Context, c *beaconapi.Client, validators map[uint64]*Validator, use QueueUse) error {
+	switch {
+	case len(validators) == 0, use == SkipQueue:
+	case use == RequireQueue:
+		if err := addPending(ctx, c, validators); !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+	default:
+		e.tryQueue(ctx, c, use).addTo(validators)
+	}
+	return nil
+}
+
+func (e *Exits) tryQueue(ctx context.Context, c *beaconapi.Client, use QueueUse) *withdrawalQueue {
+	last := e.withdrawals.Load()
+	isRecent := last != nil && time.Since(last.readAt) < queueMemory
+	if isRecent && (use == RecallQueue || errors.Is(last.err, errSlowQueue)) {
+		return last
+	}
+	limited, cancel := context.WithTimeout(ctx, queuePatience)
+	defer cancel()
+	queue := readWithdrawals(limited, c)
+	if queue.err != nil && limited.Err() != nil {
+		queue.err = errSlowQueue
+	}
+	if ctx.Err() == nil {
+		e.withdrawals.Store(queue)
+	}
+	return queue
+}
+
+var errSlowQueue = errors.New("the beacon node did not answer in time")
