@@ -2,6 +2,7 @@ package clouds
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -141,6 +142,10 @@ func awaitCloud(
 ) (wire.LogicalCloudStatus, error) {
 	p := &clusterProgress{meter: a.Meter(cmd.ErrOrStderr(), quiet)}
 	status, err := c.AwaitCloud(ctx, project, cloud, isSettled, p.show)
+	if _, pending := errors.AsType[*client.CloudPendingError](err); err != nil && !pending {
+		return status, fmt.Errorf("the %s of logical cloud %s/%s is stored, but its result was not read: %w; see keysteward clouds status",
+			action, project, cloud, err)
+	}
 	if err != nil {
 		return status, err
 	}

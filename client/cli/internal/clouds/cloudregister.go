@@ -161,13 +161,16 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	text := cluster.Canonical()
 	defer clear(text)
 	kept, err := send(ctx, metadata, text)
+	if err != nil && f.createAccount {
+		return fmt.Errorf("%w; the service account was created in Kubernetes and stays: repeat the command", err)
+	}
 	if err != nil {
 		return err
 	}
 	f.noteExpiry(cmd, cluster.NotAfter(), args)
 	err = f.PrintResult(cmd.OutOrStdout(), kept, fmt.Sprintf("Kubernetes cluster %s at %s %s", strings.Join(args, "/"), cluster.Server, past))
 	if !f.noCheck {
-		f.test(ctx, cmd, clusters, args)
+		err = errors.Join(err, f.test(ctx, cmd, clusters, args))
 	}
 	return err
 }
@@ -198,8 +201,9 @@ func (f *registerFlags) prepare(
 	return wire.ObjectMetadata{Name: args[1]}, false, err
 }
 
-// test asks the leader to check the registered cluster. It prints problems even with --quiet.
-func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters client.KubernetesClusters, args []string) {
+// test asks the leader to check the registered cluster. It prints problems even with --quiet, and fails only if the
+// request for --move-clouds does.
+func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters client.KubernetesClusters, args []string) error {
 	verb := "check"
 	check := clusters.Check
 	if f.moveClouds {
@@ -211,6 +215,8 @@ func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters c
 	switch p, answered := errors.AsType[*client.Problem](err); {
 	case answered && !f.moveClouds && (p.Status == http.StatusNotFound || p.Status == http.StatusMethodNotAllowed):
 		f.note(cmd, "note: the leader's version cannot test clusters")
+	case err != nil && f.moveClouds:
+		return fmt.Errorf("the cluster is stored, but its logical clouds may not have moved: %w; run %s", err, again)
 	case err != nil:
 		printNotes(cmd, fmt.Sprintf("warning: not tested: %v; run %s", err, again))
 	case result.Usable:
@@ -218,6 +224,7 @@ func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters c
 	default:
 		printNotes(cmd, append(checkReport(result), "warning: logical clouds cannot use this cluster yet: fix that, then run "+again)...)
 	}
+	return nil
 }
 
 func (f *registerFlags) noteExpiry(cmd *cobra.Command, ends time.Time, args []string) {

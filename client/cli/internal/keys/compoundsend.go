@@ -86,7 +86,7 @@ func (r *compoundRun) awaitEach(ctx context.Context, list []*conversion, farEnou
 			}
 			change, err := r.client.StakeChange(ctx, c.ID)
 			if err != nil {
-				return err
+				return fmt.Errorf("%w: %s continues: %w", client.ErrOutcomeUnknown, c.ID, err)
 			}
 			c.note(change)
 		}

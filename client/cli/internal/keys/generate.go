@@ -188,7 +188,7 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		return err
 	}
 	if err := f.write(cmd, content); err != nil {
-		return err
+		return fmt.Errorf("the keys are offered, but their deposit data is incomplete: %w; repeating the command takes the same keys", err)
 	}
 	if err := os.Remove(f.batchFile()); err != nil {
 		return fmt.Errorf("%s is complete: %w: delete that file, or the next batch with this name has the same keys", f.out, err)

@@ -168,8 +168,11 @@ func (f *pauseFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.C
 		return err
 	}
 	var left wire.Pauses
-	for _, part := range targets {
+	for i, part := range targets {
 		left, err = c.Resume(ctx, wire.ResumeRequest{Targets: part, ConfirmStopped: f.confirmStopped})
+		if err != nil && i > 0 {
+			return fmt.Errorf("%w; earlier targets are resumed: see keysteward pause --list", err)
+		}
 		if err != nil {
 			return err
 		}

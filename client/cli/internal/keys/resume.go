@@ -66,7 +66,11 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		if account.Stop.Reason == "" || notSelected {
 			continue
 		}
-		if err := c.ResumeDeposits(ctx, account); err != nil {
+		err := c.ResumeDeposits(ctx, account)
+		if err != nil && len(resumed) > 0 {
+			return fmt.Errorf("%w; the deposits of %s are resumed", err, strings.Join(resumed, ", "))
+		}
+		if err != nil {
 			return err
 		}
 		resumed = append(resumed, account.Address)

@@ -182,7 +182,7 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		}
 		s, err = c.StakeChange(ctx, id)
 		if err != nil {
-			return fmt.Errorf("%w; %s continues: see keysteward deposits changes", err, id)
+			return fmt.Errorf("%w: %w; %s continues: see keysteward deposits changes", client.ErrOutcomeUnknown, err, id)
 		}
 	}
 }
