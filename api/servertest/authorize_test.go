@@ -76,6 +76,7 @@ var routeRights = map[string]rights{
 	"GET /v1/pools/{pool}/deposit-data":            {"admin", nothing, nothing},
 	"POST /v1/pools/{pool}/registrations":          {"admin", nothing, nothing},
 	"POST /v1/keys/move":                           {"admin", nothing, nothing},
+	"POST /v1/key-checks":                          {"admin operator", nothing, nothing},
 	"POST /v1/exit-previews":                       {"admin operator", nothing, nothing},
 	"POST /v1/signed-exits":                        {"admin operator", nothing, nothing},
 	"POST /v1/exit-requests":                       {"admin operator", nothing, nothing},

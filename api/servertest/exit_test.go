@@ -154,7 +154,9 @@ func TestExitIsRefused(t *testing.T) {
 
 	b.err = nil
 	b.onSubmit = func() { b.err = errors.New("timeout") }
-	require.Contains(t, requireProblem(t, exit(), http.StatusServiceUnavailable, problem.BeaconUnavailable, "").Detail, "keeps sending")
+	recorded := read[wire.SignedExit](t, exit())
+	require.True(t, recorded.Submitted)
+	require.Contains(t, recorded.Warning, "timeout")
 	require.NotNil(t, h.node.View().SubmittedExit(pubkey[:]))
 }
 

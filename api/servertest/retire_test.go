@@ -74,14 +74,14 @@ func TestRetireImportedKeyNeedsForce(t *testing.T) {
 	pubkey := secret.PublicKey().String()
 	path := "/v1/keys/" + pubkey + "/retire"
 	p := requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"moved"}`), http.StatusConflict, problem.OnlyCopy, "")
-	require.Contains(t, p.Detail, "also resting")
+	require.Contains(t, p.Detail, "quarantined")
 
 	require.Equal(t, http.StatusNoContent, h.confirm(access.RoleAdmin, pubkey, h.key(secret).Fence).Code)
 	require.Equal(t, wire.KeyStateFree, h.key(secret).State)
 	for _, body := range []string{`{"reason":"moved"}`, `{"reason":"moved","force":false}`} {
 		p = requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, body), http.StatusConflict, problem.OnlyCopy, "")
 		require.Contains(t, p.Detail, pubkey)
-		require.NotContains(t, p.Detail, "also")
+		require.NotContains(t, p.Detail, "quarantined")
 		require.Equal(t, wire.KeyStateFree, h.key(secret).State)
 	}
 	require.Equal(t, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"moved","force":true}`).Code)

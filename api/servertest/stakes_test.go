@@ -195,5 +195,5 @@ func TestStakeOnItsWayCountsTowardTheLimit(t *testing.T) {
 	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPut, "/v1/stake-changes/x", topUp(60)).Code)
 	require.Regexp(t, "above 2048 ETH.* 1960 ETH", warnings(41))
 	unreadable = errors.New("timeout")
-	require.Contains(t, warnings(1), "may not be counted")
+	require.Contains(t, warnings(1), "were not checked completely (timeout)")
 }

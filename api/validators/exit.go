@@ -2,6 +2,7 @@ package validators
 
 import (
 	"cmp"
+	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 	"github.com/keysteward/keysteward/node/ethereum/keys"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -27,10 +29,13 @@ func (s *Service) previewExit(c *httpserver.Call) (httpserver.Answer, error) {
 	if s.cfg.Beacon == nil {
 		return httpserver.Answer{}, errNoBeaconNode()
 	}
-	preview, _, err := s.planExit(c, chain, validator.PublicKey(key.GetPubkey()))
+	preview, _, err := s.planExit(c, chain, validator.PublicKey(key.GetPubkey()), beacon.TryQueue)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	facts := []conditions.Facts{conditions.Recorded(c.Node().View(), key)}
+	s.addIncoming(c, facts)
+	preview.Warnings = append(preview.Warnings, conditions.Warnings(conditions.Exit, facts[0])...)
 	return httpserver.OK(preview), nil
 }
 
@@ -68,6 +73,7 @@ type exitTerms struct {
 	epoch, index uint64
 	version      [4]byte // version is the fork version.
 	obstacle     string
+	exiting      bool
 }
 
 // exitEpoch returns the epoch to put into a voluntary exit, normally the current one. During the first quarter of an epoch
@@ -78,11 +84,14 @@ func (c Chain) exitEpoch(now time.Time) uint64 {
 }
 
 // planExit looks a validator up on the beacon node. It returns a preview of the validator's exit, and the values to sign.
-func (s *Service) planExit(c *httpserver.Call, chain *Chain, pubkey validator.PublicKey) (wire.ExitPreview, exitTerms, error) {
-	v, err := s.cfg.Beacon.Validator(c.Context(), pubkey)
+func (s *Service) planExit(
+	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, use beacon.QueueUse,
+) (wire.ExitPreview, exitTerms, error) {
+	found, err := s.lookUp(c, use, pubkey)
 	if err != nil {
 		return wire.ExitPreview{}, exitTerms{}, beaconProblem(err)
 	}
+	v := found[pubkey]
 	if v == nil {
 		return wire.ExitPreview{}, exitTerms{}, errNoValidator(pubkey.String())
 	}
@@ -116,16 +125,21 @@ func (c Chain) predictExit(
 	}
 	exit := v.ExitEpoch
 	withdrawable := v.WithdrawableEpoch
+	facts := conditions.Facts{
+		View: view, Key: view.Key(pubkey[:]), Open: view.OpenStakeChangeOf(pubkey[:]),
+		PendingGwei: v.PendingGwei, LastPendingEpoch: v.LastPendingEpoch,
+	}
 	switch {
 	case exit != beacon.NotScheduled:
-		p.Obstacle = errExiting.Error()
+		facts.Phase = conditions.Ending
+		terms.exiting = true
 	case v.ActivationEpoch == beacon.NotScheduled:
-		p.Obstacle = "the validator is not active yet"
+		facts.Phase = conditions.Pending
 	default:
 		possible := v.ActivationEpoch + rules.MinActiveEpochs
-		p.Obstacle = stakeOnChain(view, pubkey, v).ExitObstacle()
+		facts.Phase = conditions.Active
 		if possible > reached {
-			p.Obstacle = "the validator was activated recently: it can exit from " + c.startOf(possible).Format(time.RFC3339)
+			facts.ExitWait = "it can exit from " + c.startOf(possible).Format(time.RFC3339)
 		}
 		exit = max(present, possible, v.LastPendingEpoch) + rules.ExitDelay
 		withdrawable = exit + rules.WithdrawalDelay
@@ -135,6 +149,8 @@ func (c Chain) predictExit(
 		p.SyncDutyEndsAt = c.startOf(rules.SyncDutyEnd(exit))
 	}
 	p.WithdrawableAt = c.startOf(withdrawable)
+	p.Obstacle = conditions.Refusal(conditions.Exit, facts)
+	p.Warnings = conditions.Warnings(conditions.Exit, conditions.Facts{WithdrawalsUnknown: v.PendingUnknown})
 	terms.obstacle = p.Obstacle
 	return p, terms
 }
@@ -182,14 +198,15 @@ func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequ
 	if err := s.sign(c, chain, exits); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if exit := exits[0]; body.Submit {
-		err := s.cfg.Beacon.Submit(c.Context(), beacon.Exit{Epoch: exit.epoch, ValidatorIndex: exit.index, Signature: exit.signature})
+	answer := exits[0].signed()
+	if body.Submit {
+		answer.Warning, err = s.submit(c, exits[0])
 		if err != nil {
-			return httpserver.Answer{}, submissionProblem(c, exit, err)
+			return httpserver.Answer{}, err
 		}
-		s.cfg.RefusedExits.forget(exit.pubkey().String())
+		s.cfg.RefusedExits.forget(answer.Pubkey)
 	}
-	return uncached(exits[0].signed()), nil
+	return uncached(answer), nil
 }
 
 func uncached(body any) httpserver.Answer {
@@ -259,21 +276,27 @@ func (s *Service) sign(c *httpserver.Call, chain *Chain, exits []plannedExit) er
 	})
 }
 
-// submissionProblem records that no beacon node has accepted an exit. A rejected exit is not sent again, unless an earlier
-// request for it still stands. The error tells the caller if it is.
-func submissionProblem(c *httpserver.Call, exit plannedExit, reason error) error {
-	recordFailedExit(c, exit, reason)
+// submit sends a recorded exit to the beacon nodes. As long as the cluster keeps sending it, their failure is only a warning.
+// A rejected exit is not sent again, unless an earlier request for it still stands.
+func (s *Service) submit(c *httpserver.Call, exit plannedExit) (warning string, _ error) {
 	isTracked := func() bool { return c.Node().View().SubmittedExit(exit.key.GetPubkey()) != nil }
+	ctx, cancel := context.WithTimeout(c.Context(), beaconPatience)
+	defer cancel()
+	reason := s.cfg.Beacon.Submit(ctx, beacon.Exit{Epoch: exit.epoch, ValidatorIndex: exit.index, Signature: exit.signature})
+	if reason == nil {
+		return "", nil
+	}
+	recordFailedExit(c, exit, reason)
 	if errors.Is(reason, beacon.ErrExitRejected) && isTracked() {
 		drop := &fsmpb.DropRejectedExit{Pubkey: exit.key.GetPubkey()}
 		if _, err := c.Propose(&fsmpb.Command{Body: &fsmpb.Command_DropRejectedExit{DropRejectedExit: drop}}); err != nil {
-			return err
+			return "", err
 		}
 	}
-	if isTracked() {
-		reason = fmt.Errorf("%w; the cluster keeps sending this exit until the chain shows it", reason)
+	if !isTracked() {
+		return "", beaconProblem(reason)
 	}
-	return beaconProblem(reason)
+	return "no beacon node has accepted the exit yet: " + reason.Error(), nil
 }
 
 // exitOf returns the state of the key's submitted exit. It is zero if there is none.
@@ -330,7 +353,7 @@ func (s *Service) termsOfExit(
 		//nolint:gosec // not negative
 		return exitTerms{epoch: chain.exitEpoch(time.Now()), index: uint64(*body.ValidatorIndex), version: given}, nil
 	}
-	preview, terms, err := s.planExit(c, chain, pubkey)
+	preview, terms, err := s.planExit(c, chain, pubkey, beacon.RecallQueue)
 	switch {
 	case err != nil:
 		return terms, err
@@ -341,7 +364,7 @@ func (s *Service) termsOfExit(
 	// (EIP-7044), so it can be submitted later.
 	case preview.Obstacle != "" && body.Submit:
 		err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
-		if preview.Obstacle == errExiting.Error() {
+		if terms.exiting {
 			err = errors.Join(err, errExiting)
 		}
 		return terms, err

@@ -6,6 +6,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -13,7 +14,7 @@ import (
 const maxExitBatch = 500
 
 func (s *Service) previewExits(c *httpserver.Call, body wire.ExitBatch) (httpserver.Answer, error) {
-	previews, _, err := s.planExits(c, body)
+	previews, _, err := s.planExits(c, body, beacon.TryQueue)
 	return httpserver.OK(previews), err
 }
 
@@ -22,7 +23,7 @@ func (s *Service) signExits(c *httpserver.Call, body wire.ExitBatch) (httpserver
 	if err := c.RequireUnsealed(); err != nil {
 		return httpserver.Answer{}, err
 	}
-	previews, exits, err := s.planExits(c, body)
+	previews, exits, err := s.planExits(c, body, beacon.RecallQueue)
 	switch {
 	case err != nil:
 		return httpserver.Answer{}, err
@@ -44,7 +45,7 @@ func (s *Service) signExits(c *httpserver.Call, body wire.ExitBatch) (httpserver
 }
 
 // planExits asks the beacon node about all validators of a batch at once.
-func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch) (wire.ExitPreviews, []plannedExit, error) {
+func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch, use beacon.QueueUse) (wire.ExitPreviews, []plannedExit, error) {
 	previews := wire.ExitPreviews{Validators: []wire.ExitPreview{}}
 	chain, err := s.chain()
 	if err != nil {
@@ -62,7 +63,7 @@ func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch) (wire.ExitP
 	if s.cfg.Beacon == nil {
 		return previews, nil, errNoBeaconNode()
 	}
-	found, err := s.cfg.Beacon.Validators(c.Context(), pubkeys)
+	found, err := s.lookUp(c, use, pubkeys...)
 	if err != nil {
 		return previews, nil, beaconProblem(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -264,11 +265,14 @@ func previewMove(c *httpserver.Call, move *fsmpb.MoveKeys) (httpserver.Answer, e
 	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
 	}
-	effects, refusal := c.Node().View().ForeseeMove(move)
+	view := c.Node().View()
+	effects, refusal := view.ForeseeMove(move)
 	if refusal != nil {
 		return httpserver.Answer{}, refusal
 	}
+	moving := withDestination(recordedFacts(c, view, move.GetPubkeys()), cmp.Or(move.GetPool(), fsm.DefaultPool), effects)
 	return httpserver.OK(wire.MoveEffects{
 		PodsLosingKeys: effects.Losses, SharedPoolsLosingKeys: effects.Shared, PausedPoolsLosingKeys: effects.Unpaused,
+		Findings: findingsOf(conditions.Move, moving),
 	}), nil
 }

@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -8,6 +9,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 )
 
 // maxReason is the maximum length in bytes of the reason that a caller gives.
@@ -46,18 +48,18 @@ func checkCopies(c *httpserver.Call, pubkey []byte) error {
 	if err := c.Barrier(); err != nil {
 		return err
 	}
-	k := c.Node().View().Key(pubkey)
-	switch {
-	case k == nil:
+	view := c.Node().View()
+	k := view.Key(pubkey)
+	if k == nil {
 		return problem.New(problem.NotFound, "key 0x%x does not exist", pubkey)
-	case !k.GetImported() || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED:
+	}
+	facts := conditions.Recorded(view, k)
+	isOnlyCopy := func(f conditions.Finding) bool {
+		return f.Code == conditions.Imported && f.Decision == conditions.Force
+	}
+	if !slices.ContainsFunc(conditions.Check(conditions.Retire, facts), isOnlyCopy) {
 		return nil
 	}
-	also := ""
-	if k.GetState() != fsmpb.KeyState_KEY_STATE_FREE {
-		also = "; the key is also " + keyState(k.GetState()) + " and may be in use"
-	}
-	return problem.New(problem.OnlyCopy,
-		"key 0x%x was imported: the mnemonic cannot restore its secret, and without it the validator can neither attest nor exit. "+
-			"Use force only if you have its keystore elsewhere; keysteward keys export writes one%s", pubkey, also)
+	return problem.New(problem.OnlyCopy, "key 0x%x: %s. Use force only if you have its keystore elsewhere; keysteward keys export writes one",
+		pubkey, strings.Join(conditions.Warnings(conditions.Retire, facts), "; "))
 }

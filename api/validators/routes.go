@@ -64,6 +64,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(post, "/v1/pools/{pool}/registrations", admins.NoSessions(), onLeader, httpserver.WithBody(s.registerOffers)),
 		op(post, "/v1/keys/move", admins.NoSessions(), onLeader, httpserver.WithBody(moveKeys), "dryRun"),
 		op(post, "/v1/exit-requests", ejectors.NoSessions(), onLeader, httpserver.WithBody(s.requestExit)).Forwarded().OnError(s.noteRefusedExit),
+		op(post, "/v1/key-checks", anyPoolChangers.WithSessions(), onLeader, httpserver.WithBody(s.checkKeys)),
 		op(post, "/v1/exit-previews", anyPoolChangers.WithSessions(), onLeader, httpserver.WithBody(s.previewExits)),
 		op(post, "/v1/signed-exits", anyPoolChangers.NoSessions(), onLeader, httpserver.WithBody(s.signExits)),
 		op(post, "/v1/allocations", allocators.NoSessions(), onLeader, httpserver.WithBody(s.allocate), "wait"),

@@ -3,6 +3,7 @@ package validators
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -11,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -105,35 +107,48 @@ func (s *Service) checkStake(c *httpserver.Call, op *fsmpb.StakeOperation, warns
 	if s.cfg.Stakes == nil {
 		return v, nil, problem.New(problem.WrongState, "the servers have no execution client: start them with --execution-rpc")
 	}
-	var target stake.Validator
-	v, err = s.stakeOf(c, op.GetPubkey())
-	if err == nil && op.GetTarget() != nil {
-		target, err = s.stakeOf(c, op.GetTarget())
+	view := c.Node().View()
+	roles := stake.Roles(op)
+	pubkeys := [][]byte{op.GetPubkey(), op.GetTarget()}
+	sides := make([]stake.Validator, len(roles))
+	facts := make([]conditions.Facts, len(roles))
+	for i, role := range roles {
+		sides[i], err = s.stakeOf(c, view, pubkeys[i], role)
+		if err != nil {
+			return v, nil, err
+		}
+		facts[i] = sides[i].Facts()
+		facts[i].View = view
+		facts[i].Key = view.Key(pubkeys[i])
 	}
+	receiver := len(sides) - 1
+	ownerWarning, err := s.cfg.Stakes.CheckReceiver(view, op, sides[receiver].Credentials)
 	if err != nil {
 		return v, nil, err
 	}
-	receiver := &v
-	if op.GetTarget() != nil {
-		receiver = &target
+	if warns && slices.ContainsFunc(roles, conditions.Operation.NeedsIncoming) {
+		s.addIncoming(c, facts)
+		sides[receiver].IncomingGwei = facts[receiver].IncomingGwei
 	}
-	warning, err := s.cfg.Stakes.CheckReceiver(c.Node().View(), op, receiver.Credentials)
+	warnings, err = stake.Check(op, sides[0], sides[receiver])
 	if err != nil {
 		return v, nil, err
 	}
-	var uncounted []string
-	if warns && stake.Receiver(op) != nil {
-		uncounted = s.addIncoming(c, receiver)
+	if ownerWarning != "" {
+		warnings = append(warnings, ownerWarning)
 	}
-	warnings, err = stake.Check(op, v, target)
-	if err != nil {
-		return v, nil, err
+	for i, role := range roles {
+		for _, found := range conditions.Check(role, facts[i]) {
+			if found.Decision != conditions.Warn {
+				return v, nil, fmt.Errorf("%w: key %s: %s", stake.ErrImpossible, sides[i].PublicKey, found.Text)
+			}
+			warnings = append(warnings, sideNames[role]+found.Text)
+		}
 	}
-	if warning != "" {
-		warnings = append(warnings, warning)
-	}
-	return v, append(warnings, uncounted...), s.checkQueues(c, op)
+	return sides[0], warnings, s.checkQueues(c, op)
 }
+
+var sideNames = map[conditions.Operation]string{conditions.Source: "source: ", conditions.Target: "target: "}
 
 func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) error {
 	if s.cfg.QueueObstacle == nil {
@@ -151,8 +166,7 @@ func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) erro
 
 // stakeOf returns the validator of a key with its current data from the beacon chain. If there is no beacon node, or the
 // chain does not know the key yet, it uses the cluster's records.
-func (s *Service) stakeOf(c *httpserver.Call, key []byte) (stake.Validator, error) {
-	view := c.Node().View()
+func (s *Service) stakeOf(c *httpserver.Call, view *fsm.View, key []byte, role conditions.Operation) (stake.Validator, error) {
 	pubkey := validator.PublicKey(key)
 	if view.Key(key) == nil {
 		return stake.Validator{}, problem.New(problem.NotFound, "key %s does not exist", pubkey)
@@ -160,10 +174,16 @@ func (s *Service) stakeOf(c *httpserver.Call, key []byte) (stake.Validator, erro
 	if s.cfg.Beacon == nil {
 		return s.cfg.Stakes.Recorded(view, pubkey)
 	}
-	found, err := s.cfg.Beacon.Validator(c.Context(), pubkey)
+	use := beacon.SkipQueue
+	if role.NeedsWithdrawals() {
+		// The contract keeps the fee of a request that the chain ignores, so a slow queue does not skip this check.
+		use = beacon.RequireQueue
+	}
+	all, err := s.lookUp(c, use, pubkey)
 	if err != nil {
 		return stake.Validator{}, beaconProblem(err)
 	}
+	found := all[pubkey]
 	if found == nil {
 		v, err := s.cfg.Stakes.Recorded(view, pubkey)
 		v.Status = stake.StatusQueued
@@ -178,11 +198,21 @@ func (s *Service) stakeOf(c *httpserver.Call, key []byte) (stake.Validator, erro
 	return v, nil
 }
 
+func (s *Service) lookUp(
+	c *httpserver.Call, use beacon.QueueUse, pubkeys ...validator.PublicKey,
+) (map[validator.PublicKey]*beacon.Validator, error) {
+	if s.cfg.Lookup == nil {
+		return s.cfg.Beacon.Validators(c.Context(), pubkeys)
+	}
+	return s.cfg.Lookup(c.Context(), pubkeys, use)
+}
+
 func stakeOnChain(view *fsm.View, pubkey validator.PublicKey, v *beacon.Validator) stake.Validator {
 	return stake.Validator{
 		PublicKey: pubkey, Credentials: v.WithdrawalCredentials, BalanceGwei: v.BalanceGwei, Status: v.Status,
 		Low:         v.EffectiveGwei > 0 && v.EffectiveGwei < validator.ActivationGwei,
-		PendingGwei: v.PendingGwei, LastPendingEpoch: v.LastPendingEpoch, Open: view.OpenStakeChangeOf(pubkey[:]),
+		PendingGwei: v.PendingGwei, LastPendingEpoch: v.LastPendingEpoch, PendingUnknown: v.PendingUnknown,
+		Open: view.OpenStakeChangeOf(pubkey[:]),
 	}
 }
 

@@ -94,7 +94,11 @@ type Config struct {
 	// QueueObstacle returns why the beacon chain currently ignores all operations of the given kind, or "" if the chain
 	// accepts them. The function is nil without a beacon node.
 	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)
-	// Incoming returns the stake that waits for a validator in the beacon chain's queues. It is nil without a beacon node.
+	// Lookup, if set, replaces the lookups of Beacon, which wait for the queue of partial withdrawals.
+	Lookup func(context.Context, []validator.PublicKey, beacon.QueueUse) (map[validator.PublicKey]*beacon.Validator, error)
+	// IncomingOf returns the stake that waits for validators in the beacon chain's queues. It is nil without a beacon node.
+	IncomingOf func(context.Context, []*fsmpb.Key) (map[validator.PublicKey]beacon.Incoming, error)
+	// Incoming is asked for each key if IncomingOf is nil.
 	Incoming func(context.Context, validator.PublicKey) (beacon.Incoming, error)
 	// JustifiedEpoch returns the justified epoch that attestations use as their source. firstSlot is the first slot of the
 	// epoch in which they are made. The function is nil without a beacon node.

@@ -131,7 +131,8 @@ func (o *options) addBeacon(api *validators.Config) error {
 		api.Beacon = e
 		api.JustifiedEpoch = e.JustifiedEpoch
 		api.QueueObstacle = e.QueueObstacle
-		api.Incoming = e.Incoming
+		api.IncomingOf = e.IncomingOf
+		api.Lookup = e.Lookup
 	}
 	return err
 }

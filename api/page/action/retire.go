@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 )
 
 func retire(r Request) (*Dialog, error) {
@@ -20,7 +20,7 @@ func retire(r Request) (*Dialog, error) {
 		return nil, problem.New(problem.NotFound, "the key does not exist")
 	}
 	name := httpserver.Hex(pubkey)
-	risks := retirementRisks(k)
+	risks, force := retirementRisks(conditions.Recorded(r.View, k))
 	return &Dialog{
 		Title: "Retire key " + name[:10] + "…", Text: "The key is never assigned again.", Reason: true,
 		Seen: fmt.Sprint(k.GetState(), k.GetFence()),
@@ -29,21 +29,17 @@ func retire(r Request) (*Dialog, error) {
 			Text: "Its stake stays deposited and shrinks while the validator does not run. Exit it first with keysteward keys exit." + risks,
 		},
 		run: func(form url.Values) error {
-			return r.Invoke(http.MethodPost, "/v1/keys/"+name+"/retire", wire.Retirement{Reason: form.Get("reason"), Force: risks != ""}, nil)
+			return r.Invoke(http.MethodPost, "/v1/keys/"+name+"/retire", wire.Retirement{Reason: form.Get("reason"), Force: force}, nil)
 		},
 	}, nil
 }
 
-// retirementRisks describes the risks of retiring a key. If there are any, the API requires `force`.
-func retirementRisks(k *fsmpb.Key) string {
-	risks := map[fsmpb.KeyState]string{
-		fsmpb.KeyState_KEY_STATE_HELD: " Pod " + k.GetHolder().GetNamespace() + "/" + k.GetHolder().GetName() +
-			" holds the key. With a keystore it signs until it is stopped. Its next request gets another key, which may need a deposit.",
-		fsmpb.KeyState_KEY_STATE_RESTING:    " The key is quarantined and may still be in use: do not run it elsewhere.",
-		fsmpb.KeyState_KEY_STATE_DEPOSITING: " A signed deposit continues, and no pod gets its key.",
-	}[k.GetState()]
-	if k.GetImported() {
-		risks += " The key was imported, so the mnemonic cannot restore it: without another keystore its validator can neither attest nor exit."
+// retirementRisks describes the risks of retiring a key, and reports whether the API requires `force` for them.
+func retirementRisks(key conditions.Facts) (risks string, force bool) {
+	var text strings.Builder
+	for _, found := range conditions.Check(conditions.Retire, key) {
+		text.WriteString(" " + strings.ToUpper(found.Text[:1]) + found.Text[1:] + ".")
+		force = force || found.Decision == conditions.Force
 	}
-	return risks
+	return text.String(), force
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -29,9 +30,10 @@ func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, creden
 		return "", nil
 	}
 	v := Validator{PublicKey: validator.PublicKey(key), Credentials: credentials}
-	if k := view.Key(key); k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
-		return "", impossible("key %s is retired (%s), so it gets no more stake: choose a key that is in use", v.PublicKey,
-			k.GetRetiredReason())
+	k := view.Key(key)
+	roles := Roles(op)
+	if err := checkConditions(roles[len(roles)-1], v.PublicKey, conditions.Facts{View: view, Key: k}); err != nil {
+		return "", err
 	}
 	var deposited *validator.Credentials
 	if d := view.Deposit(key); len(d.GetCredentials()) == len(credentials) {
@@ -44,7 +46,6 @@ func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, creden
 	if op.GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
 		return "", nil // A consolidation does not change the owner of the stake.
 	}
-	k := view.Key(key)
 	if view.DisputesOwner(k, credentials[:]) {
 		return "", impossible("a restore disputes the withdrawal address of pool %s: see keysteward restore status, and apply the pool first",
 			view.PoolOf(k))

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"strings"
 
 	"github.com/ethereum/go-ethereum/common"
 
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
@@ -34,6 +34,8 @@ type Validator struct {
 	// PendingGwei is the sum of the validator's partial withdrawals in the beacon chain's queue. LastPendingEpoch is the epoch
 	// from which the last of them is paid.
 	PendingGwei, LastPendingEpoch uint64
+	// PendingUnknown says why that queue could not be read.
+	PendingUnknown string
 	// IncomingGwei is the stake that queued deposits and pending consolidations will add.
 	IncomingGwei uint64
 	// Open is the cluster's unfinished stake change for this validator, or nil if there is none. The beacon chain will process
@@ -47,6 +49,13 @@ const StatusQueued = "pending_deposit"
 // Check verifies that the beacon chain would carry out op for the validator v. It covers only the rules (as of Electra) that
 // depend on nothing but the validators involved. target is used only for consolidations. Errors wrap [ErrImpossible].
 func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, err error) {
+	sides := []Validator{v, target}
+	roles := Roles(&fsmpb.StakeOperation{Kind: op.GetKind(), Pubkey: v.PublicKey[:], Target: target.PublicKey[:]})
+	for i, role := range roles {
+		if err := sides[i].checkRole(role); err != nil {
+			return nil, err
+		}
+	}
 	if v.Status == "" {
 		warnings = append(warnings,
 			"the servers have no beacon node: status, balance and withdrawal credentials of the validator were not checked on the beacon chain")
@@ -59,8 +68,7 @@ func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, er
 		warning, err = checkWithdrawal(v, op.GetAmountGwei())
 	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
 		warning, err = checkConsolidation(v, target)
-	default:
-		err = v.checkCanExit()
+	default: // An exit has no amount or target.
 	}
 	if warning != "" {
 		warnings = append(warnings, warning)
@@ -72,16 +80,10 @@ func checkTopUp(v Validator, gwei uint64) (warning string, err error) {
 	if err := validator.CheckAmount(gwei, v.Credentials); err != nil {
 		return "", impossible("%v", err)
 	}
-	if !v.mayBeActive() && !strings.HasPrefix(v.Status, "pending_") {
-		return "", impossible("validator %s is %s: a top-up would earn nothing", v.PublicKey, v.Status)
-	}
 	return v.excessWarning(gwei), nil
 }
 
 func checkWithdrawal(v Validator, gwei uint64) (warning string, err error) {
-	if err := v.checkCanLeave(); err != nil {
-		return "", err
-	}
 	staying := validator.ActivationGwei + v.PendingGwei
 	switch {
 	case !v.Credentials.Compounding():
@@ -106,10 +108,7 @@ func checkConsolidation(v, target Validator) (warning string, err error) {
 		if v.Credentials.Compounding() {
 			return "", impossible("validator %s is already compounding", v.PublicKey)
 		}
-		return "", v.checkRequest()
-	}
-	if err := errors.Join(v.checkCanExit(), target.checkRequest()); err != nil {
-		return "", err
+		return "", nil
 	}
 	switch {
 	case v.Owner() != target.Owner():
@@ -127,41 +126,45 @@ func (v Validator) Owner() common.Address {
 	return address
 }
 
-func (v Validator) mayBeActive() bool { return v.Status == "" || v.Status == "active_ongoing" }
-
-// checkRequest checks the conditions that every withdrawal, exit and consolidation request must meet.
-func (v Validator) checkRequest() error {
-	if _, ok := v.Credentials.Address(); !ok {
-		return impossible("validator %s has no withdrawal address: change its credentials from 0x00 to 0x01 first", v.PublicKey)
+// Roles returns what the operation is for its validator, and then for the target of a consolidation.
+func Roles(op *fsmpb.StakeOperation) []conditions.Operation {
+	switch op.GetKind() {
+	case fsmpb.StakeOperation_KIND_TOP_UP:
+		return []conditions.Operation{conditions.TopUp}
+	case fsmpb.StakeOperation_KIND_WITHDRAWAL:
+		return []conditions.Operation{conditions.Withdrawal}
+	case fsmpb.StakeOperation_KIND_CONSOLIDATION:
+		if Receiver(op) == nil {
+			return []conditions.Operation{conditions.Compounding}
+		}
+		return []conditions.Operation{conditions.Source, conditions.Target}
+	default:
+		return []conditions.Operation{conditions.ExitRequest}
 	}
-	if !v.mayBeActive() {
-		return impossible("validator %s is %s, expected active_ongoing", v.PublicKey, v.Status)
-	}
-	op := v.Open.GetOperation()
-	consolidates := len(op.GetTarget()) > 0 && Receiver(op) != nil
-	if op.GetKind() == fsmpb.StakeOperation_KIND_EXIT || consolidates {
-		return impossible("validator %s exits by the unfinished stake change %s", v.PublicKey, v.Open.GetId())
-	}
-	return nil
 }
 
-// checkCanLeave checks that stake can leave the validator.
-func (v Validator) checkCanLeave() error {
-	if err := v.checkRequest(); err != nil {
-		return err
+// Facts returns what the table of conditions needs to know of the validator.
+func (v Validator) Facts() conditions.Facts {
+	facts := conditions.Facts{
+		Phase: conditions.PhaseOf(v.Status), Status: v.Status, Open: v.Open,
+		PendingGwei: v.PendingGwei, LastPendingEpoch: v.LastPendingEpoch, WithdrawalsUnknown: v.PendingUnknown,
 	}
 	if v.Recent {
-		return impossible("validator %s was activated recently: wait until it has been active for 256 epochs (27 hours on mainnet)", v.PublicKey)
+		facts.ExitWait = "wait until it has been active for 256 epochs (27 hours on mainnet)"
 	}
-	return nil
+	return facts
 }
 
-func (v Validator) checkCanExit() error {
-	if err := v.checkCanLeave(); err != nil {
-		return err
+func (v Validator) checkRole(role conditions.Operation) error {
+	if _, ok := v.Credentials.Address(); !ok && role != conditions.TopUp {
+		return impossible("validator %s has no withdrawal address: change its credentials from 0x00 to 0x01 first", v.PublicKey)
 	}
-	if obstacle := v.ExitObstacle(); obstacle != "" {
-		return impossible("validator %s cannot exit now: %s", v.PublicKey, obstacle)
+	return checkConditions(role, v.PublicKey, v.Facts())
+}
+
+func checkConditions(role conditions.Operation, pubkey validator.PublicKey, facts conditions.Facts) error {
+	if reason := conditions.Refusal(role, facts); reason != "" {
+		return impossible("key %s: %s", pubkey, reason)
 	}
 	return nil
 }
@@ -169,14 +172,8 @@ func (v Validator) checkCanExit() error {
 // ExitObstacle describes the validator's pending partial withdrawal, or returns "" if there is none. While such a withdrawal
 // is pending, the beacon chain accepts neither an exit of any kind nor a consolidation.
 func (v Validator) ExitObstacle() string {
-	switch {
-	case v.PendingGwei > 0:
-		return fmt.Sprintf("a partial withdrawal of %d gwei is pending: wait until it is paid, in epoch %d or later", v.PendingGwei,
-			v.LastPendingEpoch)
-	case v.Open.GetOperation().GetKind() == fsmpb.StakeOperation_KIND_WITHDRAWAL:
-		return fmt.Sprintf("the partial withdrawal %s is pending: wait until it is paid", v.Open.GetId())
-	}
-	return ""
+	pending := conditions.Facts{PendingGwei: v.PendingGwei, LastPendingEpoch: v.LastPendingEpoch, Open: v.Open}
+	return conditions.Refusal(conditions.Exit, pending)
 }
 
 func (v Validator) excessWarning(addedGwei uint64) string {

@@ -1,0 +1,130 @@
+package conditions
+
+// Imported is the code of the condition that the mnemonic cannot restore a key.
+const Imported = "imported"
+
+// sentence has the words for a condition. In text, {} stands for the details of all keys, such as their pods, and {ETH} for
+// the sum of their incoming stake. In any part, {pool} stands for the destination of a move.
+type sentence struct {
+	// code is part of the API.
+	code, text, advice string
+	// adviceFor replaces the advice for some operations.
+	adviceFor map[Operation]string
+}
+
+const (
+	noMoreStake  = "it gets no more stake, so choose a key that is in use"
+	keepsStake   = "retiring does not exit it, and it loses stake while it is active and nothing signs for it"
+	replacesKeys = "lower the pod's --keys afterwards, or its next request gets other keys, which can cost new deposits"
+	pauseOfCopy  = "a pause cannot stop exported keys, so start no validator client before you know that its cause has ended"
+)
+
+var sentences = [conditionCount]sentence{
+	exported: {
+		code: "exported", text: "the key is retired (exported)",
+		advice: "its validator may run outside the cluster, so make sure that its present operator agrees",
+		adviceFor: map[Operation]string{
+			TopUp: noMoreStake, Target: noMoreStake, Export: "it is slashed if the keystores of two exports both sign",
+		},
+	},
+	foreign: {
+		code: "foreign", text: "the key is retired (foreign)",
+		advice:    "a third party made its deposit, so the stake may belong to another owner",
+		adviceFor: map[Operation]string{TopUp: noMoreStake, Target: noMoreStake},
+	},
+	retired: {
+		code: "retired", text: "the key is retired ({})",
+		adviceFor: map[Operation]string{TopUp: noMoreStake, Target: noMoreStake},
+	},
+	ending: {
+		code: "exiting", text: "the validator already exits, or has exited ({})",
+		adviceFor: map[Operation]string{TopUp: "a top-up would earn nothing"},
+	},
+	slashed: {code: "slashed", text: "the validator is slashed ({})"},
+	inactive: {
+		code: "not-active", text: "the validator is not active yet ({})",
+		adviceFor: map[Operation]string{Retire: keepsStake},
+	},
+	exitRequested: {code: "exit-requested", text: "the validator exits by the unfinished stake change {}"},
+	recent:        {code: "recently-activated", text: "the validator was activated recently: {}"},
+	withdrawing:   {code: "withdrawing", text: "a partial withdrawal {}"},
+	active:        {code: "has-duties", text: "the validator still has duties", advice: keepsStake},
+	exitSubmitted: {
+		code: "exit-submitted", text: "an exit of the validator is submitted, and the cluster keeps sending it until the chain shows it",
+		advice: "nothing can stop that exit, and it withdraws the whole stake",
+	},
+	incoming: {
+		code: "incoming-stake", text: "up to {ETH} ETH are incoming from pending top-ups, deposits or consolidations",
+		advice: "the exit takes them out of staking too",
+		adviceFor: map[Operation]string{
+			Source: "what arrives too late is withdrawn instead of moving to the target, so wait until it has arrived",
+		},
+	},
+	incomingUnknown: {
+		code: "incoming-not-checked", text: "the beacon chain's queues of deposits and consolidations were not checked completely ({})",
+		advice: "incoming stake may not be counted",
+	},
+	withdrawalsUnknown: {
+		code: "withdrawals-not-checked", text: "the beacon chain's queue of partial withdrawals was not checked ({})",
+		advice:    "the chain accepts no exit or consolidation while one is pending",
+		adviceFor: map[Operation]string{Withdrawal: "a pending one leaves less to withdraw"},
+	},
+	offered: {
+		code: "offered", text: "the key is offered",
+		adviceFor: map[Operation]string{Retire: "its deposit data stays valid, so make sure that nobody pays it"},
+	},
+	depositing: {
+		code: "depositing", text: "the key's deposit is not final",
+		adviceFor: map[Operation]string{Retire: "a signed deposit continues, and no pod gets its key"},
+	},
+	imported: {
+		code: Imported, text: "the key was imported",
+		advice: "the mnemonic cannot restore its secret, and without another keystore its validator can neither attest nor exit",
+	},
+	inKeystore: {
+		code: "keystore-in-pod", text: "pod {} has the keystore, and signs with it until it is stopped",
+		adviceFor: map[Operation]string{Retire: replacesKeys},
+	},
+	withSigner: {code: "remote-signer", text: "pod {} holds the key through the remote signer", advice: replacesKeys},
+	shared:     {code: "shared", text: "the pods of shared pool {} lose the key"},
+	quarantined: {
+		code: "quarantined", text: "the key is quarantined and may still be in use", advice: "do not run it elsewhere",
+	},
+	runsElsewhere: {
+		code: "runs-elsewhere", text: "the cluster does not use the key, because it signs elsewhere",
+		advice: "stop the other validator client first, because a slashing costs in proportion to the balance",
+		adviceFor: map[Operation]string{
+			Export: pauseOfCopy, Retire: "retiring does not stop the other validator client, so exit the validator if the key has leaked",
+		},
+	},
+	blockedByRestore: {
+		code: "paused-by-restore", text: "a restore has paused the key ({})",
+		advice: "it may be in use outside the cluster, so read keysteward restore status first",
+	},
+	paused: {
+		code: "paused", text: "signing is paused ({})", advice: "the validator loses stake while it does not sign",
+		adviceFor: map[Operation]string{Export: pauseOfCopy},
+	},
+	podFollows: {
+		code: "pod-changes-pool", text: "pod {} moves to pool {pool} with its keys, but its manifest does not",
+		advice: "if it is replaced with the former pool, the cluster can PAY NEW DEPOSITS for it, and the moved validators have no pod. " +
+			"Right after the move, and not before, set --pool {pool} (KEYSTEWARD_POOL) in the manifest, with the same pod names and --keys, " +
+			"and credentials that allow this pool. If the manifest has other pods, all their keys must have moved first; " +
+			"if they are to stay, keep the manifest, and cancel the move or move the keys back",
+	},
+	podFollowsIntoShared: {
+		code: "pod-enters-shared-pool", text: "pod {} keeps its keys in the shared pool {pool} only until it is replaced",
+		advice: "if it is replaced with the former pool, the cluster can PAY NEW DEPOSITS for it. Right after the move, make sure that " +
+			"pool {pool} has pods of its own, then stop this pod permanently and run keysteward release for it",
+	},
+	podLoses: {
+		code: "pod-loses-key", text: "pod {} loses the key, whose validator misses duties until a pod of pool {pool} has it",
+		advice: "at the pod's next start the cluster can PAY NEW DEPOSITS to replace it. Right after the move, and not before, " +
+			"lower the pod's --keys by the number that it loses, or stop the pod permanently if it loses all",
+	},
+	leavesPause: {
+		code: "leaves-pause", text: "the pause of {} no longer covers the key",
+		advice: "if it must not sign, run keysteward pause with its public key",
+	},
+	entersPause: {code: "enters-pause", text: "the pause of {} covers the key after the move"},
+}

@@ -1,0 +1,123 @@
+// Package conditions decides what each operation on a key makes of the key's conditions. facts.go lists the conditions of a
+// key, table.go has the decisions, and sentences.go has the words.
+//
+// The state machine keeps its own refusals of exports, imports, moves and retirements, because only those are free of races.
+// Rules about amounts and withdrawal credentials are in package stake.
+package conditions
+
+// Operation ends, moves or enlarges a stake, or moves a key.
+type Operation int
+
+// These are the columns of the table.
+const (
+	// Exit is a voluntary exit. A refusal applies to its submission, because a signed exit can be submitted later.
+	Exit Operation = iota
+	// ExitRequest is an exit by a transaction of the withdrawal address.
+	ExitRequest
+	TopUp
+	Withdrawal
+	Compounding
+	// Source and Target are the two sides of a consolidation.
+	Source
+	Target
+	Export
+	Import
+	Move
+	Retire
+	operationCount
+)
+
+// Decision is a cell of the table. Its values are part of the API.
+type Decision string
+
+// These are the decisions.
+const (
+	Allow Decision = "allow"
+	Warn  Decision = "warn"
+	// Force refuses the operation unless it is forced, and then warns.
+	Force  Decision = "force"
+	Refuse Decision = "refuse"
+)
+
+type condition int
+
+// Findings are reported in this order, so the first refusal is the most fundamental one.
+const (
+	exported condition = iota
+	foreign
+	retired
+	ending
+	slashed
+	inactive
+	exitRequested
+	recent
+	withdrawing
+	active
+	exitSubmitted
+	incoming
+	incomingUnknown
+	withdrawalsUnknown
+	offered
+	depositing
+	imported
+	inKeystore
+	withSigner
+	shared
+	quarantined
+	runsElsewhere
+	blockedByRestore
+	paused
+	podFollows
+	podFollowsIntoShared
+	podLoses
+	leavesPause
+	entersPause
+	conditionCount
+)
+
+// The short names keep the columns of the table aligned.
+const (
+	pass = Allow
+	warn = Warn
+	flag = Force
+	deny = Refuse
+)
+
+var table = [conditionCount][operationCount]Decision{
+	//                     exit  req.  top   with. comp. src.  targ. exp.  imp.  move  retire
+	exported:             {warn, warn, deny, warn, warn, warn, deny, warn, pass, pass, pass},
+	foreign:              {warn, warn, deny, warn, warn, warn, deny, deny, pass, pass, pass},
+	retired:              {pass, pass, deny, pass, pass, pass, deny, deny, pass, pass, pass},
+	ending:               {deny, deny, deny, deny, deny, deny, deny, warn, warn, pass, pass},
+	slashed:              {deny, deny, deny, deny, deny, deny, deny, warn, warn, pass, pass},
+	inactive:             {deny, deny, pass, deny, deny, deny, deny, pass, pass, pass, warn},
+	exitRequested:        {warn, deny, warn, deny, deny, deny, deny, warn, warn, warn, warn},
+	recent:               {deny, deny, pass, deny, pass, deny, pass, pass, pass, pass, pass},
+	withdrawing:          {deny, deny, pass, pass, pass, deny, pass, pass, pass, pass, pass},
+	active:               {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, warn},
+	exitSubmitted:        {warn, warn, warn, warn, warn, warn, warn, warn, warn, warn, warn},
+	incoming:             {warn, warn, pass, pass, pass, warn, pass, pass, pass, pass, pass},
+	incomingUnknown:      {warn, warn, warn, pass, pass, warn, warn, pass, pass, pass, pass},
+	withdrawalsUnknown:   {warn, warn, pass, warn, pass, warn, pass, pass, pass, pass, pass},
+	offered:              {pass, pass, pass, pass, pass, pass, pass, deny, pass, pass, warn},
+	depositing:           {pass, pass, pass, pass, pass, pass, pass, deny, pass, deny, flag},
+	imported:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag},
+	inKeystore:           {pass, pass, pass, pass, pass, pass, pass, deny, pass, deny, flag},
+	withSigner:           {pass, pass, pass, pass, pass, pass, pass, flag, pass, pass, flag},
+	shared:               {pass, pass, pass, pass, pass, pass, pass, flag, pass, warn, flag},
+	quarantined:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag},
+	runsElsewhere:        {pass, pass, warn, pass, pass, warn, warn, warn, warn, pass, warn},
+	blockedByRestore:     {warn, warn, warn, warn, warn, warn, warn, warn, warn, pass, pass},
+	paused:               {pass, pass, warn, pass, pass, pass, warn, warn, warn, pass, pass},
+	podFollows:           {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
+	podFollowsIntoShared: {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
+	podLoses:             {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
+	leavesPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
+	entersPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
+}
+
+// NeedsIncoming reports whether the operation depends on the beacon chain's queues of deposits and consolidations.
+func (op Operation) NeedsIncoming() bool { return table[incomingUnknown][op] != Allow }
+
+// NeedsWithdrawals reports whether the operation depends on the beacon chain's queue of partial withdrawals.
+func (op Operation) NeedsWithdrawals() bool { return table[withdrawalsUnknown][op] != Allow }
