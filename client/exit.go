@@ -21,7 +21,7 @@ const TypeExitLimit = "exit-limit"
 
 // PreviewExit describes the effects that a voluntary exit of the key's validator would have.
 func (c *Client) PreviewExit(ctx context.Context, pubkey validator.PublicKey) (wire.ExitPreview, error) {
-	preview, err := get[wire.ExitPreview](ctx, c, call{method: http.MethodGet, path: exitPath(pubkey)})
+	preview, err := get[wire.ExitPreview](ctx, c, call{method: http.MethodGet, path: exitPath(pubkey), wait: beaconWait})
 	if err != nil {
 		return preview, fmt.Errorf("exit of key %s: %w", pubkey, err)
 	}
@@ -30,7 +30,7 @@ func (c *Client) PreviewExit(ctx context.Context, pubkey validator.PublicKey) (w
 
 // ExitValidator signs a voluntary exit, and submits it if the request says so. A submitted exit cannot be undone.
 func (c *Client) ExitValidator(ctx context.Context, pubkey validator.PublicKey, request wire.ExitRequest) (wire.SignedExit, error) {
-	exit, err := get[wire.SignedExit](ctx, c, call{method: http.MethodPost, path: exitPath(pubkey), json: request})
+	exit, err := get[wire.SignedExit](ctx, c, call{method: http.MethodPost, path: exitPath(pubkey), json: request, wait: beaconWait})
 	if err != nil {
 		return exit, fmt.Errorf("exit of key %s: %w", pubkey, err)
 	}
@@ -56,7 +56,7 @@ const MaxExitBatch = 500
 // requests to their beacon node for the whole batch. Servers that lack this operation answer with a [Problem] of
 // [TypeNotFound].
 func (c *Client) PreviewExits(ctx context.Context, batch wire.ExitBatch) (wire.ExitPreviews, error) {
-	previews, err := get[wire.ExitPreviews](ctx, c, call{method: http.MethodPost, path: "/v1/exit-previews", json: batch})
+	previews, err := get[wire.ExitPreviews](ctx, c, call{method: http.MethodPost, path: "/v1/exit-previews", json: batch, wait: beaconWait})
 	if err != nil {
 		return previews, fmt.Errorf("look up validators: %w", err)
 	}

@@ -14,7 +14,7 @@ const pathStakeChanges = "/v1/stake-changes"
 // PreviewStakeChange checks a top-up, withdrawal or consolidation, and returns a transaction that the user can send from a
 // wallet. A Problem of type wrong-state means that the operation is not possible.
 func (c *Client) PreviewStakeChange(ctx context.Context, op wire.StakeOperation) (wire.StakePreview, error) {
-	return get[wire.StakePreview](ctx, c, call{method: http.MethodPost, path: "/v1/stake-preview", json: op})
+	return get[wire.StakePreview](ctx, c, call{method: http.MethodPost, path: "/v1/stake-preview", json: op, wait: beaconWait})
 }
 
 // ChangeStake makes the cluster send a top-up, withdrawal or consolidation from its funding account. Each ID is executed at

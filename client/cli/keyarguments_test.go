@@ -53,7 +53,7 @@ func indexed(t *testing.T, keys ...wire.Key) (shell, func(stdin string, args ...
 		before := len(cluster.Requests())
 		got = sh.run(t, slices.Concat([]string{"keys", "retire", "--reason", "x"}, args)...)
 		for _, r := range cluster.Requests()[before:] {
-			if r.Method != http.MethodGet {
+			if strings.HasSuffix(r.Path, "/retire") {
 				retired = append(retired, strings.Split(r.Path, "/")[3])
 			}
 		}

@@ -82,7 +82,7 @@ func TestMoveNamesThePodThatLosesAKey(t *testing.T) {
 	keys := paidKeys(t, cluster, 3)
 	sh.prints(t, "allocate --remote-signer --layout teku --pod p --pool acme --keys 3 --out "+t.TempDir())
 	sh.prints(t, "pause --pool acme --reason why")
-	require.Equal(t, "warning: pod default/p loses 1 key\nwarning: the pause of pool acme no longer covers 1 key\n",
+	require.Regexp(t, "^warning: .*pod default/p loses .*--keys.*\nwarning: .*the pause of pool acme no longer covers.*\n$",
 		sh.warns(t, "keys move --pool default "+keys[0]))
 
 	person := sh
@@ -101,7 +101,7 @@ func TestExportNamesAPauseAndRespectsTheBan(t *testing.T) {
 	keys := paidKeys(t, cluster, 2)
 	export := func(key string) string { return "keys export --yes --layout teku --out " + t.TempDir() + " " + key }
 	sh.prints(t, "pause --all --reason incident")
-	require.Regexp(t, "warning: a pause cannot stop .*paused: all, .*: incident", sh.warns(t, export(keys[0])))
+	require.Regexp(t, `warning: .*paused \(all, .*: incident\): a pause cannot stop`, sh.warns(t, export(keys[0])))
 	sh.prints(t, applyPool(t, "gasLimit: 45000000", "keystores: false"))
 	sh.rejects(t, export(keys[1]), ExitFailure, "nothing was exported")
 	require.Regexp(t, "keystores +no", sh.prints(t, "pools get acme"))

@@ -107,6 +107,7 @@ func (r *compoundRun) convert(keys []string) error {
 		return fmt.Errorf("%w; nothing new was sent", err)
 	}
 	r.meter.Close()
+	warnOfValidators(r.cmd, kit.Each(r.plan, func(c *conversion) []string { return c.preview.Warnings }))
 	kit.SetResult(r.cmd, compoundReport{r.dryRun, r.plan})
 	if r.dryRun {
 		return r.showPlan()
@@ -122,7 +123,7 @@ func (r *compoundRun) convert(keys []string) error {
 	ctx, cancel = r.Limit(r.cmd.Context())
 	defer cancel()
 	if err := r.sendAll(ctx); err != nil {
-		return fmt.Errorf("%w; repeat the command to continue: it sends nothing twice", err)
+		return fmt.Errorf("%w; %s; repeat the command to continue: it sends nothing twice", err, r.summary())
 	}
 	r.meter.Close()
 	r.meter.Say(r.summary())

@@ -161,9 +161,6 @@ func (r *compoundRun) planOne(ctx context.Context, c *conversion, earlier []wire
 		c.Outcome = outcomeSend
 		c.ID = id
 	}
-	for _, warning := range c.preview.Warnings {
-		r.meter.Say("warning: " + warning)
-	}
 	return nil
 }
 

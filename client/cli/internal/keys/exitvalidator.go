@@ -2,6 +2,7 @@ package keys
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -118,6 +119,8 @@ type exitRun struct {
 	request wire.ExitRequest
 	folder  exitFolder
 	skipped []error
+	// whyUndelivered is the warning about the first submitted exit that no beacon node is known to have.
+	whyUndelivered string
 	// oneByOne is set if the servers run an older version that does not support batches of exits.
 	oneByOne bool
 }
@@ -176,6 +179,8 @@ type exitReport struct {
 	Submitted bool     `json:"submitted"`
 	Out       string   `json:"out,omitempty"`
 	Kept      int      `json:"kept,omitempty"`
+	// Undelivered has the keys whose submitted exit no beacon node is known to have yet.
+	Undelivered []string `json:"undelivered,omitempty"`
 }
 
 func (r *exitRun) exitAll(all []wire.ExitPreview) error {
@@ -189,33 +194,56 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 	if err != nil {
 		return err
 	}
-	signed := 0
 	report := &exitReport{Keys: []string{}, Submitted: r.request.Submit, Out: r.out, Kept: len(all) - len(wanted)}
 	if !r.print {
 		kit.SetResult(r.cmd, report)
 	}
+	err = r.signAll(wanted, report)
+	r.meter.Close()
+	if n := len(report.Undelivered); n > 0 {
+		kit.Warn(r.cmd, fmt.Sprintf("%s submitted, which the cluster keeps sending until the chain shows it, even after a pause or an export; %s",
+			format.Plural(n, "exit"), r.whyUndelivered))
+	}
+	done := len(report.Keys)
+	if err != nil {
+		return fmt.Errorf("%d of %s %s: %w", done, format.Plural(len(wanted), "exit"), r.participle(), err)
+	}
+	if r.out != "" && !r.Quiet {
+		fmt.Fprintf(r.cmd.OutOrStdout(), "%s written to %s, %d kept\n", format.Plural(done, "signed exit"), r.out, report.Kept)
+	}
+	return nil
+}
+
+func (r *exitRun) participle() string {
+	if r.signsOnly() {
+		return "signed and written"
+	}
+	return "submitted"
+}
+
+// signAll adds each exit to the report as soon as it is submitted or written.
+func (r *exitRun) signAll(wanted []wire.ExitPreview, report *exitReport) error {
 	for batch := range slices.Chunk(wanted, r.batchSize()) {
 		exits, err := r.sign(batch)
 		if err != nil && (len(batch) > 1 || !r.skips(err)) {
-			return fmt.Errorf("%d of %s signed: %w", signed, format.Plural(len(wanted), "exit"), err)
+			return err
 		}
 		for i, exit := range exits {
-			err := r.deliver(batch[i], exit)
-			if err == nil {
-				report.Keys = append(report.Keys, batch[i].Pubkey)
+			if err := r.deliver(batch[i], exit); err != nil {
+				return err
 			}
-			if err := cmp.Or(err, r.cmd.Context().Err()); err != nil {
-				return fmt.Errorf("%d of %s signed: %w", signed, format.Plural(len(wanted), "exit"), err)
+			report.Keys = append(report.Keys, batch[i].Pubkey)
+			if exit.Warning != "" {
+				report.Undelivered = append(report.Undelivered, batch[i].Pubkey)
+				r.whyUndelivered = cmp.Or(r.whyUndelivered, exit.Warning)
 			}
-			signed++
+			if err := r.cmd.Context().Err(); err != nil && len(report.Keys) < len(wanted) {
+				return err
+			}
 			if r.out != "" {
-				r.meter.Show("exits signed", signed, len(wanted))
+				r.meter.Show("exits signed", len(report.Keys), len(wanted))
 			}
 		}
-	}
-	r.meter.Close()
-	if r.out != "" && !r.Quiet {
-		fmt.Fprintf(r.cmd.OutOrStdout(), "%s written to %s, %d kept\n", format.Plural(signed, "signed exit"), r.out, len(all)-len(wanted))
 	}
 	return nil
 }
@@ -258,6 +286,12 @@ func (r *exitRun) confirm(validators []wire.ExitPreview) error {
 	if obstacles > 0 {
 		r.meter.Say(fmt.Sprintf("%d of %s cannot exit now: a signed exit is valid from the end of its obstacle, and does not expire "+
 			"(a new validator must be active for 256 epochs on public networks, about 27 hours)", obstacles, count))
+	}
+	warnOfValidators(r.cmd, kit.Each(validators, func(v wire.ExitPreview) []string { return v.Warnings }))
+	check := wire.KeyCheck{Operation: wire.KeyCheckOperationExit}
+	check.Pubkeys = kit.Each(validators, func(v wire.ExitPreview) string { return v.Pubkey })
+	if _, err := warnOfConditions(r.cmd.Context(), r.cmd, r.client, check, false); err != nil {
+		return fmt.Errorf("%w: nothing was signed", err)
 	}
 	if r.yes {
 		return nil
@@ -352,10 +386,33 @@ func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 		return nil, fmt.Errorf("%w: %w", client.ErrAnswer, err)
 	}
 	exit, err := r.client.ExitValidator(ctx, key, r.request)
+	if err != nil && r.request.Submit {
+		exit, err = r.recordedExit(ctx, key, batch[0].ValidatorIndex, err)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return []wire.SignedExit{exit}, nil
+}
+
+// recordedExit finds out whether a failed request has left an exit behind, which then counts as submitted. The servers record an
+// exit before they send it, so that can follow a lost answer, an interruption, or the failure of an older server's beacon node.
+func (r *exitRun) recordedExit(ctx context.Context, pubkey validator.PublicKey, index int64, failure error) (wire.SignedExit, error) {
+	const patience = 5 * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
+	key, err := r.client.Key(ctx, pubkey)
+	switch {
+	case err == nil && key.Exit.State != "":
+		warning := "the exit is recorded, although its request failed: " + failure.Error()
+		return wire.SignedExit{Pubkey: key.Pubkey, ValidatorIndex: index, Submitted: true, Warning: warning}, nil
+	case errors.Is(failure, client.ErrOutcomeUnknown):
+	case err != nil:
+		failure = fmt.Errorf("%w: %w", client.ErrOutcomeUnknown, failure)
+	default:
+		return wire.SignedExit{}, failure
+	}
+	return wire.SignedExit{}, fmt.Errorf("%w; this exit may be recorded, and will be sent if it is: see keysteward keys show", failure)
 }
 
 // deliver writes or prints the exit of a validator.

@@ -23,6 +23,7 @@ type exportKeysFlags struct {
 
 	out, layout, kdf, passwordFile string
 	yes, force, again              bool
+	advised                        advice
 }
 
 const exportKeysHelp = `Move keys out of the cluster: retire them here, and write their keystores (EIP-2335),
@@ -118,7 +119,7 @@ func (f *exportKeysFlags) plan(cmd *cobra.Command, keys []validator.PublicKey) (
 
 func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []validator.PublicKey) error {
 	if f.yes {
-		return nil
+		return f.warn(cmd, c, keys)
 	}
 	ctx := cmd.Context()
 	g := kit.NewGrid(cmd.ErrOrStderr())
@@ -135,9 +136,20 @@ func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []v
 		}
 	}
 	_ = g.Flush()
-	warnOfPauses(cmd, pauses)
+	if err := f.warn(cmd, c, keys); err != nil {
+		return err
+	}
+	if !f.advised.checked {
+		warnOfPauses(cmd, pauses)
+	}
 	return kit.ConfirmByWord(cmd, "The cluster stops using these keys. Their validators lose stake until they run elsewhere.",
 		"export", format.Plural(len(keys), "key"))
+}
+
+func (f *exportKeysFlags) warn(cmd *cobra.Command, c *client.Client, keys []validator.PublicKey) (err error) {
+	check := wire.KeyCheck{Operation: wire.KeyCheckOperationExport, Pubkeys: kit.Each(keys, validator.PublicKey.String)}
+	f.advised, err = warnOfConditions(cmd.Context(), cmd, c, check, f.force)
+	return err
 }
 
 func warnOfPauses(cmd *cobra.Command, pauses []wire.Pause) {
@@ -160,10 +172,13 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 		return fmt.Errorf("%w; nothing was exported", err)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; keep %s to repeat the command", err, f.out)
+		return fmt.Errorf("%w; the keys may be retired already: keep %s to repeat the command", err, f.out)
 	}
 	defer set.Zero()
-	warnOfPauses(cmd, set.Pauses)
+	// A pause can have begun while the command waited for the confirmation.
+	if !f.advised.checked || !f.yes {
+		warnOfPauses(cmd, set.Pauses)
+	}
 	history, err := encodedHistory(ctx, c, keys, folder.PodUID)
 	if err == nil {
 		err = f.write(cmd, a, p, set, history)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/format"
@@ -32,6 +33,11 @@ A pod with the remote signer loses the moved keys, and their validators miss dut
 a pod of the new pool has them. It keeps them only if all its keys move, and the new pool
 allows its namespace. Keys also leave the pause of their former pool. The command names
 these effects first, and on a terminal it asks for confirmation.
+
+The pod's next start can pay new deposits, because it still asks its former pool for as
+many keys. Right after the move, and not before, change its manifest: set --pool if the pod
+has kept its keys, and otherwise lower --keys. If pods share a manifest, move the keys of all
+of them first. After a move to a shared pool, stop and release the pod instead.
 
 A key is refused if a pod has it as a keystore or requests it, if it is being paid for, if
 it is offered with other withdrawal credentials than the new pool's, or if its pool has
@@ -74,22 +80,32 @@ func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
 	return nil
 }
 
-// confirm warns if the move takes keys away from pods, or out of a signing pause. It asks for confirmation only on a
-// terminal, because existing scripts without --yes must keep working.
+// confirm prints the warnings about the move. It asks for confirmation only on a terminal, because existing scripts without
+// --yes must keep working.
 func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, keys []string) error {
 	effects, err := f.effects(cmd, c, keys)
 	if err != nil {
 		return err
 	}
-	for _, effect := range effects {
-		kit.Warn(cmd, effect)
+	check := wire.KeyCheck{Operation: wire.KeyCheckOperationMove, Pubkeys: keys, Pool: f.pool}
+	advised, err := warnOfConditions(cmd.Context(), cmd, c, check, false)
+	if err != nil {
+		return err
 	}
-	if len(effects) == 0 || f.yes || !a.ReadsTerminal(cmd.InOrStdin()) {
+	if !advised.checked {
+		for _, effect := range effects {
+			kit.Warn(cmd, effect)
+		}
+		kit.Warn(cmd, "a pod that holds these keys can cause new deposits at its next start: see keysteward keys move --help")
+	}
+	harmless := advised.checked && !advised.warned
+	if harmless || f.yes || !a.ReadsTerminal(cmd.InOrStdin()) {
 		return nil
 	}
 	return kit.ConfirmByWord(cmd, "A validator misses its duties while no pod has its key.", "move", format.Plural(len(keys), "key"))
 }
 
+// effects fails if the move would be refused. Its sentences are for older servers, which report no conditions.
 func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, keys []string) ([]string, error) {
 	ctx := cmd.Context()
 	losses := make(map[string]int)

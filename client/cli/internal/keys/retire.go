@@ -73,6 +73,10 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if len(keys) == 0 {
 		return kit.Usagef("keys retire needs a public key, got none")
 	}
+	check := wire.KeyCheck{Operation: wire.KeyCheckOperationRetire, Pubkeys: kit.Each(keys, validator.PublicKey.String)}
+	if _, err := warnOfConditions(ctx, cmd, c, check, f.force); err != nil {
+		return fmt.Errorf("%w; nothing was retired", err)
+	}
 	for i, key := range keys {
 		err := f.retire(ctx, cmd, c, key)
 		if err != nil && len(keys) > 1 {
