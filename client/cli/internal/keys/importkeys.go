@@ -109,6 +109,9 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	r.meter.Close()
 	report := newImportReport(r.rows, r.histories.files)
 	printed := f.Print(cmd.OutOrStdout(), report, report.table)
+	if err == nil {
+		r.warnOfImported(ctx, cmd)
+	}
 	if err == nil && report.Counts[string(wire.ImportResultImported)] > 0 && r.clusterPays(ctx) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: until you confirm the imported keys, the cluster pays deposits for new ones if pods or "+
 			"--spare-keys need more than are free: confirm them before you start pods")

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/client/clienttest"
+)
+
+func TestCommandsWarnOfAnExportAndOfASubmittedExit(t *testing.T) {
+	t.Parallel()
+	cluster, sh := withPool(t)
+	key := paidKeys(t, cluster, 1)[0]
+	out := t.TempDir()
+	export := "keys export --yes --layout teku --out " + out + " " + key
+	sh.prints(t, export)
+	person := sh
+	person.stdin = strings.NewReader("exit\n")
+	require.Regexp(t, `(?s)warning: key `+key+`: .*exported.*cannot be undone`, person.warns(t, "keys exit "+key))
+	for _, line := range []string{export, "keys import " + out, "keys retire --force --reason x " + key} {
+		require.Contains(t, sh.warns(t, line+" --quiet"), "an exit of the validator is submitted", line)
+	}
+}
+
+func TestFailedCheckBlocksNothing(t *testing.T) {
+	t.Parallel()
+	for status, kind := range map[int]string{http.StatusNotFound: "not-found", http.StatusInternalServerError: "internal"} {
+		cluster, sh := withPool(t)
+		keys := paidKeys(t, cluster, 2)
+		sh.prints(t, "allocate --remote-signer --layout teku --pod p --pool acme --keys 2 --out "+t.TempDir())
+		cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path != "/v1/key-checks" {
+				return false
+			}
+			clienttest.Problem(w, status, kind, "no such route")
+			return true
+		}
+		require.Regexp(t, "not checked.*\nwarning: pod default/p loses 1 key", sh.warns(t, "keys move --pool default "+keys[0]))
+		require.Contains(t, sh.warns(t, "keys exit --yes "+keys[0]), "not checked")
+	}
+}
+
+func TestRecordedExitIsSubmittedDespiteALostAnswer(t *testing.T) {
+	t.Parallel()
+	cluster, sh := withPool(t)
+	key := paidKeys(t, cluster, 1)[0]
+	var lost atomic.Bool
+	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
+		if !strings.HasSuffix(r.URL.Path, "/exit") || lost.Swap(true) {
+			return false
+		}
+		cluster.Serve(node, httptest.NewRecorder(), r)
+		clienttest.Problem(w, http.StatusBadGateway, "bad-gateway", "answer of a proxy")
+		return true
+	}
+	got := sh.run(t, "keys", "exit", key, "--yes")
+	require.Zero(t, got.code, got.err)
+	require.Contains(t, got.out, "submitted")
+	require.Contains(t, got.err, "warning: 1 exit submitted, which the cluster keeps sending")
+}
+
+func TestStakeChangeThatCannotBeReadHasNotFailed(t *testing.T) {
+	t.Parallel()
+	cluster, key := staking(t)
+	var asked atomic.Bool
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case !strings.HasPrefix(r.URL.Path, "/v1/stake-changes/"):
+			return false
+		case asked.Swap(true):
+			clienttest.Problem(w, http.StatusInternalServerError, "internal", "answer of a proxy")
+		default:
+			op := wire.StakeOperation{Kind: wire.StakeOperationKindExit, Pubkey: key}
+			clienttest.Answer(w, wire.StakeChange{ID: "a", State: wire.StakeChangeStatePlanned, Operation: op})
+		}
+		return true
+	}
+	at(cluster).rejects(t, "deposits withdraw --exit --id a "+key, ExitUnknown, "a continues")
+}
