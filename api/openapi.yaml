@@ -313,6 +313,10 @@ paths:
         - name: state
           in: query
           schema: {$ref: "#/components/schemas/KeyState"}
+        - name: validatorIndex
+          in: query
+          description: Only the key with this index on the beacon chain.
+          schema: {type: integer, format: int64, minimum: 0}
         - *pool
         - {$ref: "#/components/parameters/Cursor"}
         - {$ref: "#/components/parameters/Limit"}

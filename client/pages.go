@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -38,6 +39,16 @@ func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (
 		return page, fmt.Errorf("keys: %w", err)
 	}
 	return page, nil
+}
+
+// KeysWithValidatorIndex returns the keys for which the beacon chain has shown this index, normally one or none. Servers before
+// 0.8.0 refuse the parameter validatorIndex.
+func (c *Client) KeysWithValidatorIndex(ctx context.Context, index uint64) ([]wire.Key, error) {
+	page, err := get[wire.KeyPage](ctx, c, c.Pool("").listCall(pathKeys, "validatorIndex", strconv.FormatUint(index, 10)))
+	if err != nil {
+		return nil, fmt.Errorf("keys: %w", err)
+	}
+	return page.Keys, nil
 }
 
 // Keys iterates over the keys in the order of their public keys, and stops after an error. An empty state matches all keys.

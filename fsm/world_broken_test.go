@@ -53,14 +53,15 @@ var brokenRules = map[string]brokenRule{
 	"removed keys are listed":     {"restore_revocations.go", "!c.GetKeepRemovedKeks()", "false"},
 	"canceled deposits retire":    {"deposit_canceled.go", "if isLost(d) && pool", "if false && pool"},
 
-	"older values lapse":         {"restore_ages.go", "case !in(a.onlyDiscarded):", "case false:"},
-	"dropped choices count":      {"restore_ages.go", "slices.Concat(droppedChoices(backup), dropped)", "nil"},
-	"unknown ages are named":     {"restore_ages.go", "return ageUnknown", "return ageLater"},
-	"a loss is remembered":       {"restore_ages.go", "a.onlyDiscarded[topicLoss] ||", ""},
-	"older pools stay deleted":   {"restore_revocations.go", "w.closeAgain(p, itsAge)", ""},
-	"disputed owners are unpaid": {"restore_disputes.go", "w.follows(disputesMoveNoMoney)", "false"},
-	"disputed builders are cut":  {"restore_disputes.go", "p.GetDisputed() == nil", "true"},
-	"the lower cap holds":        {"restore_disputes.go", "min(a.GetMaxExec", "max(a.GetMaxExec"},
+	"retired keys know their pod": {"key_retire.go", "w.rememberKeystore(w.key(pubkey), was.GetHolder())", ""},
+	"older values lapse":          {"restore_ages.go", "case !in(a.onlyDiscarded):", "case false:"},
+	"dropped choices count":       {"restore_ages.go", "slices.Concat(droppedChoices(backup), dropped)", "nil"},
+	"unknown ages are named":      {"restore_ages.go", "return ageUnknown", "return ageLater"},
+	"a loss is remembered":        {"restore_ages.go", "a.onlyDiscarded[topicLoss] ||", ""},
+	"older pools stay deleted":    {"restore_revocations.go", "w.closeAgain(p, itsAge)", ""},
+	"disputed owners are unpaid":  {"restore_disputes.go", "w.follows(disputesMoveNoMoney)", "false"},
+	"disputed builders are cut":   {"restore_disputes.go", "p.GetDisputed() == nil", "true"},
+	"the lower cap holds":         {"restore_disputes.go", "min(a.GetMaxExec", "max(a.GetMaxExec"},
 }
 
 // secondGuards has the rules that another file enforces too. Their build must lack both.

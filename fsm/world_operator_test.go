@@ -82,6 +82,21 @@ func (w *world) retire() {
 	}
 }
 
+// retireHeld retires a key by mistake while a pod has it.
+func (w *world) retireHeld() {
+	k := pick(w, w.keys(func(k *fsmpb.Key) bool { return k.GetHolder() != nil }))
+	w.try(&fsmpb.RetireKeys{Pubkeys: [][]byte{k.GetPubkey()}, Reason: RetiredOperator, Force: true})
+}
+
+// undoRetirements imports the keys that an operator has retired, and that do not run outside.
+func (w *world) undoRetirements() {
+	for _, k := range w.keys(func(k *fsmpb.Key) bool { return k.GetRetiredReason() == RetiredOperator }) {
+		if !w.runs(k.GetPubkey(), outsider) {
+			w.importKey(k.GetPubkey())
+		}
+	}
+}
+
 // retirePaused follows the advice of restore status for the paused keys that stay elsewhere.
 func (w *world) retirePaused() {
 	for _, k := range w.keys((*fsmpb.Key).GetPaused) {

@@ -107,7 +107,7 @@ func TestModelFindsTheFaultsOfLevel8(t *testing.T) {
 
 func TestModelFindsTheFaultsOfLevel9(t *testing.T) {
 	t.Parallel()
-	requireHarms(t, RevocationLevel, wrongOwner, olderDisputed, takenBackHarm("fee-recipient"))
+	requireHarms(t, RevocationLevel, podForgotten, wrongOwner, olderDisputed, takenBackHarm("fee-recipient"))
 }
 
 func requireHarms(t *testing.T, level uint32, missing ...harm) {
@@ -179,6 +179,7 @@ var actions = map[string]func(*world){
 	"confirm-stopped": (*world).confirmStopped, "chain-check": (*world).checkChain, "elsewhere": (*world).runElsewhere,
 	"pause": (*world).pause, "resume": (*world).resume, "move": (*world).move, "place": (*world).place,
 	"grow-pool": (*world).growPool, "ban": (*world).banKeystores, "spares": (*world).spares, "retire-paused": (*world).retirePaused,
+	"retire-held": (*world).retireHeld, "undo-retire": (*world).undoRetirements,
 
 	"cancel-order": (*world).cancelOrder, "correct-address": (*world).correctAddress, "change-payer": (*world).changePayer,
 	"ask-customer": (*world).askForCustomer,
@@ -225,6 +226,10 @@ var (
 	cancellations = []string{
 		"correct-address stranger lead", "stranger lead correct-address", "stranger lead", "resume-deposits lead", "grow-pool lead",
 	}
+	mistakes = []string{
+		"retire-held", "retire-held", "undo-retire", "undo-retire confirm-stopped chain-check wait", "release wait", "new-uid release ask-a",
+		"ask-b duties", "remote duties", "resume", "pause", "export",
+	}
 	orders    = []string{"lead", "ask-customer lead", "ask-b lead", "ask-customer lead resume-deposits lead mine", "recover confirm lead"}
 	handovers = []string{
 		"release wait ask-a", "release wait ask-b", "release wait remote", "release wait export", "release wait export import",
@@ -260,6 +265,7 @@ var themes = []theme{
 	{[]string{"remote lead mine lead", "ask-a lead mine lead ask-a", "backup remote lead mine lead"}, handovers, disasters, hurried},
 	{openings, slices.Concat(keyPhrases, moneyPhrases), disasters, aftermath},
 	{openings, moneyPhrases, disasters, aftermath},
+	{[]string{"ask-a ask-a ask-a lead mine lead ask-a"}, mistakes, disasters, slices.Concat(mistakes, hurried)},
 	{openings, orderPhrases, disasters, orders},
 	{[]string{"grow-pool lead", "ask-customer lead"}, cancellations, disasters, slices.Concat(cancellations, orders)},
 	{

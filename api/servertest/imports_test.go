@@ -290,3 +290,18 @@ func TestReleaseDoesNotEndQuarantineOfImportedKey(t *testing.T) {
 	h.do(access.RoleOperator, http.MethodDelete, "/v1/allocations/default/web-0?fence=0", "")
 	require.Equal(t, wire.KeyStateResting, h.key(keys[0]).State)
 }
+
+func TestKeyIsFoundByItsValidatorIndex(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	keys := h.held("web-0", "uid-1", 3).Keys
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: &fsmpb.ObserveValidators{
+		Validators: []*fsmpb.Validator{
+			{Pubkey: unhex(t, keys[0]), Status: "active_ongoing"}, {Pubkey: unhex(t, keys[1]), Status: "active_ongoing", Index: 7},
+		},
+	}}})
+	found := read[wire.KeyPage](t, h.get("/v1/keys?validatorIndex=0")).Keys
+	require.Len(t, found, 1, "a key without a validator has no index")
+	require.Equal(t, keys[0], found[0].Pubkey)
+	requireProblem(t, h.get("/v1/keys?validatorIndex=-1"), http.StatusBadRequest, problem.InvalidField, "validatorIndex")
+}

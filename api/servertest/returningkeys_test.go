@@ -57,6 +57,10 @@ func TestRetiredKeyNamesThePodWithItsKeystore(t *testing.T) {
 	require.Equal(t, []string{"default/web-0"}, read[wire.Pauses](t, h.pause(`{"pools":["a"]}`)).KeystorePods)
 	h.imports(secret)
 	require.True(t, alarms())
+	check := `{"operation":"import","pubkeys":["` + secret.PublicKey().String() + `"]}`
+	found := read[wire.KeyFindings](t, h.admin(http.MethodPost, "/v1/key-checks", check, http.StatusOK)).Findings[0]
+	require.Equal(t, "keystore-in-former-pod", found.Condition)
+	require.Contains(t, found.Text, "default/web-0")
 }
 
 func TestKeyReturnsToItsFormerPool(t *testing.T) {

@@ -2,6 +2,7 @@ package validators
 
 import (
 	"iter"
+	"strconv"
 
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
@@ -22,7 +23,15 @@ func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
+	byIndex := c.Query.Has("validatorIndex")
+	index, err := strconv.ParseUint(c.Query.Get("validatorIndex"), 10, 63)
+	if byIndex && err != nil {
+		return httpserver.Answer{}, problem.BadField("validatorIndex", "expected a number from 0")
+	}
 	keys, next := page(reading{c}.keys(from), limit, (*fsmpb.Key).GetPubkey, func(k *fsmpb.Key) bool {
+		if byIndex && (k.GetValidatorIndex() != index || k.GetValidatorStatus() == "") {
+			return false
+		}
 		return state == "" || string(state) == keyState(k.GetState())
 	}, func(k *fsmpb.Key) wire.Key { return s.keyWithPlace(c, k) })
 	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: reading{c}.keyCounts(), NextCursor: next}), nil

@@ -74,7 +74,7 @@ func (s *Service) Routes() []httpserver.Route {
 			OnAnyNetwork(),
 		op(post, "/v1/allocations/{namespace}/{pod}/lease", renewers.WithSessions(), onLeader, s.renewLease, "podUid", "fence", "begin").
 			OnAnyNetwork(),
-		op(get, "/v1/keys", ownReaders.WithSessions(), reads, ofKnownPool(s.listKeys), "pool", "state", "cursor", "limit"),
+		op(get, "/v1/keys", ownReaders.WithSessions(), reads, ofKnownPool(s.listKeys), "pool", "state", "validatorIndex", "cursor", "limit"),
 		op(get, "/v1/keys/{pubkey}", allReaders.WithSessions(), reads, s.getKey),
 		op(post, "/v1/keys/import", importers.NoSessions(), onLeader, httpserver.WithBody(s.importKeys)),
 		op(post, "/v1/keys/missing-deposits", anyPoolAdmins.WithSessions(), onLeader, httpserver.WithBody(s.missingDeposits)),

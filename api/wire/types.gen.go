@@ -5068,6 +5068,9 @@ type FollowEventsParams struct {
 type ListKeysParams struct {
 	State KeyState `form:"state,omitempty" json:"state,omitempty,omitzero"`
 
+	// ValidatorIndex Only the key with this index on the beacon chain.
+	ValidatorIndex int64 `form:"validatorIndex,omitempty" json:"validatorIndex,omitempty,omitzero"`
+
 	// Pool Only those of this pool.
 	Pool string `form:"pool,omitempty" json:"pool,omitempty,omitzero"`
 

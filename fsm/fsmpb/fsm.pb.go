@@ -803,6 +803,8 @@ const (
 	Pause_BLOCK_USED_OUTSIDE Pause_Block = 4
 	// A pod had the keystore, and was not proven to have stopped.
 	Pause_BLOCK_IN_POD Pause_Block = 5
+	// The key was retired while a pod had its keystore. No restore is involved.
+	Pause_BLOCK_RETIRED_IN_POD Pause_Block = 6
 )
 
 // Enum value maps for Pause_Block.
@@ -814,14 +816,16 @@ var (
 		3: "BLOCK_ADOPTED",
 		4: "BLOCK_USED_OUTSIDE",
 		5: "BLOCK_IN_POD",
+		6: "BLOCK_RETIRED_IN_POD",
 	}
 	Pause_Block_value = map[string]int32{
-		"BLOCK_UNSPECIFIED":  0,
-		"BLOCK_EXPORTED":     1,
-		"BLOCK_RETIRED":      2,
-		"BLOCK_ADOPTED":      3,
-		"BLOCK_USED_OUTSIDE": 4,
-		"BLOCK_IN_POD":       5,
+		"BLOCK_UNSPECIFIED":    0,
+		"BLOCK_EXPORTED":       1,
+		"BLOCK_RETIRED":        2,
+		"BLOCK_ADOPTED":        3,
+		"BLOCK_USED_OUTSIDE":   4,
+		"BLOCK_IN_POD":         5,
+		"BLOCK_RETIRED_IN_POD": 6,
 	}
 )
 
@@ -5924,7 +5928,8 @@ func (x *ReplaceDeposit) GetAttempt() *Attempt {
 type ImportKeys struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Keys  []*ImportedKey         `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	// The pool. An empty name means the default pool.
+	// The pool. An empty name means the default pool for a new key, and from HistoryLevel on its
+	// former pool for a key that returns.
 	Pool string `protobuf:"bytes,2,opt,name=pool,proto3" json:"pool,omitempty"`
 	// The leader can look up deposits, even if no member pays. It counts from GateLevel on.
 	ReadsChain    bool `protobuf:"varint,3,opt,name=reads_chain,json=readsChain,proto3" json:"reads_chain,omitempty"`
@@ -6260,7 +6265,8 @@ type Pause struct {
 	ExportId string `protobuf:"bytes,7,opt,name=export_id,json=exportId,proto3" json:"export_id,omitempty"`
 	// The pause has a further reason, so it does not end when the key's row has the block again.
 	OutlastsBlock bool `protobuf:"varint,8,opt,name=outlasts_block,json=outlastsBlock,proto3" json:"outlasts_block,omitempty"`
-	// The pods that had the keystore in a discarded state. They are set from HoldLevel on.
+	// The pods that had the keystore in a discarded state, or at the key's retirement. They are set
+	// from HoldLevel on.
 	Pods          []*Pod `protobuf:"bytes,9,rep,name=pods,proto3" json:"pods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8732,9 +8738,12 @@ func (x *DisputedPool) GetUnordered() bool {
 // LastMove records when a key last changed its pool, from SafeguardLevel on. A restore compares the
 // fences in both states to find the later move.
 type LastMove struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Pubkey        []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	Fence         uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	Fence  uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
+	// The IDs of the other pools that count the key, because it was in them. They are set from
+	// HistoryLevel on.
+	FormerPools   []uint32 `protobuf:"varint,3,rep,packed,name=former_pools,json=formerPools,proto3" json:"former_pools,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8781,6 +8790,13 @@ func (x *LastMove) GetFence() uint64 {
 		return x.Fence
 	}
 	return 0
+}
+
+func (x *LastMove) GetFormerPools() []uint32 {
+	if x != nil {
+		return x.FormerPools
+	}
+	return nil
 }
 
 // CountedExit is a validator that counts toward a pool's daily limit of exits, from SafeguardLevel
@@ -10985,8 +11001,11 @@ type Key struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Pubkey []byte                 `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
 	State  KeyState               `protobuf:"varint,2,opt,name=state,proto3,enum=keysteward.fsm.v1.KeyState" json:"state,omitempty"`
-	// Created outside the cluster: the key has no derivation index and no deposit of
-	// ours.
+	// The key was created outside the cluster, so it has no derivation index and no deposit of the
+	// cluster.
+	//
+	// This flag and the next three are declared right after the state, so that the Go struct fits
+	// into 256 bytes.
 	Imported bool `protobuf:"varint,30,opt,name=imported,proto3" json:"imported,omitempty"`
 	// The key came from a backup, and the lost history may have assigned it. It is in quarantine
 	// without an allocation, or will be once its deposit is final, until the restore is confirmed and
@@ -17499,7 +17518,7 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\n" +
 	"SCOPE_POOL\x10\x02\x12\r\n" +
 	"\tSCOPE_POD\x10\x03\x12\r\n" +
-	"\tSCOPE_KEY\x10\x04\"\xc3\x04\n" +
+	"\tSCOPE_KEY\x10\x04\"\xdd\x04\n" +
 	"\x05Pause\x126\n" +
 	"\x06target\x18\x01 \x01(\v2\x1e.keysteward.fsm.v1.PauseTargetR\x06target\x124\n" +
 	"\x05cause\x18\x02 \x01(\x0e2\x1e.keysteward.fsm.v1.Pause.CauseR\x05cause\x12\x16\n" +
@@ -17514,14 +17533,15 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x11CAUSE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCAUSE_OPERATOR\x10\x01\x12\x18\n" +
 	"\x14CAUSE_RUNS_ELSEWHERE\x10\x02\x12\x12\n" +
-	"\x0eCAUSE_SLASHING\x10\x03\"\x82\x01\n" +
+	"\x0eCAUSE_SLASHING\x10\x03\"\x9c\x01\n" +
 	"\x05Block\x12\x15\n" +
 	"\x11BLOCK_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eBLOCK_EXPORTED\x10\x01\x12\x11\n" +
 	"\rBLOCK_RETIRED\x10\x02\x12\x11\n" +
 	"\rBLOCK_ADOPTED\x10\x03\x12\x16\n" +
 	"\x12BLOCK_USED_OUTSIDE\x10\x04\x12\x10\n" +
-	"\fBLOCK_IN_POD\x10\x05\"`\n" +
+	"\fBLOCK_IN_POD\x10\x05\x12\x18\n" +
+	"\x14BLOCK_RETIRED_IN_POD\x10\x06\"`\n" +
 	"\fPauseSigning\x128\n" +
 	"\atargets\x18\x01 \x03(\v2\x1e.keysteward.fsm.v1.PauseTargetR\atargets\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xac\x01\n" +
@@ -17723,10 +17743,11 @@ const file_fsm_fsmpb_fsm_proto_rawDesc = "" +
 	"\x06backup\x18\x01 \x01(\v2\x1f.keysteward.fsm.v1.PoolSettingsR\x06backup\x12=\n" +
 	"\tdiscarded\x18\x02 \x01(\v2\x1f.keysteward.fsm.v1.PoolSettingsR\tdiscarded\x12\x18\n" +
 	"\adeleted\x18\x03 \x01(\bR\adeleted\x12\x1c\n" +
-	"\tunordered\x18\x04 \x01(\bR\tunordered\"8\n" +
+	"\tunordered\x18\x04 \x01(\bR\tunordered\"[\n" +
 	"\bLastMove\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
-	"\x05fence\x18\x02 \x01(\x04R\x05fence\"T\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12!\n" +
+	"\fformer_pools\x18\x03 \x03(\rR\vformerPools\"T\n" +
 	"\vCountedExit\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x12\n" +
 	"\x04pool\x18\x02 \x01(\rR\x04pool\x12\x19\n" +

@@ -163,10 +163,12 @@ func (f Facts) listPauses(has report) {
 	}
 	for _, p := range f.pausesOf(f.View.TargetsOf(f.Key.GetHolder(), f.Key)) {
 		switch {
-		case p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE:
-			has(runsElsewhere, "")
+		case p.GetBlock() == fsmpb.Pause_BLOCK_RETIRED_IN_POD:
+			has(inFormerPod, p.GetReason())
 		case p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED:
 			has(blockedByRestore, p.GetReason())
+		case p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE:
+			has(runsElsewhere, "")
 		case p.GetTarget().GetScope() == fsmpb.PauseTarget_SCOPE_KEY:
 			has(paused, "by "+p.GetBy()+": "+p.GetReason())
 		default:

@@ -97,6 +97,11 @@ var sentences = [conditionCount]sentence{
 			Export: pauseOfCopy, Retire: "retiring does not stop the other validator client, so exit the validator if the key has leaked",
 		},
 	},
+	inFormerPod: {
+		code: "keystore-in-former-pod", text: "the key is paused, because it {}",
+		advice: "stop that pod, and delete its keystore; if the key is still paused after the pod's quarantine, " +
+			"run keysteward resume --confirm-stopped with it",
+	},
 	blockedByRestore: {
 		code: "paused-by-restore", text: "a restore has paused the key ({})",
 		advice: "it may be in use outside the cluster, so read keysteward restore status first",

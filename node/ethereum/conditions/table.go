@@ -65,6 +65,7 @@ const (
 	shared
 	quarantined
 	runsElsewhere
+	inFormerPod
 	blockedByRestore
 	paused
 	podFollows
@@ -107,6 +108,7 @@ var table = [conditionCount][operationCount]Decision{
 	shared:               {pass, pass, pass, pass, pass, pass, pass, flag, pass, warn, flag},
 	quarantined:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag},
 	runsElsewhere:        {pass, pass, warn, pass, pass, warn, warn, warn, warn, pass, warn},
+	inFormerPod:          {pass, pass, warn, pass, pass, warn, warn, deny, warn, pass, warn},
 	blockedByRestore:     {warn, warn, warn, warn, warn, warn, warn, warn, warn, pass, pass},
 	paused:               {pass, pass, warn, pass, pass, pass, warn, warn, warn, pass, pass},
 	podFollows:           {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},

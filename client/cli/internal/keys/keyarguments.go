@@ -200,7 +200,7 @@ type keyLookup struct {
 	abbreviated bool
 
 	client *client.Client
-	// keys contains all keys of the cluster, sorted by public key.
+	// keys contains the result of candidates, sorted by public key.
 	keys []wire.Key
 	// byIndex maps a validator index to positions in keys.
 	byIndex map[string][]int
@@ -272,10 +272,10 @@ var errNoIndex = errors.New("no key of the cluster has the validator index")
 // digits of another public key (see "keys show"), or another key's derivation index (see "keys list"). In that case ofIndex
 // fails, and the user must write "index:1234".
 func (l *keyLookup) ofIndex(ctx context.Context, text string) (string, error) {
-	if err := l.load(ctx); err != nil {
+	number, explicit := strings.CutPrefix(text, "index:")
+	if err := l.load(ctx, number); err != nil {
 		return "", fmt.Errorf("look up validator indexes: %w", err)
 	}
-	number, explicit := strings.CutPrefix(text, "index:")
 	places := l.byIndex[number]
 	if len(places) == 0 {
 		return "", fmt.Errorf("%w %s: give the whole public key; the servers know indexes only with --beacon-api", errNoIndex, number)
@@ -314,26 +314,59 @@ func (l *keyLookup) beginningWith(digits string) []wire.Key {
 	return l.keys[place("0x"+digits):place("0x"+digits+"g")]
 }
 
-func (l *keyLookup) load(ctx context.Context) error {
+func (l *keyLookup) load(ctx context.Context, number string) (err error) {
 	if l.byIndex != nil {
 		return nil
 	}
+	l.keys, err = l.candidates(ctx, number)
+	if err != nil {
+		return err
+	}
 	l.byIndex = map[string][]int{}
 	l.derived = map[string]string{}
-	for key, err := range l.client.Keys(ctx, "") {
-		if err != nil {
-			return err
-		}
+	for i, key := range l.keys {
 		if key.ValidatorIndex != nil {
-			number := strconv.FormatInt(*key.ValidatorIndex, 10)
-			l.byIndex[number] = append(l.byIndex[number], len(l.keys))
+			index := strconv.FormatInt(*key.ValidatorIndex, 10)
+			l.byIndex[index] = append(l.byIndex[index], i)
 		}
 		if key.Path != "" {
 			l.derived[strconv.FormatInt(key.Index, 10)] = key.Pubkey
 		}
-		l.keys = append(l.keys, key)
 	}
 	return nil
+}
+
+// candidates returns all keys. A command that shows one key needs only those that its number can mean, if the servers can find them.
+func (l *keyLookup) candidates(ctx context.Context, number string) (keys []wire.Key, _ error) {
+	if l.abbreviated {
+		meant, err := keysMeantBy(ctx, l.client, number)
+		if p, refused := errors.AsType[*client.Problem](err); !refused || p.Field != "validatorIndex" {
+			return meant, err
+		}
+	}
+	for key, err := range l.client.Keys(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// keysMeantBy returns the keys that have the number as their validator index or their first digits, sorted by public key.
+func keysMeantBy(ctx context.Context, c *client.Client, number string) ([]wire.Key, error) {
+	index, err := strconv.ParseUint(number, 10, 64)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := c.KeysWithValidatorIndex(ctx, index)
+	if err != nil || !shortKey.MatchString(number) {
+		return keys, err
+	}
+	similar, _, err := keysWithPrefix(ctx, c, number)
+	keys = append(keys, similar...)
+	slices.SortFunc(keys, func(a, b wire.Key) int { return strings.Compare(a.Pubkey, b.Pubkey) })
+	return slices.CompactFunc(keys, func(a, b wire.Key) bool { return a.Pubkey == b.Pubkey }), err
 }
 
 // publicKeys parses the arguments that takeKeys gives a command.
