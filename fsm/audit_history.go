@@ -14,8 +14,8 @@ import (
 type KeyRecords struct {
 	// Records are in the order of the log.
 	Records []*fsmpb.Audit
-	// Unlisted is the newest record that freed keys without listing them, as before [HistoryLevel], or nil if none can concern
-	// this key. Pods that lost the key up to that record are missing.
+	// Unlisted is the newest record that granted or freed keys without listing them, as before [HistoryLevel], or nil if none
+	// can concern this key. Up to that record, pods and their records can be missing.
 	Unlisted *fsmpb.Audit
 }
 
@@ -118,7 +118,7 @@ func (s *keySearch) visitList(a *fsmpb.Audit) bool {
 // visitUnlisted handles a record from before [recordsListKeys]. The holder certainly had the key after its last grant, but
 // perhaps not before.
 func (s *keySearch) visitUnlisted(a *fsmpb.Audit) bool {
-	if a.GetAction() == audit.ActionFree && s.Unlisted == nil {
+	if a.GetAction() != audit.ActionImportHistory && s.Unlisted == nil {
 		s.Unlisted = a
 	}
 	if a.GetAction() != audit.ActionGrant || !s.holder.owns(a) {

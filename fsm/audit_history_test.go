@@ -140,8 +140,8 @@ func TestHistoryFindsThePodFromBeforeAnUpgrade(t *testing.T) {
 	t.Parallel()
 	r := newReplicaAt(t, RevocationLevel)
 	key := r.stock(1)[0]
-	unlisted := r.View().AuditHead().Seq
 	r.ask("a", "1", 1)
+	unlisted := r.View().AuditHead().Seq
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: HistoryLevel})
 	r.free("a", proof(), 0)
 	require.Equal(t, []string{

@@ -22,6 +22,9 @@ func (w keyTxn) release(c *fsmpb.Release) Result {
 	r := w.request(p)
 	if uid := c.GetPodUid(); uid != "" {
 		if a.GetPod().GetUid() != uid && r.GetPod().GetUid() != uid {
+			if w.confirmFormerHolder(c) {
+				return Result{}
+			}
 			return Result{Refusal: refuseUIDNothingToRelease(truncate(uid), podName(p))}
 		}
 		a = filterByUID(uid, a)
@@ -32,6 +35,9 @@ func (w keyTxn) release(c *fsmpb.Release) Result {
 		return Result{Refusal: refuseNothingToRelease(podName(p))}
 	case c.GetFence() == 0 && r != nil:
 		w.withdraw(r)
+		if a == nil {
+			w.confirmFormerHolder(c)
+		}
 		return Result{}
 	case a == nil:
 		return Result{Refusal: refuseOnlyRequested(c.GetFence(), podName(p))}

@@ -9,8 +9,8 @@ import (
 // A retired key leaves its allocation, but its pod still has the keystore, and an import can bring the key back. So the key gets a
 // pause that names the pod. The pause has no effect while the key is retired, and survives imports and restores like any other.
 //
-// It ends with the quarantine of the pod's allocation. An operator must end it if the pod has no allocation left, or if the key is
-// paused for a further reason.
+// It ends with the quarantine of the pod's allocation. If the pod has no allocation left, nothing watches it, and an operator
+// confirms its stop with a release. A key that is paused for a further reason must be resumed.
 
 // indexFormerHolder has the pauses that end with a pod's quarantine, by that pod.
 const indexFormerHolder = "former_holder"
@@ -42,6 +42,17 @@ func (w keyTxn) rememberKeystore(k *fsmpb.Key, holder *fsmpb.Pod) {
 		return
 	}
 	w.signing().pauseForPod(KeyTarget(k.GetPubkey()), holder, fsmpb.Pause_BLOCK_RETIRED_IN_POD)
+}
+
+// confirmFormerHolder handles the release of a pod without an allocation. It reports whether that ends pauses for the pod.
+func (w keyTxn) confirmFormerHolder(c *fsmpb.Release) bool {
+	a := &fsmpb.Allocation{Pod: &fsmpb.Pod{Namespace: c.GetNamespace(), Name: c.GetPod(), Uid: c.GetPodUid()}}
+	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR || countWith(w.txn, tablePauses, indexFormerHolder, poolPodKey(a.GetPod())) == 0 {
+		return false
+	}
+	w.recordProof(a, releaseReason{proof: c.GetProof(), waitMS: c.GetWaitMs()})
+	w.forgetKeystores(a)
+	return true
 }
 
 // forgetKeystores ends the pauses for the pod of an allocation that has a proof of termination and was just deleted. The proof

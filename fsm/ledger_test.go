@@ -15,6 +15,7 @@ import (
 type stateCopy struct {
 	poolOf      map[string]string
 	pauses      []string
+	former      []string // the names and UIDs of pods that have the keystore of a retired key
 	digest      [32]byte
 	bare        [32]byte // the digest without the audit log
 	substance   [32]byte // digest of the audited state; see auditedState
@@ -40,6 +41,9 @@ func look(v *View) *stateCopy {
 	}
 	for p := range v.Pauses() {
 		w.pauses = append(w.pauses, TargetName(p.GetTarget()))
+	}
+	for _, pod := range v.FormerHolders() {
+		w.former = append(w.former, podName(pod)+" "+pod.GetUid())
 	}
 	w.seed = proto.CloneOf(v.Secret(SecretSeed))
 	w.meta = proto.CloneOf(v.Meta())
@@ -327,6 +331,10 @@ func (l *ledger) release(t rapid.TB, c *fsmpb.Release, before *stateCopy) {
 	t.Helper()
 	name := c.GetNamespace() + "/" + c.GetPod()
 	h := l.pods[name]
+	holds := h != nil && h.uid == c.GetPodUid()
+	if !holds && c.GetProof().GetKind() == fsmpb.Proof_KIND_OPERATOR && slices.Contains(before.former, name+" "+c.GetPodUid()) {
+		return
+	}
 	if h == nil || c.GetFence() == 0 {
 		if uid := c.GetPodUid(); uid != "" {
 			require.Equal(t, uid, before.requests[name].GetPod().GetUid(), "the request of another UID was withdrawn")

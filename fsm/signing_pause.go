@@ -190,9 +190,8 @@ func (w signingTxn) targetExists(t *fsmpb.PauseTarget) bool {
 // operator's confirmation before signing resumes.
 func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
 	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
-		if hasBlock(old) && !old.GetOutlastsBlock() {
-			mustInsert(w.txn, tablePauses, outlastingBlock(old))
-			w.record("signing.pause", TargetName(t), reason)
+		if hasBlock(old) {
+			w.addReason(old, reason)
 		}
 		return
 	}
@@ -201,6 +200,19 @@ func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason 
 	})
 	w.record("signing.pause", TargetName(t), reason)
 	w.markPausedKey(t)
+}
+
+// addReason gives a further reason to a pause that stands for a block. One command ends both, so the operator must see both.
+func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
+	p := outlastingBlock(old)
+	if further := "; also: " + reason; w.follows(keysRememberKeystores) && !strings.Contains(p.GetReason(), further) {
+		p.Reason = truncate(p.GetReason() + further)
+		p.By = truncate(w.cmd.GetCaller().GetName())
+	}
+	if !proto.Equal(p, old) {
+		mustInsert(w.txn, tablePauses, p)
+		w.record("signing.pause", TargetName(p.GetTarget()), reason)
+	}
 }
 
 // pauseForPod pauses a key whose keystore a pod may still have, or adds the pod to the key's pause. The pause outlasts an adoption or
@@ -227,6 +239,9 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 	p.Pods = append(p.Pods, pod)
 	mustInsert(w.txn, tablePauses, p)
 	w.markPausedKey(key)
+	if w.follows(recordsListKeys) {
+		w.record("signing.pause", TargetName(key), p.GetReason())
+	}
 }
 
 // hasOwnPause reports whether this key is paused individually, and not just through its pod or pool. [entryTxn.putKey]

@@ -85,7 +85,7 @@ func limitsOf(view *fsm.View, found fsm.KeyRecords) []string {
 		notes[0] += " Older ones are only in audit files."
 	}
 	if found.Unlisted != nil {
-		notes = append(notes, fmt.Sprintf("Pods that lost the key up to %s are missing: records list keys only from feature level %d.",
+		notes = append(notes, fmt.Sprintf("Pods and their events up to %s can be missing: records list keys only from feature level %d.",
 			timeOf(found.Unlisted), fsm.HistoryLevel))
 	}
 	return append(notes, "The shares of a shared pool are not recorded; its pods get no keystores.")

@@ -93,7 +93,8 @@ func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
 	case fsmpb.Pause_BLOCK_UNSPECIFIED:
 	case fsmpb.Pause_BLOCK_RETIRED_IN_POD:
 		it.title = "A returned key may still run in its former pod"
-		it.action = "Stop that pod, and delete its keystore. Then resume, unless this item has ended. If the pod still runs, the key is slashed."
+		it.action = "Stop that pod, and delete its keystore. If this item stays, resume, which ends every reason of the pause. " +
+			"If the pod still runs, the key is slashed."
 	default:
 		it.title = "A restored key may run elsewhere"
 		it.action = "If it is to stay elsewhere, retire it with keysteward keys retire --force. Otherwise: " + it.action

@@ -63,6 +63,22 @@ func TestRetiredKeyNamesThePodWithItsKeystore(t *testing.T) {
 	require.Contains(t, found.Text, "default/web-0")
 }
 
+func TestOnlyItsOwnerConfirmsTheStopOfAFormerHolder(t *testing.T) {
+	t.Parallel()
+	h, secret := withKeystoreInPod(t)
+	h.retireByForce(secret)
+	h.admin(http.MethodPut, "/v1/pools/b", external+"}", http.StatusOK)
+	h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "next", Keys: 1, Pool: "b"}, "")
+	const confirm = "/v1/allocations/default/web-0?fence=0&confirmStopped=true&podUid="
+	require.Equal(t, http.StatusForbidden, h.do("", http.MethodDelete, confirm+"u", "", h.ofPool("b")).Code)
+	h.admin(http.MethodDelete, confirm+"unknown", "", http.StatusNotFound)
+	require.NotZero(t, h.key(secret).Pause)
+	h.admin(http.MethodDelete, confirm+"u", "", http.StatusNoContent)
+	require.Zero(t, h.key(secret).Pause)
+	events := h.admin(http.MethodGet, "/v1/keys/"+secret.PublicKey().String()+"/events", "", http.StatusOK)
+	require.Contains(t, events.Body.String(), "had its keystore in pod default/web-0")
+}
+
 func TestKeyReturnsToItsFormerPool(t *testing.T) {
 	t.Parallel()
 	h, secret := withKeystoreInPod(t)

@@ -19,11 +19,25 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 		removal := &fsmpb.SetPoolPod{Pool: view.PoolName(m.GetPool()), Pod: &fsmpb.PoolPod{Pod: m.GetPod()}}
 		return c.Change(&fsmpb.Command{Body: &fsmpb.Command_SetPoolPod{SetPoolPod: removal}})
 	}
+	if confirmed && hasKeystoreOfOthers(c.Caller, view, body.GetPodUid()) {
+		return httpserver.Answer{}, c.DenyAccess("this pod, which has a keystore of another pool")
+	}
 	body.Proof = s.proof(c.Caller, confirmed)
 	body.Code = released
 	body.Detail = "by " + c.Caller.Name
 	body.WaitMs = uint64(s.cfg.RestAfterProof.Milliseconds()) //nolint:gosec // not negative
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_Release{Release: body}})
+}
+
+// hasKeystoreOfOthers reports whether a key outside the caller's pools waits for this pod to stop. The pod's name does not show that,
+// because the key has left its allocation.
+func hasKeystoreOfOthers(c access.Caller, view *fsm.View, podUID string) bool {
+	for k, pod := range view.FormerHolders() {
+		if pod.GetUid() == podUID && !c.InPool(view.PoolOf(k)) {
+			return true
+		}
+	}
+	return false
 }
 
 // poolPodToRelease returns the pod that the release r should remove from a shared pool, or nil if there is none. A release

@@ -29,6 +29,18 @@ func TestKeysRetire(t *testing.T) {
 	require.Empty(t, got.out)
 }
 
+func TestStopOfAPodIsConfirmedAfterItsLastKeyWasRetired(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	cluster.RaiseFeatureLevel()
+	sh := at(cluster)
+	sh.prints(t, "allocate --pod p --pod-uid u --keys 1 --layout teku --out "+filepath.Join(t.TempDir(), "out"))
+	cluster.Retire(cluster.Key(0).PublicKey().String(), "operator", "")
+	const confirm = "release --pod p --pod-uid u --confirm-stopped"
+	require.Contains(t, sh.prints(t, confirm), "confirmed to be stopped")
+	require.Contains(t, sh.prints(t, confirm), "nothing to do")
+}
+
 func TestKeysRetireOfImportedKeyNeedsForce(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)

@@ -21,7 +21,7 @@ var notSecret = map[string]string{
 	"mnemonic-out": "file", "funding-keystore": "file", "key-algorithm": "a name", "client-key": "file", "raft-tls-key": "file",
 	"tls-key": "file", "token-hashes": "file", "token-hint": "a public text", "pod-token-audience": "a public name",
 	"max-keys-per-pod": "number", "max-keys": "number", "seed-start-indexes": "numbers", "spare-keys": "number", "keys": "number",
-	"seed-unused-before-start-block": "switch", "keymanager-url": "an address",
+	"seed-unused-before-start-block": "switch", "keymanager-url": "an address", "key": "a public key",
 }
 
 func TestNoFlagTakesASecret(t *testing.T) {

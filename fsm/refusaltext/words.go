@@ -251,7 +251,8 @@ var words = map[string]string{ //nolint:gosec // no credentials
 		"use the remote signer (keysteward allocate --remote-signer), or have an admin of the whole cluster change the pool",
 
 	// Pools
-	"former-pool-deleted": "key {key} was in pool {pool}, which is deleted: name its new pool with --pool, or apply that pool again",
+	"former-pool-deleted": "key {key} was in pool {pool}, which is deleted: name its new pool with --pool, or apply that pool again; " +
+		"--pool default needs a command line of 0.8.0 or later",
 	"imported-pays-other": "a deposit for key {key} with the withdrawal credentials {credentials} would not pay the owner of its pool " +
 		"{pool}: use the pool's credentials, or move the key with keysteward keys move",
 	"offered-to-other": "key {key} is offered with the withdrawal credentials {credentials}, which are not those of pool {pool}, " +

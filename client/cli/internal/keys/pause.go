@@ -152,7 +152,8 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	if sum.KeystoreKeys > 0 {
 		slices.Sort(sum.KeystorePods)
 		sum.KeystorePods = slices.Compact(sum.KeystorePods)
-		return fmt.Errorf("the remote signer is paused, but that cannot stop %s in keystores: stop the pods that have them, such as %s",
+		return fmt.Errorf("the remote signer is paused, but that cannot stop %s in keystores: stop the pods that have them, such as %s; "+
+			"if one has already stopped, run keysteward release --confirm-stopped for it",
 			format.Plural(sum.KeystoreKeys, "key"), strings.Join(sum.KeystorePods, ", "))
 	}
 	return nil
@@ -238,7 +239,8 @@ func pauseTarget(p wire.Pause) string {
 }
 
 func pauseText(p wire.Pause) string {
-	return fmt.Sprintf("%s, since %s, by %s: %s", pauseTarget(p), p.Since.Local().Format(time.DateTime), p.By, p.Reason)
+	by := cmp.Or(p.By, "the cluster")
+	return fmt.Sprintf("%s, since %s, by %s: %s", pauseTarget(p), p.Since.Local().Format(time.DateTime), by, p.Reason)
 }
 
 func dutiesText(d wire.KeyDuties) string {

@@ -91,10 +91,9 @@ func (f *releaseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		}
 	}
 	if nothing {
-		f.nothingToDo(cmd)
-	} else {
-		f.report(ctx, cmd, c, o, before)
+		return f.withoutKeys(ctx, cmd, c)
 	}
+	f.report(ctx, cmd, c, o, before)
 	return nil
 }
 
@@ -107,15 +106,26 @@ func (f *releaseFlags) removeFromPool(ctx context.Context, cmd *cobra.Command, c
 		f.Done(cmd, f.result(f.podUID, "removed", nil),
 			"pod %s/%s was removed from its shared pool; if it still runs it joins again, so stop or pause it", f.namespace, f.pod)
 	case f.podUID != "" && client.IsType(err, client.TypeNotFound):
-		f.nothingToDo(cmd)
+		return f.withoutKeys(ctx, cmd, c)
 	default:
 		return err
 	}
 	return nil
 }
 
-func (f *releaseFlags) nothingToDo(cmd *cobra.Command) {
+// withoutKeys handles a pod that holds no keys. Its stop still matters if it has the keystores of retired ones.
+func (f *releaseFlags) withoutKeys(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
+	if f.confirmStopped {
+		err := c.Release(ctx, client.ReleaseOptions{Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, ConfirmStopped: true})
+		if err == nil {
+			f.Done(cmd, f.result(f.podUID, "released", nil), "pod %s/%s (UID %s) is confirmed to be stopped", f.namespace, f.pod, f.podUID)
+		}
+		if !client.IsType(err, client.TypeNotFound) {
+			return err
+		}
+	}
 	f.Done(cmd, f.result(f.podUID, "unchanged", nil), "nothing to do: UID %s of pod %s/%s holds no keys", f.podUID, f.namespace, f.pod)
+	return nil
 }
 
 // released is the JSON output of release.
