@@ -238,3 +238,29 @@ func TestExitHasAnEpochThatTheBeaconNodeHasReached(t *testing.T) {
 	w := h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":0,"capellaForkVersion":"0x03000001"}`)
 	require.EqualValues(t, presentEpoch-1, read[wire.SignedExit](t, w).Epoch)
 }
+
+type slowlyRejectingBeacon struct{ *fakeBeacon }
+
+func (slowlyRejectingBeacon) Submit(ctx context.Context, _ beacon.Exit) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(9 * time.Second):
+		return beacon.ErrExitRejected
+	}
+}
+
+func TestSlowRejectionDropsTheExit(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		h.node.RaiseFeatureLevel()
+		key := h.held("web", "u1", 1).Keys[0]
+		h.change(func(c *api.Config) {
+			c.Validators.Beacon = slowlyRejectingBeacon{&fakeBeacon{validator: activeValidator()}}
+			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(-24 * time.Hour), SlotsPerEpoch: 32, SecondsPerSlot: 12}
+		})
+		w := h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+key+"/exit", `{"submit":true}`)
+		require.Contains(h, w.Body.String(), problem.ExitRejected.Name)
+		require.Nil(h, h.node.View().SubmittedExit(unhex(h.T, key)))
+	})
+}

@@ -178,8 +178,12 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 
 var errExiting = errors.New("the validator already exits, or has exited")
 
+// exitPatience is how long a request for an exit can wait for a rejection. Older clients repeat it after 10 seconds.
+const exitPatience = 9500 * time.Millisecond
+
 // signExit signs one voluntary exit, and submits it if the request says so.
 func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequest) (httpserver.Answer, error) {
+	began := time.Now()
 	if err := c.RequireUnsealed(); err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -200,7 +204,8 @@ func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequ
 	}
 	answer := exits[0].signed()
 	if body.Submit {
-		answer.Warning, err = s.submit(c, exits[0])
+		patience := max(exitPatience-time.Since(began), beaconPatience)
+		answer.Warning, err = s.submit(c, exits[0], patience)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
@@ -278,9 +283,9 @@ func (s *Service) sign(c *httpserver.Call, chain *Chain, exits []plannedExit) er
 
 // submit sends a recorded exit to the beacon nodes. As long as the cluster keeps sending it, their failure is only a warning.
 // A rejected exit is not sent again, unless an earlier request for it still stands.
-func (s *Service) submit(c *httpserver.Call, exit plannedExit) (warning string, _ error) {
+func (s *Service) submit(c *httpserver.Call, exit plannedExit, patience time.Duration) (warning string, _ error) {
 	isTracked := func() bool { return c.Node().View().SubmittedExit(exit.key.GetPubkey()) != nil }
-	ctx, cancel := context.WithTimeout(c.Context(), beaconPatience)
+	ctx, cancel := context.WithTimeout(c.Context(), patience)
 	defer cancel()
 	reason := s.cfg.Beacon.Submit(ctx, beacon.Exit{Epoch: exit.epoch, ValidatorIndex: exit.index, Signature: exit.signature})
 	if reason == nil {

@@ -24,7 +24,8 @@ const (
 )
 
 const (
-	queuePatience = 3 * time.Second
+	// queuePatience is for all beacon nodes together.
+	queuePatience = 4 * time.Second
 	queueMemory   = time.Minute
 )
 
@@ -71,27 +72,43 @@ func (e *Exits) useQueue(ctx context.Context, c *beaconapi.Client, validators ma
 			return err
 		}
 	default:
-		e.tryQueue(ctx, c, use).addTo(validators)
+		e.tryQueue(ctx, use).addTo(validators)
 	}
 	return nil
 }
 
-func (e *Exits) tryQueue(ctx context.Context, c *beaconapi.Client, use QueueUse) *withdrawalQueue {
+func (e *Exits) tryQueue(ctx context.Context, use QueueUse) *withdrawalQueue {
 	last := e.withdrawals.Load()
 	isRecent := last != nil && time.Since(last.readAt) < queueMemory
 	if isRecent && (use == RecallQueue || errors.Is(last.err, errSlowQueue)) {
 		return last
 	}
-	limited, cancel := context.WithTimeout(ctx, queuePatience)
-	defer cancel()
-	queue := readWithdrawals(limited, c)
-	if queue.err != nil && limited.Err() != nil {
-		queue.err = errSlowQueue
-	}
+	queue := e.queueOfAnyNode(ctx)
 	if ctx.Err() == nil {
 		e.withdrawals.Store(queue)
 	}
 	return queue
+}
+
+// queueOfAnyNode gives each beacon node a share of the time, so that one that hangs leaves some for the others.
+func (e *Exits) queueOfAnyNode(ctx context.Context) *withdrawalQueue {
+	ctx, cancel := context.WithTimeout(ctx, queuePatience)
+	defer cancel()
+	timedOut := false
+	queue, err := beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (*withdrawalQueue, error) {
+		share, stop := context.WithTimeout(ctx, queuePatience/time.Duration(len(e.nodes.Clients)))
+		defer stop()
+		read := readWithdrawals(share, c)
+		timedOut = timedOut || share.Err() != nil
+		return read, read.err
+	})
+	if err == nil {
+		return queue
+	}
+	if timedOut || ctx.Err() != nil {
+		err = errSlowQueue
+	}
+	return &withdrawalQueue{readAt: time.Now(), err: err}
 }
 
 var errSlowQueue = errors.New("the beacon node did not answer in time")

@@ -29,3 +29,17 @@ func TestOnlyRequestsDependOnTheQueueOfWithdrawals(t *testing.T) {
 	_, err := e.Lookup(t.Context(), []validator.PublicKey{sourceKey}, RequireQueue)
 	require.Error(t, err)
 }
+
+func TestQueueOfWithdrawalsComesFromAnyNode(t *testing.T) {
+	t.Parallel()
+	broken := newReplay(t)
+	broken.giveValidators(2, "active_ongoing", "95")
+	broken.fail(pathWithdrawals, http.StatusInternalServerError)
+	healthy := newReplay(t)
+	healthy.give(pathWithdrawals, `[{"validator_index":"0","amount":"5","withdrawable_epoch":"300"}]`)
+	broken.cfg.Fallbacks = []string{healthy.cfg.URL}
+	found, err := broken.exits().Lookup(t.Context(), []validator.PublicKey{sourceKey}, TryQueue)
+	require.NoError(t, err)
+	require.Empty(t, found[sourceKey].PendingUnknown)
+	require.EqualValues(t, 5, found[sourceKey].PendingGwei)
+}
