@@ -31,9 +31,9 @@ func (s *Service) checkKeys(c *httpserver.Call, body wire.KeyCheck) (httpserver.
 	switch {
 	case !known:
 		return httpserver.Answer{}, problem.BadField("operation", "must be exit, export, import, move or retire")
-	case (op == conditions.Move) != (body.Pool != ""):
-		return httpserver.Answer{}, problem.BadField("pool", "a move needs it, other operations have none")
-	case op == conditions.Move && !c.Caller.HasPool(body.Pool):
+	case op != conditions.Import && (op == conditions.Move) != (body.Pool != ""):
+		return httpserver.Answer{}, problem.BadField("pool", "a move needs it, an import can have it, other operations have none")
+	case body.Pool != "" && !c.Caller.HasPool(body.Pool):
 		return httpserver.Answer{}, c.DenyAccess("pool " + problem.Quote(body.Pool))
 	}
 	pubkeys, err := pubkeyList(body.Pubkeys, maxCheckedKeys)
@@ -49,6 +49,11 @@ func (s *Service) checkKeys(c *httpserver.Call, body wire.KeyCheck) (httpserver.
 		facts, err = movingFacts(view, facts, body.Pool)
 		if err != nil {
 			return httpserver.Answer{}, err
+		}
+	}
+	for i, f := range facts {
+		if op == conditions.Import && view.CanReturn(f.Key) {
+			facts[i].Destination = body.Pool
 		}
 	}
 	if op.NeedsIncoming() {

@@ -1,6 +1,7 @@
 package conditions
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,7 +51,7 @@ type Facts struct {
 	// IncomingUnknown and WithdrawalsUnknown say why a queue of the beacon chain was not read.
 	IncomingUnknown, WithdrawalsUnknown string
 
-	// Destination is the pool to which the key would move. PodFollows is set if its holder would move with it.
+	// Destination is the pool to which the key would move or return. PodFollows is set if its holder would move with it.
 	Destination string
 	PodFollows  bool
 }
@@ -158,10 +159,12 @@ func (f Facts) listPauses(has report) {
 	if fsm.IsContradicted(f.Key) {
 		has(runsElsewhere, "")
 	}
-	if f.View.PauseOf(f.Key.GetHolder(), f.Key) == nil {
+	if f.Destination == "" && f.View.PauseOf(f.Key.GetHolder(), f.Key) == nil {
 		return
 	}
-	for _, p := range f.pausesOf(f.View.TargetsOf(f.Key.GetHolder(), f.Key)) {
+	pool := cmp.Or(f.Destination, f.View.PoolOf(f.Key))
+	targets := append(fsm.TargetsOfPod(f.Key.GetHolder(), pool), fsm.KeyTarget(f.Key.GetPubkey()))
+	for _, p := range f.pausesOf(targets) {
 		switch {
 		case p.GetBlock() == fsmpb.Pause_BLOCK_RETIRED_IN_POD:
 			has(inFormerPod, p.GetReason())

@@ -89,6 +89,7 @@ var sentences = [conditionCount]sentence{
 	shared:     {code: "shared", text: "the pods of shared pool {} lose the key"},
 	quarantined: {
 		code: "quarantined", text: "the key is quarantined and may still be in use", advice: "do not run it elsewhere",
+		adviceFor: map[Operation]string{Export: "the export is refused unless its last user is known to have stopped, and the wait has ended"},
 	},
 	runsElsewhere: {
 		code: "runs-elsewhere", text: "the cluster does not use the key, because it signs elsewhere",

@@ -106,7 +106,7 @@ var table = [conditionCount][operationCount]Decision{
 	inKeystore:           {pass, pass, pass, pass, pass, pass, pass, deny, pass, deny, flag},
 	withSigner:           {pass, pass, pass, pass, pass, pass, pass, flag, pass, pass, flag},
 	shared:               {pass, pass, pass, pass, pass, pass, pass, flag, pass, warn, flag},
-	quarantined:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, pass, flag},
+	quarantined:          {pass, pass, pass, pass, pass, pass, pass, warn, pass, pass, flag},
 	runsElsewhere:        {pass, pass, warn, pass, pass, warn, warn, warn, warn, pass, warn},
 	inFormerPod:          {pass, pass, warn, pass, pass, warn, warn, deny, warn, pass, warn},
 	blockedByRestore:     {warn, warn, warn, warn, warn, warn, warn, warn, warn, pass, pass},

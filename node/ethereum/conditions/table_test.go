@@ -53,3 +53,9 @@ func TestStakeChangesWarnOfWhatTheChainDoesNotShow(t *testing.T) {
 		require.Contains(t, Warnings(op, leaked)[0], "elsewhere")
 	}
 }
+
+func TestExportNamesAQuarantine(t *testing.T) {
+	t.Parallel()
+	key := Recorded(fsm.New().View(), &fsmpb.Key{State: fsmpb.KeyState_KEY_STATE_RESTING})
+	require.Regexp(t, "quarantined.*refused unless", strings.Join(Warnings(Export, key), " "))
+}

@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
 	"github.com/keysteward/keysteward/node/format"
 )
 
@@ -22,9 +24,15 @@ type advice struct {
 }
 
 // warnOfConditions prints the servers' warnings about an operation, and leaves refusals to the operation itself. It fails only
-// if the operation would fail too: after an interruption, or if no server answers.
-func warnOfConditions(ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, force bool) (a advice, _ error) {
-	for batch := range slices.Chunk(check.Pubkeys, client.MaxCheckedKeys) {
+// if the operation would fail too: after an interruption, or if no server takes the request. The operation has its own --timeout.
+func warnOfConditions(ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, force bool) (advice, error) {
+	return warnOfBatches(ctx, cmd, c, check, slices.Chunk(check.Pubkeys, client.MaxCheckedKeys), force)
+}
+
+func warnOfBatches(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, batches iter.Seq[[]string], force bool,
+) (a advice, _ error) {
+	for batch := range batches {
 		findings, err := c.CheckKeys(ctx, wire.KeyCheck{Operation: check.Operation, Pool: check.Pool, Pubkeys: batch})
 		if err != nil {
 			return a, warnOfNoCheck(ctx, cmd, err)
@@ -44,6 +52,8 @@ func warnOfConditions(ctx context.Context, cmd *cobra.Command, c *client.Client,
 func warnOfNoCheck(ctx context.Context, cmd *cobra.Command, err error) error {
 	_, answered := errors.AsType[*client.Problem](err)
 	switch {
+	case ctx.Err() == nil && errors.Is(err, client.ErrOutcomeUnknown):
+		kit.Warn(cmd, notChecked+"the servers did not answer in time")
 	case ctx.Err() != nil, errors.Is(err, client.ErrUnavailable), !answered && !errors.Is(err, client.ErrAnswer):
 		return err
 	case client.IsType(err, client.TypeForbidden), client.IsType(err, client.TypeUnauthenticated):
@@ -72,7 +82,7 @@ func warnOfValidators(cmd *cobra.Command, ofEach [][]string) {
 // warnOfImported follows the import, because some files name their keys only when they are decrypted. The keys are in quarantine,
 // so the warnings still come before their use.
 func (r *importRun) warnOfImported(ctx context.Context, cmd *cobra.Command) {
-	check := wire.KeyCheck{Operation: wire.KeyCheckOperationImport}
+	check := wire.KeyCheck{Operation: wire.KeyCheckOperationImport, Pool: r.flags.pool}
 	for _, row := range r.rows {
 		if row.Result == string(wire.ImportResultImported) || row.Result == resultWould {
 			check.Pubkeys = append(check.Pubkeys, row.Pubkey)
@@ -80,5 +90,31 @@ func (r *importRun) warnOfImported(ctx context.Context, cmd *cobra.Command) {
 	}
 	if _, err := warnOfConditions(ctx, cmd, r.client, check, false); err != nil {
 		kit.Warn(cmd, notChecked+err.Error())
+	}
+	r.warnOfLeftPauses(ctx, cmd, check.Pubkeys)
+}
+
+// warnOfLeftPauses names the paused pools that returning keys leave. A check after the import sees only their new pool.
+func (r *importRun) warnOfLeftPauses(ctx context.Context, cmd *cobra.Command, imported []string) {
+	leaving := make(map[string]int)
+	for _, text := range imported {
+		public, err := validator.ParsePublicKey(text)
+		if known := r.known[public]; err == nil && known.reimportable {
+			leaving[kit.PoolName(known.pool)]++
+		}
+	}
+	delete(leaving, r.flags.pool)
+	if r.flags.pool == "" || len(leaving) == 0 {
+		return
+	}
+	list, err := r.client.Pauses(ctx)
+	if err != nil {
+		kit.Warn(cmd, notChecked+err.Error())
+	}
+	for _, p := range list.Pauses {
+		if n := leaving[p.Name]; p.Scope == "pool" && n > 0 {
+			kit.Warn(cmd, "the pause of pool "+p.Name+" no longer covers "+format.Plural(n, "key")+
+				" after the import: if a key must not sign, run keysteward pause with its public key")
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -403,6 +404,8 @@ func (r *exitRun) recordedExit(ctx context.Context, pubkey validator.PublicKey, 
 	defer cancel()
 	key, err := r.client.Key(ctx, pubkey)
 	switch {
+	case err == nil && key.Exit.State != "" && isRefusedExit(failure):
+		return wire.SignedExit{}, fmt.Errorf("%w; an earlier exit of this key is recorded, and still stands", failure)
 	case err == nil && key.Exit.State != "":
 		warning := "the exit is recorded, although its request failed: " + failure.Error()
 		return wire.SignedExit{Pubkey: key.Pubkey, ValidatorIndex: index, Submitted: true, Warning: warning}, nil
@@ -413,6 +416,16 @@ func (r *exitRun) recordedExit(ctx context.Context, pubkey validator.PublicKey, 
 		return wire.SignedExit{}, failure
 	}
 	return wire.SignedExit{}, fmt.Errorf("%w; this exit may be recorded, and will be sent if it is: see keysteward keys show", failure)
+}
+
+// isRefusedExit reports whether the servers have answered that they did nothing. A wrong state does not say so, because that is
+// also the answer to the retry of a request that has succeeded.
+func isRefusedExit(failure error) bool {
+	p, answered := errors.AsType[*client.Problem](failure)
+	if !answered || p.Status == http.StatusInternalServerError || errors.Is(failure, client.ErrOutcomeUnknown) {
+		return false
+	}
+	return p.Type != client.TypeWrongState && p.Type != client.TypeBeaconUnavailable
 }
 
 // deliver writes or prints the exit of a validator.

@@ -17,6 +17,9 @@ import (
 
 const reasonInterrupted = "import interrupted: repeat it"
 
+// noPool stands for the pool of an adopted key that has none yet.
+const noPool = "(none)"
+
 // importRun is one run of keys import. --timeout applies to each of its requests.
 type importRun struct {
 	*importRows
@@ -136,15 +139,17 @@ func (r *importRun) poolFor(key batchKey) string {
 	return r.flags.pool
 }
 
-// checkFormerPool refuses the rows of a batch that would return to a deleted pool. It reports whether the batch can be imported.
+// checkFormerPool refuses the rows of a batch that would return to a missing pool. It reports whether the batch can be imported.
 func (r *importRun) checkFormerPool(ctx context.Context, keys []batchKey) (bool, error) {
 	pool := r.poolFor(keys[0])
 	if pool == r.flags.pool {
 		return true, nil
 	}
-	_, err := r.client.Pool(pool).Get(ctx)
-	if !client.IsType(err, client.TypeNotFound) {
-		return err == nil, err
+	if pool != noPool {
+		_, err := r.client.Pool(pool).Get(ctx)
+		if !client.IsType(err, client.TypeNotFound) {
+			return err == nil, err
+		}
 	}
 	for _, key := range keys {
 		r.rows[key.row].Result = ResultRefused

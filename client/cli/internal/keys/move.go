@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,7 +28,8 @@ func moveCommand(a *kit.App) *cobra.Command {
 		Use:   "move PUBLICKEY… --pool NAME",
 		Short: "Move keys to another pool",
 		Long: `Move keys to another pool. Its pods then get them, and its fee recipient gets their
-fees. Withdrawal credentials do not change. Each 1,000 keys move together, or not at all.
+fees. Withdrawal credentials do not change. Keys move in batches of up to 1,000, each
+completely or not at all. The keys of one pod are in the same batch, if they fit.
 
 A pod with the remote signer loses the moved keys, and their validators miss duties until
 a pod of the new pool has them. It keeps them only if all its keys move, and the new pool
@@ -65,12 +67,16 @@ func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
 		return err
 	}
 	defer c.Close()
-	if err := f.confirm(cmd, a, c, keys); err != nil {
+	ctx := cmd.Context()
+	batches, err := moveBatches(ctx, c, keys)
+	if err == nil {
+		err = f.confirm(cmd, a, c, batches)
+	}
+	if err != nil {
 		return fmt.Errorf("0 of %s moved: %w", format.Plural(len(keys), "key"), err)
 	}
-	ctx := cmd.Context()
 	moved := 0
-	for batch := range slices.Chunk(keys, client.MaxMovedKeys) {
+	for _, batch := range batches {
 		if err := c.Pool(f.pool).MoveKeys(ctx, batch); err != nil {
 			return fmt.Errorf("%d of %s moved: %w", moved, format.Plural(len(keys), "key"), err)
 		}
@@ -80,15 +86,48 @@ func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
 	return nil
 }
 
+// moveBatches keeps the keys of each pod together, because a pod follows its keys only if one request moves them all.
+func moveBatches(ctx context.Context, c *client.Client, keys []string) ([][]string, error) {
+	if len(keys) <= client.MaxMovedKeys {
+		return [][]string{keys}, nil
+	}
+	holders := make(map[string]wire.Pod)
+	for key, err := range c.Keys(ctx, wire.KeyStateHeld) {
+		if err != nil {
+			return nil, err
+		}
+		holders[key.Pubkey] = key.Holder
+	}
+	byPod := make(map[wire.Pod][]string)
+	for _, key := range keys {
+		pod := holders[key]
+		byPod[pod] = append(byPod[pod], key)
+	}
+	var batches [][]string
+	var batch []string
+	for _, key := range keys {
+		pod := holders[key]
+		for group := range slices.Chunk(byPod[pod], client.MaxMovedKeys) {
+			if len(batch)+len(group) > client.MaxMovedKeys {
+				batches = append(batches, batch)
+				batch = nil
+			}
+			batch = append(batch, group...)
+		}
+		delete(byPod, pod)
+	}
+	return append(batches, batch), nil
+}
+
 // confirm prints the warnings about the move. It asks for confirmation only on a terminal, because existing scripts without
 // --yes must keep working.
-func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, keys []string) error {
-	effects, err := f.effects(cmd, c, keys)
+func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, batches [][]string) error {
+	effects, err := f.effects(cmd, c, batches)
 	if err != nil {
 		return err
 	}
-	check := wire.KeyCheck{Operation: wire.KeyCheckOperationMove, Pubkeys: keys, Pool: f.pool}
-	advised, err := warnOfConditions(cmd.Context(), cmd, c, check, false)
+	check := wire.KeyCheck{Operation: wire.KeyCheckOperationMove, Pool: f.pool}
+	advised, err := warnOfBatches(cmd.Context(), cmd, c, check, slices.Values(batches), false)
 	if err != nil {
 		return err
 	}
@@ -102,11 +141,12 @@ func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, ke
 	if harmless || f.yes || !a.ReadsTerminal(cmd.InOrStdin()) {
 		return nil
 	}
+	keys := slices.Concat(batches...)
 	return kit.ConfirmByWord(cmd, "A validator misses its duties while no pod has its key.", "move", format.Plural(len(keys), "key"))
 }
 
 // effects fails if the move would be refused. Its sentences are for older servers, which report no conditions.
-func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, keys []string) ([]string, error) {
+func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, batches [][]string) ([]string, error) {
 	ctx := cmd.Context()
 	losses := make(map[string]int)
 	count := func(subject string, byName map[string]int) {
@@ -114,7 +154,7 @@ func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, keys []string)
 			losses[fmt.Sprintf(subject, name)] += n
 		}
 	}
-	for batch := range slices.Chunk(keys, client.MaxMovedKeys) {
+	for _, batch := range batches {
 		effects, err := c.Pool(f.pool).CheckMove(ctx, batch)
 		if p, isProblem := errors.AsType[*client.Problem](err); isProblem && p.Field == "dryRun" {
 			return []string{"the servers have an older version, which cannot say whether pods lose keys"}, nil
