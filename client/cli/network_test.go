@@ -22,7 +22,10 @@ func TestSetNetworkNeedsConfirmation(t *testing.T) {
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, sh.run(t, "cluster", "status", "-o", "json").out, "560048")
 
-	for _, args := range [][]string{{}, {"goerli"}, {"hoodi", "--chain-id", "1"}} {
+	for _, args := range [][]string{
+		{}, {"goerli"}, {"hoodi", "--chain-id", "1"},
+		{"--chain-id", "560048", "--genesis-validators-root", ""}, {"--chain-id", "0", "--genesis-validators-root", "0x01"},
+	} {
 		require.Equal(t, ExitUsage, sh.run(t, append([]string{"cluster", "set-network", "--yes"}, args...)...).code, args)
 	}
 }

@@ -51,6 +51,11 @@ that contradicts its own flags.
 }
 
 func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
+	for _, name := range []string{"chain-id", "genesis-validators-root"} {
+		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {
+			return kit.Usagef("--%s %q would delete the recorded value: give the network's value", name, flag.DefValue)
+		}
+	}
 	wanted, err := f.wanted(args)
 	if err != nil {
 		return err
