@@ -17,7 +17,6 @@ var syntax = document.Syntax{Name: "the cloud", ShortForm: shortForm, UnsafeIfEm
 	"spec.expiration":        "certificates would last as long as the signer allows",
 	"spec.expirationSeconds": "certificates would last as long as the signer allows",
 	"spec.identities":        "users would get lasting credentials instead of signing in",
-	"spec.keyValues":         "the cloud's key-values would be deleted",
 	"clusters.cluster":       "the cloud would use the cluster that has the reference's name",
 	"clusters.name":          "a reference with another name than its cluster would be deleted",
 	"quotas.hard":            "the quota would limit nothing",
