@@ -247,7 +247,7 @@ paths:
         - name: consistency
           in: query
           schema: {type: string, enum: [linearizable, stale], default: stale}
-        - &pageQ {name: q, in: query, schema: {type: string}, description: "A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key."}
+        - &pageQ {name: q, in: query, schema: {type: string}, description: "A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key. `index:N` matches only that index."}
         - &pageNs {name: ns, in: query, schema: {type: string}, description: "Namespace."}
         - *pool
         - &pageState {name: state, in: query, schema: {type: string}, description: "State. For the web page only."}
@@ -1039,7 +1039,8 @@ paths:
         /v1/deposits` then has the code `stopped`, and the account a `stop`. An operator
         confirms here that deposits can continue from this account. Nonces used by others
         are skipped once this is final. If the account has newer transactions than the
-        confirmed `stop`, nothing changes and the answer is 409 `stale-stop`. Other reasons
+        confirmed `stop`, or a kind of reason that `reason` lacks, nothing changes and the
+        answer is 409 `stale-stop`. Other reasons
         to wait remain. A confirmed restore that holds payments shows as a `stop` of every
         account, and resuming any account ends that hold for all. Repeating is safe. Roles: admin, operator.
       requestBody:
@@ -4926,6 +4927,7 @@ components:
         chainId: {type: integer, format: int64, minimum: 1}
         account: {type: string}
         nonce: {type: integer, format: int64, minimum: 0, description: "Nonce of the confirmed `stop`."}
+        reason: {type: string, description: "Reason of the confirmed `stop`. Without it, reasons that were added since can end unseen."}
     NonceRange:
       type: object
       additionalProperties: false

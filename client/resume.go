@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -10,11 +11,17 @@ import (
 
 // ResumeDeposits resumes deposits that stopped because another party used the funding account, as a.Stop describes. The
 // cluster skips the nonces that the other party used. A Problem of type [TypeStaleStop] means that the account has sent more
-// transactions than a.Stop shows. It also ends the hold of a confirmed restore, for all accounts.
+// transactions than a.Stop shows, or has a new kind of reason. The call also ends the hold of a confirmed restore, for all accounts.
 func (c *Client) ResumeDeposits(ctx context.Context, a wire.FundingAccount) error {
-	if _, err := c.do(ctx, call{
-		method: http.MethodPost, path: pathDeposits + "/resume", json: wire.SeenStop{ChainID: a.ChainID, Account: a.Address, Nonce: a.Stop.Nonce},
-	}); err != nil {
+	seen := wire.SeenStop{ChainID: a.ChainID, Account: a.Address, Nonce: a.Stop.Nonce, Reason: a.Stop.Reason}
+	request := call{method: http.MethodPost, path: pathDeposits + "/resume", json: seen}
+	_, err := c.do(ctx, request)
+	if p, ok := errors.AsType[*Problem](err); ok && p.Field == "reason" { // Servers before 0.8.0 do not know the field.
+		seen.Reason = ""
+		request.json = seen
+		_, err = c.do(ctx, request)
+	}
+	if err != nil {
 		return fmt.Errorf("resume deposits from account %s: %w", a.Address, err)
 	}
 	return nil

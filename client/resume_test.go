@@ -21,7 +21,7 @@ func TestResumeDeposits(t *testing.T) {
 		}
 		var seen wire.SeenStop
 		require.NoError(t, json.NewDecoder(r.Body).Decode(&seen))
-		require.Equal(t, wire.SeenStop{ChainID: 1, Account: "0x07", Nonce: 3}, seen)
+		require.Equal(t, wire.SeenStop{ChainID: 1, Account: "0x07", Nonce: 3, Reason: "r"}, seen)
 		if status == http.StatusNoContent {
 			w.WriteHeader(status)
 		} else {

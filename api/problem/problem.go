@@ -47,7 +47,7 @@ var (
 	NotFound              = newKind("not-found", http.StatusNotFound, "Not found")
 	MethodNotAllowed      = newKind("method-not-allowed", http.StatusMethodNotAllowed, "Method not allowed")
 	StaleFence            = newKind("stale-fence", http.StatusConflict, "Allocation has changed")
-	StaleStop             = newKind("stale-stop", http.StatusConflict, "Funding account has newer transactions")
+	StaleStop             = newKind("stale-stop", http.StatusConflict, "Stop of deposits has changed")
 	KeyInUse              = newKind("key-in-use", http.StatusConflict, "Key in use")
 	OnlyCopy              = newKind("only-copy", http.StatusConflict, "Only copy")
 	SeedExists            = newKind("seed-exists", http.StatusConflict, "Cluster has a different seed")

@@ -11,6 +11,7 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
@@ -54,4 +55,27 @@ func TestResumeDeposits(t *testing.T) {
 		audited = append(audited, a.GetAction()+" by "+a.GetCaller().GetName())
 	}
 	require.Contains(t, audited, "deposits.resume by the-operator")
+}
+
+func TestResumeEndsNoUnseenKindOfStop(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RaiseFeatureLevel{RaiseFeatureLevel: &fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}}})
+	address := bytes.Repeat([]byte{7}, 20)
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_OpenAccount{OpenAccount: &fsmpb.OpenAccount{
+		Account: &fsmpb.Account{ChainId: 9, Address: address, GenesisHash: bytes.Repeat([]byte{8}, 32), NextNonce: 5},
+	}}})
+	var seen []string
+	for _, reason := range []string{"foreign transaction", fsm.ForkStop} {
+		h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_StopAccount{StopAccount: &fsmpb.StopAccount{
+			ChainId: 9, Account: address, Stop: &fsmpb.Stop{Reason: reason, Nonce: 7},
+		}}})
+		stop := h.node.View().Account(9, address).GetStop()
+		seen = append(seen, fmt.Sprintf(`{"chainId":9,"account":"0x%x","nonce":7,"reason":%q}`, address, stop.GetReason()))
+	}
+	require.Contains(t, seen[1], "; also: ", "the command line splits the reasons here")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/deposits/resume", seen[0]), 409, problem.StaleStop, "")
+	for range 2 {
+		h.admin(http.MethodPost, "/v1/deposits/resume", seen[1], http.StatusNoContent)
+	}
 }

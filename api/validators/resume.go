@@ -1,9 +1,12 @@
 package validators
 
 import (
+	"slices"
+
 	"github.com/keysteward/keysteward/api/httpserver"
 	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -18,6 +21,16 @@ func resumeDeposits(c *httpserver.Call, body wire.SeenStop) (httpserver.Answer, 
 	if body.ChainID < 1 || body.Nonce < 0 {
 		return httpserver.Answer{}, problem.BadField("nonce", "expected a chain ID from 1 and a nonce from 0, got %d and %d",
 			body.ChainID, body.Nonce)
+	}
+	if err := c.Barrier(); err != nil {
+		return httpserver.Answer{}, err
+	}
+	view := c.Node().View()
+	stop := view.StopOf(view.Account(uint64(body.ChainID), address[:]))
+	unseen := func(kind fsm.StopKind) bool { return !slices.Contains(fsm.StopKindsOf(body.Reason), kind) }
+	if stop != nil && body.Reason != "" && slices.ContainsFunc(fsm.StopKindsOf(stop.GetReason()), unseen) {
+		return httpserver.Answer{}, problem.New(problem.StaleStop,
+			"nothing was resumed, because the stop has a new reason; deal with each, then resume again: %s", stop.GetReason())
 	}
 	return c.Change(&fsmpb.Command{Body: &fsmpb.Command_ResumeDeposits{ResumeDeposits: &fsmpb.ResumeDeposits{
 		ChainId: uint64(body.ChainID), Account: address[:], Nonce: uint64(body.Nonce),

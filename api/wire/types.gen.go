@@ -4360,6 +4360,9 @@ type SeenStop struct {
 
 	// Nonce Nonce of the confirmed `stop`.
 	Nonce int64 `json:"nonce"`
+
+	// Reason Reason of the confirmed `stop`. Without it, reasons that were added since can end unseen.
+	Reason string `json:"reason,omitempty,omitzero"`
 }
 
 // Session defines model for Session.
@@ -4836,7 +4839,7 @@ type ReferenceName = ObjectName
 type AssignmentsTooParams struct {
 	Consistency AssignmentsTooParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key.
+	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key. `index:N` matches only that index.
 	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
 
 	// Ns Namespace.
@@ -4871,7 +4874,7 @@ type AssignmentsTooParamsConsistency string
 type AssignmentsParams struct {
 	Consistency AssignmentsParamsConsistency `form:"consistency,omitempty" json:"consistency,omitempty,omitzero"`
 
-	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key.
+	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key. `index:N` matches only that index.
 	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
 
 	// Ns Namespace.
@@ -4904,7 +4907,7 @@ type AssignmentsParamsConsistency string
 
 // AssignmentsCSVParams defines parameters for AssignmentsCSV.
 type AssignmentsCSVParams struct {
-	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key.
+	// Q A part of a pod's or Kubernetes node's name, a pod UID, a validator index, or the beginning of a public key. `index:N` matches only that index.
 	Q string `form:"q,omitempty" json:"q,omitempty,omitzero"`
 
 	// Ns Namespace.

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -68,4 +70,37 @@ func TestDepositsResume(t *testing.T) {
 			require.Equal(t, ExitUsage, sh.run(t, "deposits", "resume", "--account", "0x1").code)
 		})
 	}
+}
+
+func TestResumeOfSeveralStopsAsksAndWorksWithOlderServers(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 1)
+	var resumed atomic.Int32
+	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
+		var seen wire.SeenStop
+		_ = json.NewDecoder(r.Body).Decode(&seen)
+		switch {
+		case r.URL.Path == "/v1/deposits":
+			_ = json.NewEncoder(w).Encode(wire.DepositPage{Accounts: []wire.FundingAccount{{Stop: wire.Stop{Reason: "wallet; also: fork"}}}})
+		case r.Method != http.MethodPost:
+			return false
+		case seen.Reason != "":
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusBadRequest)
+			_ = json.NewEncoder(w).Encode(wire.Problem{Status: http.StatusBadRequest, Type: "invalid-field", Field: "reason"})
+		default:
+			resumed.Add(1)
+			w.WriteHeader(http.StatusNoContent)
+		}
+		return true
+	}
+	sh := at(cluster)
+	sh.prints(t, "deposits resume")
+	sh.terminal = true
+	sh.stdin = bytes.NewBufferString("no\n")
+	sh.rejects(t, "deposits resume", ExitFailure, "stopped: wallet\nstopped: fork\n")
+	require.EqualValues(t, 1, resumed.Load())
+	sh.stdin = bytes.NewBufferString("resume\n")
+	sh.prints(t, "deposits resume")
+	require.EqualValues(t, 2, resumed.Load())
 }

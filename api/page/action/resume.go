@@ -21,7 +21,9 @@ func resume(r Request) (*Dialog, error) {
 		if stop == nil || !strings.EqualFold(address, r.Object) {
 			continue
 		}
-		seen := wire.SeenStop{Account: address, ChainID: httpserver.Int(a.GetChainId()), Nonce: httpserver.Int(stop.GetNonce())}
+		seen := wire.SeenStop{
+			Account: address, ChainID: httpserver.Int(a.GetChainId()), Nonce: httpserver.Int(stop.GetNonce()), Reason: stop.GetReason(),
+		}
 		d := &Dialog{
 			Title: "Resume deposits", Seen: fmt.Sprint(seen.ChainID, seen.Nonce, fsm.StopKindsOf(stop.GetReason())),
 			Text: fmt.Sprintf("Deposits from %s stopped before nonce %d: %s", address, seen.Nonce, stop.GetReason()),

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/client"
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
@@ -19,11 +20,12 @@ const reasonStopped = "stopped"
 type resumeFlags struct {
 	kit.Connection
 
+	app     *kit.App
 	account string
 }
 
 func resumeCommand(a *kit.App) *cobra.Command {
-	f := &resumeFlags{}
+	f := &resumeFlags{app: a}
 	cmd := &cobra.Command{
 		Use:   "resume",
 		Short: "Resume deposits after a restore, or other use of the account",
@@ -66,7 +68,7 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		if account.Stop.Reason == "" || notSelected {
 			continue
 		}
-		err := c.ResumeDeposits(ctx, account)
+		err := f.resume(ctx, cmd, c, account)
 		if err != nil && len(resumed) > 0 {
 			return fmt.Errorf("%w; the deposits of %s are resumed", err, strings.Join(resumed, ", "))
 		}
@@ -90,4 +92,22 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(line))
 	}
 	return nil
+}
+
+// resume names the reasons of an account's stop, and ends it. A person is asked if there are several, since she may know of only one.
+func (f *resumeFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.Client, account wire.FundingAccount) error {
+	reasons := strings.Split(account.Stop.Reason, "; also: ")
+	asks := len(reasons) > 1 && f.app.ReadsTerminal(cmd.InOrStdin())
+	if asks || !f.Quiet {
+		for _, reason := range reasons {
+			fmt.Fprintln(cmd.ErrOrStderr(), "stopped:", kit.OneLine(reason))
+		}
+	}
+	if asks {
+		//nolint:contextcheck // The question uses the command's context.
+		if kit.ConfirmByWord(cmd, "Resuming ends all these stops, and a deposit cannot be taken back.", "resume", "deposits") != nil {
+			return fmt.Errorf("not confirmed: the deposits of %s stay stopped", account.Address)
+		}
+	}
+	return c.ResumeDeposits(ctx, account)
 }
