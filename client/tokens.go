@@ -36,7 +36,7 @@ type TokenGrant struct {
 	// Name identifies the caller in logs and audit records.
 	Name string
 	Role wire.TokenRole
-	// Namespaces and Projects limit what the caller may access. If both are empty, the token is valid for the whole cluster.
+	// Namespaces and Projects limit what the caller may access. If both are nil, the token is valid for the whole cluster.
 	Namespaces, Projects []string
 	// Pools limit the caller to the keys of these pools.
 	Pools []string
@@ -51,9 +51,26 @@ type TokenGrant struct {
 	Expires time.Time
 }
 
+func (g TokenGrant) checkLimits() error {
+	if g.Role == wire.TokenRoleUser {
+		return nil
+	}
+	limits := map[string][]string{"namespaces": g.Namespaces, "projects": g.Projects, "pools": g.Pools}
+	hasValue := func(limit string) bool { return len(limits[limit]) > 0 }
+	for _, limit := range wire.UnsafeLimits(hasValue) {
+		if limits[limit] != nil && !hasValue(limit) {
+			return fmt.Errorf("%w: the list of %s is empty, so token %s would reach all: name some, or pass nil", ErrRequest, limit, g.Name)
+		}
+	}
+	return nil
+}
+
 // CreateToken creates an access token in the cluster. Only its SHA-256 hash is sent.
-// Repeating the call is safe.
+// Repeating the call is safe. A limit that is empty but not nil causes [ErrRequest] if it would grant access to all.
 func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (wire.Token, error) {
+	if err := to.checkLimits(); err != nil {
+		return wire.Token{}, err
+	}
 	hash := sha256.Sum256([]byte(token))
 	path := pathTokens
 	if to.Role == wire.TokenRoleUser && to.Cloud != "" && len(to.Projects) == 1 {

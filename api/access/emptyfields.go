@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keysteward/keysteward/api/internal/emptyvalue"
+	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
@@ -69,7 +69,7 @@ func emptyField(entry map[string]any, narrowing []string) string {
 		}
 		return false
 	}
-	limits := emptyvalue.UnsafeLimits(func(limit string) bool { return has(limit, false) })
+	limits := wire.UnsafeLimits(func(limit string) bool { return has(limit, false) })
 	if entry["role"] == string(RoleUser) {
 		limits = nil // That role has no limits to lose.
 	}

@@ -136,10 +136,10 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	_ = user.Finish(true)
 	readMembers(spec, k)
 	k.Identities = readIdentities(c, spec, k)
-	k.Labels = labels(spec)
+	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
+	k.Labels = labels(spec, stored)
 	k.Annotations = annotations(spec)
 	// A client that does not know the field must not end the namespace's protection.
-	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	if stored == nil {
 		spec.RefuseEmpty("keepNamespace", "the namespace would be deleted with the cloud")
 	}

@@ -26,12 +26,17 @@ var (
 
 // readIdentities returns nil if the field is absent or null, which makes the state machine keep the cloud's identities.
 func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalCloud) *fsmpb.Identities {
+	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
+	given := spec.Has("identities")
 	all := spec.Object("identities")
 	entries := all.ObjectMap()
 	if entries == nil {
+		if given && stored == nil {
+			spec.Fail("identities", "empty, so users would get lasting credentials instead of signing in: give it a value, or omit the field")
+		}
 		return nil
 	}
-	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName()).GetIdentities().GetUsers()
+	old := stored.GetIdentities().GetUsers()
 	users := make(map[string]*fsmpb.Identity)
 	for user, entry := range entries {
 		if user != k.GetUser() && !slices.Contains(k.GetUsers(), user) {

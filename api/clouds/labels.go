@@ -17,7 +17,10 @@ import (
 )
 
 // labels reads the labels of a cloud's namespace.
-func labels(o *jsonbody.Object) map[string]string {
+func labels(o *jsonbody.Object, stored *fsmpb.LogicalCloud) map[string]string {
+	if stored.GetLabels()[podSecurity+"enforce"] != "" { // Clients of EMCO send null for a cloud without labels.
+		o.RefuseEmpty("labels", "the cloud's Pod Security level would be removed")
+	}
 	inner := o.Object("labels")
 	all := inner.TextMap()
 	if len(all) > maxLabels {

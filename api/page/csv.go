@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"io"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -12,8 +13,26 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+// CSVLink returns the address of the current search as CSV.
+func (v *visit) CSVLink() string {
+	query := url.Values{}
+	for _, name := range searchParameters {
+		if strings.TrimSpace(v.Param(name)) != "" {
+			query.Set(name, v.Param(name))
+		}
+	}
+	return strings.TrimSuffix("/assignments.csv?"+query.Encode(), "?")
+}
+
 // downloadCSV sends all keys that match the search as CSV, without pagination.
 func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
+	checked := searchParameters
+	if c.Query.Has("q") && c.Query.Has("ns") && c.Query.Has("state") { // The link of version 0.7.0 has all three, even if they are empty.
+		checked = []string{"pool"}
+	}
+	if err := refuseEmptyFilters(c, checked); err != nil {
+		return httpserver.Answer{}, err
+	}
 	v := s.newVisit(c)
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
 		w := csv.NewWriter(out)

@@ -76,7 +76,7 @@ func (s *Service) Routes() []httpserver.Route {
 		op(get, "/", httpserver.Public, withoutState, redirectHome),
 		op(get, "/assignments", assignmentReaders.WithSessions(), httpserver.StaleReads, s.anyFormat, viewParameters...),
 		op(get, "/allocations", assignmentReaders.WithSessions(), httpserver.StaleReads, s.anyFormat, viewParameters...),
-		op(get, "/assignments.csv", readers.WithSessions(), localState, s.downloadCSV, "q", "ns", "pool", "state"),
+		op(get, "/assignments.csv", readers.WithSessions(), localState, s.downloadCSV, searchParameters...),
 		op(get, "/ui/{view}", visitors.WithSessions(), localState, s.namedView, viewParameters...),
 		op(get, ownCloudsPath, people.WithSessions(), localState, s.showOwnClouds),
 		op(get, "/actions/{action}", changers.WithSessions(), localState, s.showDialog, "object"),
@@ -110,6 +110,9 @@ func (s *Service) anyFormat(c *httpserver.Call) (httpserver.Answer, error) {
 		if c.Query.Has(name) && !slices.Contains([]string{"q", "ns", "pool"}, name) {
 			return httpserver.Answer{}, problem.BadField(name, "only for Accept: text/html")
 		}
+	}
+	if err := refuseEmptyFilters(c, searchParameters); err != nil {
+		return httpserver.Answer{}, err
 	}
 	return validators.SearchAssignments(c, s.newSearch(c).holdings)
 }

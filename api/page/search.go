@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/keysteward/keysteward/api/httpserver"
+	"github.com/keysteward/keysteward/api/problem"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
@@ -36,6 +37,18 @@ var keyStart = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:â€
 // silentFilter is the value of the parameter state for the keys that the overview counts as without an attestation.
 const silentFilter = "silent"
 
+var searchParameters = []string{"q", "ns", "pool", "state"}
+
+// refuseEmptyFilters keeps a script's unset variable from selecting all keys.
+func refuseEmptyFilters(c *httpserver.Call, names []string) error {
+	for _, name := range names {
+		if c.Query.Has(name) && strings.TrimSpace(c.Query.Get(name)) == "" {
+			return problem.BadField(name, "empty, so all keys would match: give it a value, or omit the parameter")
+		}
+	}
+	return nil
+}
+
 func (s *Service) newSearch(c *httpserver.Call) *search {
 	wanted := &search{
 		state: c.View, call: c, pool: c.Query.Get("pool"), index: -1,
@@ -47,7 +60,7 @@ func (s *Service) newSearch(c *httpserver.Call) *search {
 	if c.Caller.Role == "" { // Anonymous callers learn nothing about validators.
 		return wanted
 	}
-	if n, err := strconv.ParseUint(wanted.text, 10, 63); err == nil {
+	if n, err := strconv.ParseUint(strings.TrimPrefix(wanted.text, "index:"), 10, 63); err == nil {
 		wanted.index = httpserver.Int(n)
 	}
 	if wanted.status == silentFilter {

@@ -99,7 +99,7 @@ func TestLimitedCallersCannotLowerPodSecurity(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, h.changeCloud(level("privileged"), limited))
 	require.Equal(t, http.StatusOK, h.changeCloud(level("baseline")))
 	require.Equal(t, http.StatusOK, h.changeCloud(level("baseline"), limited))
-	require.Equal(t, http.StatusForbidden, h.changeCloud(`"labels":{}`, limited))
+	require.Equal(t, http.StatusForbidden, h.changeCloud(`"labels":{"a":"b"}`, limited))
 	require.Equal(t, http.StatusOK, h.changeCloud(level("restricted"), limited))
 }
 

@@ -34,6 +34,7 @@ var unsafeIfEmpty = []struct{ schema, fields, request, body string }{
 	{"NewToken", "pools", "POST /v1/tokens", `{"role":"pod","namespaces":["a"],%s}`},
 	{"NewToken", "cloud user", "POST /v1/tokens", `{"role":"user",%s}`},
 	{"NewToken", "user expires", "POST " + cloudUnderTest + "/tokens", `{"role":"user",%s}`},
+	{"SeenStop", "reason", "POST /v1/deposits/resume", `{%s}`},
 	{"Network", "chainId genesisValidatorsRoot", "PUT /v1/cluster/network", `{%s}`},
 	{"PoolSpec", "feeRecipient maxKeys keystores pauseOnSlashing amountGwei shared", "PUT /v1/pools/a", `{%s}`},
 	{"PoolSharing", "copies", "PUT /v1/pools/a", `{"shared":{%s}}`},
@@ -64,6 +65,7 @@ var mayBeEmpty = map[string]string{
 	"ExitBatch":             "capellaForkVersion",
 	"ExitRequest":           "capellaForkVersion submit validatorIndex",
 	"HistoryExport":         "exportId force",
+	"KeyCheck":              "pool",
 	"KeyExport":             "again force",
 	"KubernetesClusterSpec": "csrStatus userEndpoint",
 	"LogicalCloud":          "status",
@@ -182,4 +184,28 @@ func TestAbsentFieldIsCalledRequired(t *testing.T) {
 		w := h.admin(http.MethodPost, c.target, c.body, http.StatusBadRequest)
 		require.Regexp(t, c.detail, read[wire.Problem](t, w).Detail)
 	}
+}
+
+func TestEmptyValuesKeepPodSecurityAndSignIn(t *testing.T) {
+	t.Parallel()
+	h := liveCloud(t)
+	require.Equal(t, http.StatusOK, h.changeCloud(`"labels":null`))
+	require.Equal(t, http.StatusOK, h.changeCloud(`"labels":{"pod-security.kubernetes.io/enforce":"restricted"}`))
+	assert.Equal(t, http.StatusBadRequest, h.changeCloud(`"labels":null`))
+	assert.Equal(t, http.StatusBadRequest, h.changeCloud(`"labels":{}`))
+	w := h.do(access.RoleAdmin, http.MethodPost, "/v2/projects/p/logical-clouds", cloudWith+`"identities":null}}`)
+	assert.Contains(t, w.Body.String(), "identities: empty, so ")
+	h.made("/v2/projects/p/logical-clouds", cloudWith+`"identities":{}}}`)
+}
+
+func TestEmptyFiltersDoNotSelectAllKeys(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	h.held("web", "u", 1)
+	for _, query := range []string{"?pool=", "?q=", "?ns=", ".csv?pool=", ".csv?q=+", ".csv?ns=", ".csv?state=", ".csv?q=&ns=&state=&pool="} {
+		assert.Equal(t, http.StatusBadRequest, h.get("/assignments"+query).Code, query)
+	}
+	assert.Equal(t, http.StatusOK, h.get("/assignments.csv?q=&ns=&state=").Code, "the link of 0.7.0")
+	page := h.get("/assignments?q=+&ns=default&pool=", func(r *http.Request) { r.Header.Set("Accept", "text/html") })
+	assert.Contains(t, page.Body.String(), `href="/assignments.csv?ns=default"`)
 }

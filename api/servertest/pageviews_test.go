@@ -111,11 +111,11 @@ func TestPageSearch(t *testing.T) {
 	}}})
 	key := a.Keys[1]
 	for _, q := range []string{
-		" TEKU ", "default/", "uid-1", "worker", "4711", key, key[:7], strings.ToUpper(key[2:]), key[:8] + "…" + key[92:],
+		" TEKU ", "default/", "uid-1", "worker", "4711", "index:4711", key, key[:7], strings.ToUpper(key[2:]), key[:8] + "…" + key[92:],
 	} {
 		require.Equal(t, []string{"default/teku"}, h.pageRows("pod", "/assignments?q="+url.QueryEscape(q)), q)
 	}
-	for _, query := range []string{"q=471", "q=0", "q=0x", "q=teku&ns=staging", "state=waiting", "q=" + key + "0"} {
+	for _, query := range []string{"q=471", "q=index:471", "q=0", "q=0x", "q=teku&ns=staging", "state=waiting", "q=" + key + "0"} {
 		require.Contains(t, h.pageText("/assignments?"+query), "Nothing matches", query)
 	}
 	require.Equal(t, []string{free.Keys[0][2:18]}, h.pageRows("key", "/assignments?q="+free.Keys[0]), "a key without a pod")

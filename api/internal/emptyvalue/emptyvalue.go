@@ -17,6 +17,7 @@ var rules = map[reflect.Type]func(*jsonbody.Object){
 	reflect.TypeFor[wire.PoolSpec]():          checkPool,
 	reflect.TypeFor[wire.NewToken]():          checkToken,
 	reflect.TypeFor[wire.Network]():           checkNetwork,
+	reflect.TypeFor[wire.SeenStop]():          checkSeenStop,
 }
 
 // Check refuses the unsafe empty fields in a body that has been decoded into a struct of type t. The rules of embedded types apply too.
@@ -57,22 +58,13 @@ func checkToken(token *jsonbody.Object) {
 		token.RefuseEmpty("user", "the token would be for the cloud's first user")
 		return
 	}
-	for _, limit := range UnsafeLimits(token.HasValue) {
+	for _, limit := range wire.UnsafeLimits(token.HasValue) {
 		token.RefuseEmpty(limit, "the token would reach all "+limit)
 	}
 }
 
-// UnsafeLimits returns the limits of a caller whose absence means all, and not none. That depends on the other limits.
-func UnsafeLimits(hasValue func(limit string) bool) []string {
-	limits := []string{"namespaces"}
-	// Next to another limit, no projects means access to none. The same holds for pools, unless namespaces give access to keys.
-	if !hasValue("namespaces") && !hasValue("pools") {
-		limits = append(limits, "projects")
-	}
-	if hasValue("namespaces") || !hasValue("projects") {
-		limits = append(limits, "pools")
-	}
-	return limits
+func checkSeenStop(seen *jsonbody.Object) {
+	seen.RefuseEmpty("reason", "stops that you have not seen would end too")
 }
 
 func checkNetwork(network *jsonbody.Object) {
