@@ -4380,7 +4380,7 @@ components:
       properties:
         operation: {type: string, enum: [exit, export, import, move, retire]}
         pubkeys: {type: array, items: {type: string}, description: "1 to 10,000 public keys. A move is checked in batches of 1,000."}
-        pool: {type: string, description: The destination of a move.}
+        pool: {type: string, description: The destination of a move or an import.}
     KeyFindings:
       type: object
       additionalProperties: false

@@ -10,7 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// payTo gives pool a a fee recipient, and returns a backup.
+// payTo sets the fee recipient of the pool "a", and returns a backup.
 func (r *replica) payTo(recipient byte) *View {
 	r.putPool("a", func(s *fsmpb.PoolSettings) { s.FeeRecipient = bytes.Repeat([]byte{recipient}, addressLength) })
 	return r.View()

@@ -111,7 +111,8 @@ func (s *Service) anyFormat(c *httpserver.Call) (httpserver.Answer, error) {
 			return httpserver.Answer{}, problem.BadField(name, "only for Accept: text/html")
 		}
 	}
-	if err := refuseEmptyFilters(c, searchParameters); err != nil {
+	// An empty pool selects all pools, as in the other lists of the API.
+	if err := refuseEmptyFilters(c, []string{"q", "ns"}); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return validators.SearchAssignments(c, s.newSearch(c).holdings)

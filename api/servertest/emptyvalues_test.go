@@ -202,7 +202,7 @@ func TestEmptyFiltersDoNotSelectAllKeys(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.held("web", "u", 1)
-	for _, query := range []string{"?pool=", "?q=", "?ns=", ".csv?pool=", ".csv?q=+", ".csv?ns=", ".csv?state=", ".csv?q=&ns=&state=&pool="} {
+	for _, query := range []string{"?q=", "?ns=", ".csv?pool=", ".csv?q=+", ".csv?ns=", ".csv?state=", ".csv?q=&ns=&state=&pool="} {
 		assert.Equal(t, http.StatusBadRequest, h.get("/assignments"+query).Code, query)
 	}
 	assert.Equal(t, http.StatusOK, h.get("/assignments.csv?q=&ns=&state=").Code, "the link of 0.7.0")

@@ -2872,7 +2872,7 @@ type KeyAlgorithm string
 type KeyCheck struct {
 	Operation KeyCheckOperation `json:"operation"`
 
-	// Pool The destination of a move.
+	// Pool The destination of a move or an import.
 	Pool string `json:"pool,omitempty,omitzero"`
 
 	// Pubkeys 1 to 10,000 public keys. A move is checked in batches of 1,000.
