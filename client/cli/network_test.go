@@ -23,8 +23,11 @@ func TestSetNetworkNeedsConfirmation(t *testing.T) {
 	require.Contains(t, sh.run(t, "cluster", "status", "-o", "json").out, "560048")
 
 	for _, args := range [][]string{
-		{}, {"goerli"}, {"hoodi", "--chain-id", "1"},
-		{"--chain-id", "560048", "--genesis-validators-root", ""}, {"--chain-id", "0", "--genesis-validators-root", "0x01"},
+		{},
+		{"goerli"},
+		{"hoodi", "--chain-id", "1"},
+		{"--chain-id", "560048", "--genesis-validators-root", ""},
+		{"--chain-id", "0", "--genesis-validators-root", "0x01"},
 	} {
 		require.Equal(t, ExitUsage, sh.run(t, append([]string{"cluster", "set-network", "--yes"}, args...)...).code, args)
 	}

@@ -81,13 +81,14 @@ func TestResumeOfSeveralStopsAsksAndWorksWithOlderServers(t *testing.T) {
 		_ = json.NewDecoder(r.Body).Decode(&seen)
 		switch {
 		case r.URL.Path == "/v1/deposits":
-			_ = json.NewEncoder(w).Encode(wire.DepositPage{Accounts: []wire.FundingAccount{{Stop: wire.Stop{Reason: "wallet; also: fork"}}}})
+			page := wire.DepositPage{Accounts: []wire.FundingAccount{{Stop: wire.Stop{Reason: "wallet; also: fork"}}}}
+			require.NoError(t, json.NewEncoder(w).Encode(page))
 		case r.Method != http.MethodPost:
 			return false
 		case seen.Reason != "":
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(http.StatusBadRequest)
-			_ = json.NewEncoder(w).Encode(wire.Problem{Status: http.StatusBadRequest, Type: "invalid-field", Field: "reason"})
+			require.NoError(t, json.NewEncoder(w).Encode(wire.Problem{Status: http.StatusBadRequest, Type: "invalid-field", Field: "reason"}))
 		default:
 			resumed.Add(1)
 			w.WriteHeader(http.StatusNoContent)
