@@ -80,7 +80,10 @@ func TestNewUserInATerminal(t *testing.T) {
 	status.shows(`2 held by 1 pod`)
 
 	user.press("keysteward get keys", "Enter")
-	user.press("keysteward keys show "+user.shows(`(0x\w{10})… +held`), "Enter")
+	show := "keysteward keys show " + user.shows(`(0x\w{10})… +held`)
+	user.press(show, "Enter")
+	user.shows(`Keystores downloaded +default/validator-0`)
+	user.press("clear; "+show+" | head -n 12", "Enter") // The events have pushed the beginning off the screen.
 	user.shows(`holder +default/validator-0`)
 	requireCompletion(t, l, user.shows(`0x\w{96}`))
 
