@@ -204,8 +204,24 @@ func (c *custody) beforeConfirmation(ctx context.Context, how incident, r wire.R
 		for pubkey := range c.users {
 			err = errors.Join(err, c.retire(ctx, pubkey))
 		}
+		err = errors.Join(err, c.confirmPodOfBackup(ctx))
 	}
 	return err
+}
+
+// confirmPodOfBackup confirms the stop of the first pod if its only key was just retired. That key's pause names the pod.
+func (c *custody) confirmPodOfBackup(ctx context.Context) error {
+	const pod = "files-1"
+	return c.repeat(ctx, "stop of the first pod", func() error {
+		if _, err := c.operator.Allocation(ctx, namespace, pod); !client.IsType(err, client.TypeNotFound) {
+			return err
+		}
+		err := c.operator.Release(ctx, client.ReleaseOptions{Namespace: namespace, Pod: pod, PodUID: pod, ConfirmStopped: true})
+		if client.IsType(err, client.TypeNotFound) {
+			return nil
+		}
+		return err
+	})
 }
 
 // resumeKeysOfPods requires that the restore names the last pod, and confirms that the pods which it names have stopped.
@@ -215,7 +231,8 @@ func (c *custody) resumeKeysOfPods(ctx context.Context, r wire.Restore) error {
 	}
 	request := wire.ResumeRequest{ConfirmStopped: true}
 	for _, p := range r.PausedKeys {
-		if strings.HasPrefix(p.Reason, "had its keystore in pod") {
+		// Resuming ends every reason of a pause, and a retired key still runs outside.
+		if strings.HasPrefix(p.Reason, "had its keystore in pod") && !strings.Contains(p.Reason, "was retired before") {
 			request.Targets.Pubkeys = append(request.Targets.Pubkeys, p.Name)
 		}
 	}
