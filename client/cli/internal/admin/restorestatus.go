@@ -172,7 +172,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		},
 		{
 			!r.Open && len(r.PodsWithPausedKeys) > 0, "keysteward resume PUBLICKEY… --confirm-stopped",
-			"for the paused keys of each pod that may still sign: first stop that pod permanently, or its validators are slashed",
+			"for the paused keys of each pod that may still sign: first stop that pod permanently, or its validators are slashed; " +
+				"leave out a key whose pause has a further reason, because it may also run elsewhere",
 		},
 		{
 			!r.Open && len(r.PausedKeys) > 0, "keysteward keys retire PUBLICKEY --force --reason TEXT",
