@@ -51,12 +51,7 @@ func kekDispute(view *fsm.View, id string) string {
 
 func poolDispute(p *fsmpb.Pool) (details []string) {
 	d := p.GetDisputed()
-	if d.GetUnordered() {
-		details = append(details, "it is unknown which version you chose last")
-	}
-	if d.GetDeleted() && d.GetUnordered() {
-		details = append(details, "is deleted in one version, and gives keys to no namespace")
-	} else if d.GetDeleted() {
+	if d.GetDeleted() {
 		details = append(details, "was deleted after the backup, and gives keys to no namespace")
 	}
 	saved := fieldsOf(d.GetBackup())
@@ -68,6 +63,9 @@ func poolDispute(p *fsmpb.Pool) (details []string) {
 	}
 	if fsm.WithdrawalAddressReverted(p) {
 		details = append(details, "nothing new is paid to either withdrawal address until you choose one")
+	}
+	if d.GetUnordered() {
+		details = append(details, "it is unknown which version you chose last, so these changes may have come in the other order")
 	}
 	return details
 }

@@ -24,8 +24,8 @@ import (
 )
 
 var (
-	// growingLists match lists that get new elements while a cluster runs.
-	growingLists = regexp.MustCompile(`^\./v1/(audit\.records|seal\.keys\[\d+\]\.nodes)$`)
+	// growingLists match lists that get new elements while a cluster runs, or when it raises its feature level.
+	growingLists = regexp.MustCompile(`^\./v1/(audit\.records|seal\.keys\[\d+\]\.nodes|restore\.disputes\[\d+\]\.details)$`)
 	// runtimeValues match values that change with every start, with time or with new blocks, or that only the leader knows.
 	runtimeValues = regexp.MustCompile(`\.(appliedIndex|ageMs|leaseEndsInMs|recipient|leader|lag|api|depositEvents)$` +
 		`|^\./v1/pools\.pools\[\d+\]\.(keysLackingCopies|unservedKeys)$` +
