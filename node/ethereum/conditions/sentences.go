@@ -71,7 +71,7 @@ var sentences = [conditionCount]sentence{
 	},
 	offered: {
 		code: "offered", text: "the key is offered",
-		adviceFor: map[Operation]string{Retire: "its deposit data stays valid, so make sure that nobody pays it"},
+		adviceFor: map[Operation]string{Retire: "its deposit data stays valid, so tell the payer not to use it"},
 	},
 	depositing: {
 		code: "depositing", text: "the key's deposit is not final",
