@@ -66,6 +66,9 @@ func proxyTo(t testing.TB, config *rest.Config) *httputil.ReverseProxy {
 	require.NoError(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	proxy.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	// The API server ends an HTTP/2 connection after a request without a valid login, which would fail the other requests on it.
+	config = rest.CopyConfig(config)
+	config.NextProtos = []string{"http/1.1"}
 	proxy.Transport, err = rest.TransportFor(config)
 	require.NoError(t, err)
 	return proxy
