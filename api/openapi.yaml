@@ -4292,6 +4292,32 @@ components:
         working: {type: boolean, description: "Its attestations are being signed. Only the leader knows."}
         share: {type: integer, format: int64, description: "Keys that it is to serve, with the extra copies for failed pods."}
         loaded: {type: integer, format: int64, description: "Keys that its client has. Only the leader knows."}
+        results:
+          allOf: [{$ref: "#/components/schemas/PodResults"}]
+          x-go-type-skip-optional-pointer: false
+          description: Absent if unknown, as just after a change of leader.
+
+    PodResults:
+      type: object
+      additionalProperties: false
+      description: What a pod has asked for, and what reached the chain. Blocks, sync duties and votes need a beacon node, and are counted up to two epochs later.
+      required: [since]
+      properties:
+        since: {type: string, format: date-time, description: "When the pod joined or the leader changed. All counts begin then."}
+        faults: {type: array, items: {type: string}, description: "no-attestations, lost-block, wrong-votes, skips-blocks, skips-keys or skips-sync."}
+        goesLast: {type: boolean, description: "Its last block was lost, so its requests for blocks wait up to 500 ms for another pod."}
+        blocksDue: {type: integer, format: int64, description: "Proposals of the keys that it served."}
+        blocksAsked: {type: integer, format: int64, description: "Those for which its request was signed or lost the race."}
+        blocksSigned: {type: integer, format: int64, description: "Those that were signed for it."}
+        blocksLanded: {type: integer, format: int64, description: "Those of the signed ones that are in the chain."}
+        syncDue: {type: integer, format: int64, description: "Sync committee duties, one for each key and epoch with included messages."}
+        syncAsked: {type: integer, format: int64, description: "Those for which it asked."}
+        votes: {type: integer, format: int64, description: "Included attestations that were signed for it, of slots in which the other validators were right."}
+        wrongTarget: {type: integer, format: int64, description: "Those with a wrong target."}
+        wrongHead: {type: integer, format: int64, description: "Those with only a wrong head."}
+        keysUnused: {type: integer, format: int64, description: "Keys with which only other pods have attested for four epochs."}
+        soleKeys: {type: integer, format: int64, description: "Keys for which it is the only working pod, or the only one without a fault."}
+        keysInUse: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "Keys with which it attested in the last whole epoch. Absent if unknown."}
 
     PoolList:
       type: object

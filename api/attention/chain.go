@@ -28,8 +28,8 @@ var (
 	BlockLost = declare(Kind{
 		code: "block-lost", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "blocks-are-lost",
-		when:  "the chain lacks a block of the last hour that was signed for a pod of a shared pool",
-		notes: []string{"The item ends when the pod is paused or leaves."},
+		when:  "the last block that was signed for a pod of a shared pool [was lost](../validators/shared-pools.md#results-of-a-pod)",
+		notes: []string{"The item ends after an hour, with a good block of the pod or a new leader, or when the pod is paused or leaves."},
 	})
 	// BlockMissed fires no alert, because one missed block can be bad luck. Repeated ones are [ProposalsFailing].
 	BlockMissed = declare(Kind{
@@ -45,7 +45,8 @@ var (
 	ProposalsFailing = declare(Kind{
 		code: "proposals-failing", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
-		when: "a pool lost three blocks or payloads within an hour, or two in a row",
+		when:  "a pool lost three blocks or payloads within an hour, or two in a row",
+		notes: []string{"Losses no longer count once five good blocks in a row have followed them."},
 	})
 	ForkUnknown = declare(Kind{
 		code: "fork-unknown", severity: critical, area: wire.AreaKeys,
@@ -78,6 +79,11 @@ var (
 		code: "duties-missed", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardDutiesMissed", runbook: "duties-are-missed",
 		when: "a pod or a shared pool [misses attestations or sync committee messages](../validators/duties.md#duties)",
+	})
+	VotesWrong = declare(Kind{
+		code: "votes-wrong", severity: warning, area: wire.AreaKeys,
+		alert: generalAlert, runbook: "duties-are-missed",
+		when: "for three epochs, most attestations of a pod or a shared pool had a [wrong head or target](../validators/duties.md#wrong-votes)",
 	})
 	KeysIdle = declare(Kind{
 		code: "keys-idle", severity: critical, area: wire.AreaKeys,

@@ -70,6 +70,16 @@ var (
 		when:  "for 5 minutes some keys have been in fewer working pods than `copies`",
 		notes: []string{"The item waits two epochs longer while a pod has yet to attest and none is broken."},
 	})
+	PodFailed = declare(Kind{
+		code: "pod-failed", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
+		when: "a pod of a shared pool has [failed](../validators/shared-pools.md#states-of-a-pod) without being paused",
+	})
+	PodSkipsDuties = declare(Kind{
+		code: "pod-skips-duties", severity: warning, area: wire.AreaKeys,
+		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
+		when: "a pod of a shared pool [leaves blocks, keys or sync duties to others](../validators/shared-pools.md#results-of-a-pod)",
+	})
 	ClientOutdated = declare(Kind{
 		code: "client-outdated", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",

@@ -3638,6 +3638,54 @@ type Pod struct {
 	PodUID    string `json:"podUid"`
 }
 
+// PodResults What a pod has asked for, and what reached the chain. Blocks, sync duties and votes need a beacon node, and are counted up to two epochs later.
+type PodResults struct {
+	// BlocksAsked Those for which its request was signed or lost the race.
+	BlocksAsked int64 `json:"blocksAsked,omitempty,omitzero"`
+
+	// BlocksDue Proposals of the keys that it served.
+	BlocksDue int64 `json:"blocksDue,omitempty,omitzero"`
+
+	// BlocksLanded Those of the signed ones that are in the chain.
+	BlocksLanded int64 `json:"blocksLanded,omitempty,omitzero"`
+
+	// BlocksSigned Those that were signed for it.
+	BlocksSigned int64 `json:"blocksSigned,omitempty,omitzero"`
+
+	// Faults no-attestations, lost-block, wrong-votes, skips-blocks, skips-keys or skips-sync.
+	Faults []string `json:"faults,omitempty,omitzero"`
+
+	// GoesLast Its last block was lost, so its requests for blocks wait up to 500 ms for another pod.
+	GoesLast bool `json:"goesLast,omitempty,omitzero"`
+
+	// KeysInUse Keys with which it attested in the last whole epoch. Absent if unknown.
+	KeysInUse *int64 `json:"keysInUse,omitempty"`
+
+	// KeysUnused Keys with which only other pods have attested for four epochs.
+	KeysUnused int64 `json:"keysUnused,omitempty,omitzero"`
+
+	// Since When the pod joined or the leader changed. All counts begin then.
+	Since time.Time `json:"since"`
+
+	// SoleKeys Keys for which it is the only working pod, or the only one without a fault.
+	SoleKeys int64 `json:"soleKeys,omitempty,omitzero"`
+
+	// SyncAsked Those for which it asked.
+	SyncAsked int64 `json:"syncAsked,omitempty,omitzero"`
+
+	// SyncDue Sync committee duties, one for each key and epoch with included messages.
+	SyncDue int64 `json:"syncDue,omitempty,omitzero"`
+
+	// Votes Included attestations that were signed for it, of slots in which the other validators were right.
+	Votes int64 `json:"votes,omitempty,omitzero"`
+
+	// WrongHead Those with only a wrong head.
+	WrongHead int64 `json:"wrongHead,omitempty,omitzero"`
+
+	// WrongTarget Those with a wrong target.
+	WrongTarget int64 `json:"wrongTarget,omitempty,omitzero"`
+}
+
 // PodStatus defines model for PodStatus.
 type PodStatus struct {
 	Allocation Allocation        `json:"allocation,omitempty,omitzero"`
@@ -3713,6 +3761,9 @@ type PoolPod struct {
 	Node      string `json:"node,omitempty,omitzero"`
 	Pod       string `json:"pod"`
 	PodUID    string `json:"podUid"`
+
+	// Results Absent if unknown, as just after a change of leader.
+	Results *PodResults `json:"results,omitempty"`
 
 	// Share Keys that it is to serve, with the extra copies for failed pods.
 	Share int64 `json:"share"`

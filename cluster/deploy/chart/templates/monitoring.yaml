@@ -195,7 +195,7 @@ The table of alerts. Each row is a Prometheus rule, with these additions:
       description: "Each missed duty costs rewards and a penalty. `keysteward status` names the pod or pool, and the reason if the signer knows it."
   - alert: KeystewardKeysUnserved
     runbook: shared-keys-lack-clients
-    attention: [keys-unserved, keys-lack-copies]
+    attention: [keys-unserved, keys-lack-copies, pod-failed, pod-skips-duties]
     for: 30s
     annotations:
       summary: Keys of a shared pool lack working validator clients
