@@ -8,71 +8,23 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/api/internal/shell"
-	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
-	"github.com/keysteward/keysteward/node/format"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
 // blockMemory is how long a lost or wrongly paid block stays on the attention list.
 const blockMemory = time.Hour
 
-// lostBlockItems returns an attention item for each pod of a shared pool whose signed block never reached the chain. Other
-// pods with the same key cannot step in, because only the first block requested for a slot is signed. The item disappears when
-// the pod leaves the pool or is paused.
-func (s *snapshot) lostBlockItems(view *fsm.View) (items []item) {
-	if s.chain == nil {
-		return nil
-	}
-	lost := map[*fsmpb.PoolPod][]beacon.Proposal{}
-	var pods []*fsmpb.PoolPod
-	for _, missed := range s.chain.Missed {
-		if s.at.Sub(missed.At) > blockMemory {
-			continue
-		}
-		for _, m := range s.unpausedSignersOf(view, missed.Slot) {
-			if lost[m] == nil {
-				pods = append(pods, m)
-			}
-			lost[m] = append(lost[m], missed)
-		}
-	}
-	for _, m := range pods {
-		items = append(items, lostBlockItem(m.GetPod(), lost[m]))
-	}
-	return items
-}
-
-// unpausedSignersOf returns the pods that got the signature of a missed block, and are not paused.
-func (s *snapshot) unpausedSignersOf(view *fsm.View, slot uint64) []*fsmpb.PoolPod {
-	return slices.DeleteFunc(s.signersOf(view, slot), func(m *fsmpb.PoolPod) bool {
-		return view.FirstPause(fsm.TargetsOfPod(m.GetPod(), view.PoolName(m.GetPool()))) != nil
-	})
-}
-
-// signersOf returns the pods that got a block signature for the slot from any member. It skips pods that have left their pool.
-func (s *snapshot) signersOf(view *fsm.View, slot uint64) (pods []*fsmpb.PoolPod) {
+// signaturesOf says which pods of shared pools got the block of a slot signed, as far as the members remember.
+func (s *snapshot) signaturesOf(slot uint64) (signed []shares.SignedBlock) {
 	for _, member := range s.cluster.Members {
 		for _, b := range s.reports[member.ID].Blocks {
-			if b.Slot != slot {
-				continue
-			}
-			if m := view.PoolPod(&fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.UID}); m != nil && !slices.Contains(pods, m) {
-				pods = append(pods, m)
+			if b.Slot == slot {
+				signed = append(signed, b)
 			}
 		}
 	}
-	return pods
-}
-
-func lostBlockItem(p *fsmpb.Pod, lost []beacon.Proposal) item {
-	it := podItem(attention.BlockLost, p, lost[0].At)
-	it.title = it.object + " loses blocks"
-	it.text = fmt.Sprintf("The chain lacks %s signed for this pod, the last in slot %d. Other pods cannot propose once it was signed.",
-		format.Plural(len(lost), "block"), lost[len(lost)-1].Slot)
-	it.action = "Check that its beacon node is synced and has peers, and that its builder delivers. Pause the pod until then."
-	it.command = "keysteward pause --pod " + shell.Join(it.object) + " --reason 'loses blocks'"
-	return it
+	return signed
 }
 
 // mispaid returns the blocks whose fees did not go to their pool's fee recipient. In a shared pool, several pods can use one
@@ -81,13 +33,9 @@ func lostBlockItem(p *fsmpb.Pod, lost []beacon.Proposal) item {
 func (s *snapshot) mispaid() []beacon.Proposal {
 	list := slices.Clone(s.chain.Mispaid)
 	for i := range list {
-		for _, member := range s.cluster.Members {
-			for _, b := range s.reports[member.ID].Blocks {
-				if b.Slot == list[i].Slot && list[i].Pod == "" {
-					list[i].Namespace = b.Namespace
-					list[i].Pod = b.Pod
-				}
-			}
+		if signed := s.signaturesOf(list[i].Slot); len(signed) > 0 && list[i].Pod == "" {
+			list[i].Namespace = signed[0].Namespace
+			list[i].Pod = signed[0].Pod
 		}
 	}
 	return list

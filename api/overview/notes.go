@@ -30,7 +30,14 @@ func (s *snapshot) poolNotes(pools []wire.Pool) (notes []string) {
 		note(hasEmptyBuilders, "Pools with an empty list of builders", "Prysm does not register their keys with MEV-Boost, even before Gloas.")
 	}
 	note(hasWarnings, "Pools with settings that can be mistakes", "Run keysteward pools get NAME to see them.")
+	note(hasLostBlock, "Pools with a pod whose last block was lost", "Run keysteward pools get NAME before you stop another pod.")
 	return notes
+}
+
+func hasLostBlock(p wire.Pool) bool {
+	return slices.ContainsFunc(p.Pods, func(pod wire.PoolPod) bool {
+		return pod.Results != nil && slices.Contains(pod.Results.Faults, "lost-block")
+	})
 }
 
 func hasZeroCap(p wire.Pool) bool {

@@ -45,6 +45,15 @@ func isBroken(m *fsmpb.PoolPod) bool {
 	return m.GetState() == fsmpb.PoolPod_STATE_SILENT || m.GetWork() == fsmpb.PoolPod_WORK_FAILED
 }
 
+func brokenPodsOf(view *fsm.View, pool string) (names []string) {
+	for m := range view.PoolPods(view.Pool(pool).GetId()) {
+		if isBroken(m) {
+			names = append(names, m.GetPod().GetNamespace()+"/"+m.GetPod().GetName())
+		}
+	}
+	return names
+}
+
 func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item) {
 	for _, c := range s.coverage() {
 		it := item{
@@ -64,6 +73,9 @@ func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item)
 		default:
 			continue
 		}
+		if names := brokenPodsOf(view, c.Pool); len(names) > 0 {
+			it.text += " Failed or silent: " + someOf(names) + "."
+		}
 		if isStarting(view, c.Pool) {
 			// With its own title, this wait does not count toward the shorter grace that follows it.
 			it.title += " yet"
@@ -72,7 +84,7 @@ func (s *snapshot) poolItems(view *fsm.View, epoch time.Duration) (items []item)
 		s.blameTokens(&it, view, c.Pool)
 		items = append(items, it)
 	}
-	items = append(items, s.lostBlockItems(view)...)
+	items = append(items, s.podItems(view)...)
 	if s.unplaced > 0 {
 		items = append(items, item{
 			kind: attention.KeysWithoutPool, title: "Adopted keys have no pool", command: "keysteward keys list --pool " + shell.Join(fsm.NoPool),

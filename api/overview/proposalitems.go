@@ -77,7 +77,7 @@ func (s *snapshot) explain(view *fsm.View, p beacon.Proposal, lacks failure) wir
 	signed := slices.ContainsFunc(requests, func(r signer.ProposalRequest) bool { return r.Refusal == "" })
 	neededSigner := p.Why == beacon.WhyNotSigned || (lacks == noPayload && hasSignedBlock(view, p))
 	switch {
-	case signed, lacks == noBlock && len(s.signersOf(view, p.Slot)) > 0:
+	case signed, lacks == noBlock && len(s.signaturesOf(p.Slot)) > 0:
 		explained.Why = wire.MissReasonLate
 	case len(requests) > 0:
 		explained.Why = wire.MissReasonRefused
@@ -140,11 +140,11 @@ func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
 			if s.at.Sub(p.At) > blockMemory {
 				continue
 			}
-			if p.IsFaultOfPod() {
+			if p.IsFaultOfPod() && !hasRecoveredFrom(chain, p) {
 				inHour[p.Pool]++
 			}
 			explained := s.explain(view, p, lacks)
-			inBlockLost := lacks == noBlock && len(s.unpausedSignersOf(view, p.Slot)) > 0
+			inBlockLost := lacks == noBlock && s.isInLostBlockItem(view, p)
 			if inBlockLost || slices.Contains(needNoItem, explained.Why) {
 				continue
 			}
@@ -158,9 +158,17 @@ func (s *snapshot) proposalItems(view *fsm.View) (items []item) {
 	add(chain.Missed, noBlock)
 	add(s.withRefusedPayloads(view, chain.WithoutPayload), noPayload)
 	for _, c := range causes {
-		items = append(items, proposalItem(c, failed[c]))
+		items = append(items, s.proposalItem(c, failed[c]))
 	}
 	return append(items, s.failingPoolItems(inHour, chain.Streaks)...)
+}
+
+// hasRecoveredFrom reports whether enough good blocks have followed a failed proposal to end its incident.
+func hasRecoveredFrom(chain *beacon.Summary, p beacon.Proposal) bool {
+	if streak, failing := chain.Streaks[p.Pool]; failing {
+		return p.At.Before(streak.Began)
+	}
+	return p.At.Before(chain.Ended)
 }
 
 func (s *snapshot) failingPoolItems(inHour map[string]int, streaks map[string]beacon.Streak) (items []item) {
@@ -216,7 +224,7 @@ func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicat
 }
 
 // proposalItem sums up the failed proposals of one cause, which come newest first. It names their pod if they have only one.
-func proposalItem(c cause, failed []beacon.Proposal) item {
+func (s *snapshot) proposalItem(c cause, failed []beacon.Proposal) item {
 	last := failed[0]
 	holder := last.Holder
 	if slices.ContainsFunc(failed, func(p beacon.Proposal) bool { return p.Holder != last.Holder }) {
@@ -239,6 +247,9 @@ func proposalItem(c cause, failed []beacon.Proposal) item {
 	}
 	texts := cmp.Or(proposalTexts[c.why], proposalTexts[wire.MissReasonUnknown])
 	it.text += withReason(texts.why, c.refusal)
+	if signed := s.signaturesOf(last.Slot); len(signed) > 0 {
+		it.text += fmt.Sprintf(" The block of slot %d was signed for %s/%s.", last.Slot, signed[0].Namespace, signed[0].Pod)
+	}
 	it.action = texts.action
 	if c.refusal == string(signer.WrongRecipient) {
 		it.action = "Give the validator client and its beacon node the pool's fee recipient."

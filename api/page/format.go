@@ -27,7 +27,7 @@ var formats = template.FuncMap{
 	"age":     func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
 	"join":    strings.Join, "list": func(s ...string) []string { return s },
 	"words":  words,
-	"member": memberStatus, "poolPod": poolPodStatus, "state": stateWord, "parts": parts,
+	"member": memberStatus, "poolPod": poolPodStatus, "podResults": podResultCells, "state": stateWord, "parts": parts,
 }
 
 // status is a label with an icon. Shape is "" for healthy, off for what is not in use, or wait, lead, warn or bad.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keysteward/keysteward/api/httpserver"
@@ -78,10 +79,10 @@ func (v *visit) pools() (any, error) {
 
 func (v *visit) poolSection(p wire.Pool, holders int) poolSection {
 	s := poolSection{Pool: p, PodCount: holders + len(p.Pods), MorePods: max(0, len(p.Pods)-poolRows)}
-	// The pods that do not work come first, so that a long list does not hide them.
+	// The pods that do not work well come first, so that a long list does not hide them.
 	s.Pods = slices.Concat(
-		slices.DeleteFunc(slices.Clone(p.Pods), func(pod wire.PoolPod) bool { return pod.Working }),
-		slices.DeleteFunc(slices.Clone(p.Pods), func(pod wire.PoolPod) bool { return !pod.Working }),
+		slices.DeleteFunc(slices.Clone(p.Pods), worksWell),
+		slices.DeleteFunc(slices.Clone(p.Pods), func(pod wire.PoolPod) bool { return !worksWell(pod) }),
 	)[:len(p.Pods)-s.MorePods]
 	for _, state := range keyStates {
 		if n := p.Keys[string(state.inAPI)]; n > 0 {
@@ -108,6 +109,10 @@ func (v *visit) poolSection(p wire.Pool, holders int) poolSection {
 	return s
 }
 
+func hasFault(p wire.PoolPod) bool { return p.Results != nil && len(p.Results.Faults) > 0 }
+
+func worksWell(p wire.PoolPod) bool { return p.Working && !hasFault(p) }
+
 // poolPodStatus returns the state of a pod of a shared pool, in the words of `keysteward pools get`.
 func poolPodStatus(p wire.PoolPod) status {
 	switch {
@@ -115,8 +120,32 @@ func poolPodStatus(p wire.PoolPod) status {
 		return status{"wait", "Leaving"}
 	case p.State != "ready":
 		return status{"warn", capital(p.State)}
+	case hasFault(p):
+		return status{"warn", capital(strings.ReplaceAll(strings.Join(p.Results.Faults, ", "), "-", " "))}
 	case p.Working:
 		return status{"", "Working"}
 	}
 	return status{"wait", "Ready, not working"}
+}
+
+// podResultCells returns a pod's row in the table of results. The results can be nil.
+func podResultCells(r *wire.PodResults) []string {
+	const unknown = "Unknown"
+	partOf := func(part, all int64) string {
+		if all == 0 {
+			return unknown
+		}
+		return number(part) + " of " + number(all)
+	}
+	if r == nil {
+		return []string{unknown, unknown, unknown, unknown, unknown, unknown}
+	}
+	inUse := unknown
+	if r.KeysInUse != nil {
+		inUse = number(*r.KeysInUse)
+	}
+	return []string{
+		inUse, number(r.SoleKeys), partOf(r.BlocksAsked, r.BlocksDue), partOf(r.BlocksLanded, r.BlocksSigned),
+		partOf(r.SyncAsked, r.SyncDue), partOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes),
+	}
 }

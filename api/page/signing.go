@@ -16,6 +16,8 @@ var podProblems = []struct {
 	status status
 }{
 	{attention.ClientOutdated, status{"warn", "Client outdated"}},
+	{attention.PodSkipsDuties, status{"warn", "Skips duties"}},
+	{attention.VotesWrong, status{"warn", "Wrong votes"}},
 	{attention.BlockLost, status{"warn", "Loses blocks"}},
 	{attention.DutiesMissed, status{"warn", "Misses duties"}},
 	{attention.SigningFailed, status{"warn", "Signing failed"}},

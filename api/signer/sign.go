@@ -54,6 +54,7 @@ func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.
 		return err
 	}
 	by := signer.Requester{Pod: f.Pod, Credential: holder.Caller().Key(), RepeatsUntil: repeatsUntil(r)}
+	by.InBatch = r.URL.Path == wire.SignerBatchPath
 	signature, err := s.cfg.Signer.Sign(r.Context(), by, pubkey, m)
 	if err != nil {
 		return err

@@ -45,7 +45,7 @@ type keyCollector struct {
 func (*keyCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descKeys, descDeposits, descWaiting, descSpares, descToday, descAllocated, descRequests, descOldest,
-		descPoolKeys, descPoolPods, descUnserved, descLacking, descOneGroup, descExits, descAwaited,
+		descPoolKeys, descPoolPods, descUnserved, descLacking, descOneGroup, descExits, descAwaited, descPodResults, descPodFault,
 	} {
 		ch <- d
 	}
@@ -97,6 +97,7 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 		send(descUnserved, float64(pool.Unserved), pool.Pool)
 		send(descLacking, float64(pool.Lacking), pool.Pool)
 		send(descOneGroup, float64(pool.OneGroup), pool.Pool)
+		collectPodResults(ch, view, pool)
 	}
 }
 

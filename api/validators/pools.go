@@ -118,6 +118,7 @@ func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, al
 		w.Pods = append(w.Pods, wire.PoolPod{
 			Namespace: p.GetNamespace(), Pod: p.GetName(), PodUID: p.GetUid(), Node: m.GetNode(), State: fsm.PoolPodState(m),
 			Share: int64(len(all.Of(m))), Loaded: int64(known.Loaded[p.GetUid()]), Group: m.GetGroup(), Working: known.Working[p.GetUid()],
+			Results: podResultsOf(known.ResultsOf(p)),
 		})
 	}
 	slices.SortFunc(w.Pods, func(a, b wire.PoolPod) int {

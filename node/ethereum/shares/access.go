@@ -37,9 +37,11 @@ const (
 	SyncMessage
 	// outdatedAttestation occurs only in [Answers], without keys. Leaders of earlier versions ignore it.
 	outdatedAttestation
+	// firstBlock occurs only in the journal, where it marks the slots for which a pod has asked for a block with any key.
+	firstBlock
 )
 
-// Request is a pod's request for a signature.
+// Request is a pod's request for a signature. Members of different versions exchange it as JSON.
 type Request struct {
 	Pod  *fsmpb.Pod
 	Key  validator.PublicKey
@@ -114,7 +116,8 @@ func (t *tracker) coveredByOther(view *fsm.View, m *fsmpb.PoolPod, key validator
 		return false
 	}
 	for _, seat := range table.responsible(key) {
-		if other := t.healthy(view, table.ready[seat]); other != nil && other.signing && other.keys[key].servesIn(epoch) {
+		other := t.healthy(view, table.ready[seat])
+		if other != nil && other.signing && !other.results.SkipsBlocks() && other.keys[key].servesIn(epoch) {
 			return true
 		}
 	}

@@ -25,7 +25,12 @@ type Coverage struct {
 	// that are healthy and attest.
 	Loaded  map[string]int  `json:"loaded,omitempty"`
 	Working map[string]bool `json:"working,omitempty"`
+	// Results has the record of each pod, by NAMESPACE/NAME/UID. Callers must not change them.
+	Results map[string]*Results `json:"results,omitempty"`
 }
+
+// ResultsOf returns the record of a pod, or nil if there is none.
+func (c *Coverage) ResultsOf(p *fsmpb.Pod) *Results { return c.Results[idOf(p).String()] }
 
 // restingPauses extends the cache lifetime of a large pool's [Coverage] while its pods and their keys are unchanged. It
 // multiplies scanPause, the minimum time between two scans of the pool's keys. The longer lifetime is acceptable, because the
@@ -83,9 +88,19 @@ type copiesOfKey struct {
 	pods       int
 	firstGroup string
 	twoGroups  bool
+	// sound is true if one of the pods has no fault. best is the only such pod, or else the only pod. It is nil if there are several.
+	sound bool
+	best  *Results
 }
 
-func (c copiesOfKey) with(group string) copiesOfKey {
+func (c copiesOfKey) with(group string, r *Results) copiesOfKey {
+	sound := r.IsSound()
+	if c.pods == 0 || (sound && !c.sound) {
+		c.best = r
+		c.sound = sound
+	} else if sound == c.sound {
+		c.best = nil
+	}
 	if c.pods == 0 {
 		c.firstGroup = group
 	}
@@ -95,15 +110,20 @@ func (c copiesOfKey) with(group string) copiesOfKey {
 }
 
 func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time) Coverage {
-	c := Coverage{Pool: view.PoolName(pool), Loaded: map[string]int{}, Working: map[string]bool{}}
+	c := Coverage{Pool: view.PoolName(pool), Loaded: map[string]int{}, Working: map[string]bool{}, Results: map[string]*Results{}}
 	copies := make(map[validator.PublicKey]copiesOfKey, len(table.keys))
 	for m := range view.PoolPods(pool) {
-		c.addPod(view, m, t.servingPod(view, m, now), table.groupOf(m), copies)
+		p := t.servingPod(view, m, now)
+		p.results.GoesLast = p.results.GoesLast && table.copies > 1
+		c.addPod(view, m, p, table.groupOf(m), copies)
 	}
 	for _, key := range table.keys {
 		n := copies[validator.PublicKey(key)]
 		if n.pods < table.copies && view.Key(key).GetHolder() != nil {
-			n = n.with("")
+			n = n.with("", &Results{})
+		}
+		if n.best != nil {
+			n.best.SoleKeys++
 		}
 		lacking := n.pods < table.copies
 		oneGroup := len(table.groups) > 0 && n.pods > 0 && !n.twoGroups
@@ -127,7 +147,10 @@ func (t *tracker) count(view *fsm.View, pool uint32, table *table, now time.Time
 // servingPod is a copy of what the leader knows of a pod. With it, counting a large pool blocks no report and no duty.
 type servingPod struct {
 	healthy, signing bool
-	loaded           []validator.PublicKey
+	// loaded lacks the keys that the pod has loaded but does not use, which unused counts.
+	loaded  []validator.PublicKey
+	unused  int
+	results *Results
 }
 
 func (t *tracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time) servingPod {
@@ -135,8 +158,13 @@ func (t *tracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time) se
 	defer t.mu.Unlock()
 	p := t.pod(m, now)
 	serving := servingPod{healthy: t.healthy(view, m) != nil, signing: p.signing, loaded: make([]validator.PublicKey, 0, len(p.keys))}
+	serving.results = new(p.results)
 	for key, k := range p.keys {
-		if k.loaded && p.live {
+		switch {
+		case !k.loaded, !p.live:
+		case k.isUnused():
+			serving.unused++
+		default:
 			serving.loaded = append(serving.loaded, key)
 		}
 	}
@@ -147,8 +175,9 @@ func (t *tracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time) se
 // healthy. If the key's validator is active, the pod must also be attesting.
 func (c *Coverage) addPod(view *fsm.View, m *fsmpb.PoolPod, p servingPod, group string, copies map[validator.PublicKey]copiesOfKey) {
 	uid := m.GetPod().GetUid()
-	if len(p.loaded) > 0 {
-		c.Loaded[uid] += len(p.loaded)
+	c.Results[idOf(m.GetPod()).String()] = p.results
+	if loaded := len(p.loaded) + p.unused; loaded > 0 {
+		c.Loaded[uid] += loaded
 	}
 	if !p.healthy {
 		return
@@ -158,7 +187,7 @@ func (c *Coverage) addPod(view *fsm.View, m *fsmpb.PoolPod, p servingPod, group 
 	}
 	for i, key := range p.loaded {
 		if p.signing || !isActive(view, p.loaded[i][:]) {
-			copies[key] = copies[key].with(group)
+			copies[key] = copies[key].with(group, p.results)
 		}
 	}
 }

@@ -7,7 +7,8 @@
 //
 // Every node computes the same shares from the state (table.go, shares.go), decides who may ask for a signature (access.go), and
 // tells the leader what it has answered (journal.go). The leader tracks the pods (tracker.go, pod.go), tells each one which keys
-// its client is to have (answer.go), and counts the copies that work (coverage.go).
+// its client is to have (answer.go), and counts the copies that work (coverage.go). It compares each pod's requests with the chain
+// (results.go), and lets a pod whose last block was lost go last (order.go).
 //
 // # States of a pod
 //

@@ -20,6 +20,9 @@ type Answers struct {
 	Kind  Kind                  `json:"kind"`
 	Epoch uint64                `json:"epoch"`
 	Keys  []validator.PublicKey `json:"keys"`
+	// Signed is false if the requests lost a race. Slot is set for blocks. Version 0.7.0 sets neither, and reports no blocks.
+	Signed bool   `json:"signed,omitempty"`
+	Slot   uint64 `json:"slot,omitempty"`
 }
 
 // SignedBlock records which pod asked a node to sign the block of a slot. The JSON form must stay compatible, because it is
@@ -37,7 +40,7 @@ type SignedBlock struct {
 type journal struct {
 	mu     sync.Mutex
 	duties map[dutyGroup]map[duty]entry
-	unsent map[dutyGroup][]validator.PublicKey
+	unsent map[answerGroup][]validator.PublicKey
 	blocks []SignedBlock
 }
 
@@ -45,6 +48,14 @@ type dutyGroup struct {
 	pod   podID
 	kind  Kind
 	epoch uint64
+}
+
+// answerGroup is what the keys of one [Answers] have in common.
+type answerGroup struct {
+	dutyGroup
+
+	slot   uint64
+	signed bool
 }
 
 // duty identifies one duty of a key within an epoch. The slot is 0 for an attestation, because a key attests once per epoch.
@@ -82,18 +93,29 @@ func (s *Shares) Asked(r *Request) (contradicts bool) {
 	if !counts {
 		return false
 	}
-	j := &s.journal
+	root := binary.BigEndian.Uint64(r.Root[:])
+	first, known := s.journal.add(p, d, root)
+	return known && first.root != root
+}
+
+// isFirstOfSlot reports whether this is the pod's first request to this node for a block of its slot.
+func (s *Shares) isFirstOfSlot(r *Request) bool {
+	_, known := s.journal.add(dutyGroup{idOf(r.Pod), firstBlock, s.epochOf(r.Slot)}, duty{slot: r.Slot}, 0)
+	return !known
+}
+
+// add records the first request for a duty. If there was one before, it returns that.
+func (j *journal) add(p dutyGroup, d duty, root uint64) (entry, bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	root := binary.BigEndian.Uint64(r.Root[:])
 	if first, known := j.duties[p][d]; known {
-		return first.root != root
+		return first, true
 	}
 	if j.duties[p] == nil {
 		j.duties[p] = map[duty]entry{}
 	}
 	j.duties[p][d] = entry{root: root}
-	return false
+	return entry{}, false
 }
 
 // Answered records the outcome of a signing request. The request was either signed, or refused because another pod was first
@@ -109,10 +131,12 @@ func (s *Shares) Answered(r *Request, signed bool) {
 	}
 	e.answered = true
 	j.duties[p][d] = e
-	switch {
-	case r.Kind != Block:
-		j.unsent[p] = append(j.unsent[p], r.Key)
-	case signed:
+	group := answerGroup{dutyGroup: p, signed: signed}
+	if r.Kind == Block {
+		group.slot = r.Slot
+	}
+	j.unsent[group] = append(j.unsent[group], r.Key)
+	if r.Kind == Block && signed {
 		j.blocks = append(j.blocks[max(0, len(j.blocks)+1-maxBlocks):], SignedBlock{r.Slot, p.pod.namespace, p.pod.name, p.pod.uid})
 	}
 }
@@ -127,7 +151,7 @@ func (s *Shares) RefusedAsOutdated(r *Request) {
 	j := &s.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.unsent[p] = nil
+	j.unsent[answerGroup{dutyGroup: p}] = nil
 }
 
 // TakeAnswers returns what this node has answered since the last call, for [Shares.RecordAnswers] on the leader.
@@ -139,22 +163,15 @@ func (s *Shares) TakeAnswers() (list []Answers) {
 	defer j.mu.Unlock()
 	maps.DeleteFunc(j.duties, func(p dutyGroup, _ map[duty]entry) bool { return p.epoch+1 < epoch })
 	for p, keys := range j.unsent {
-		list = append(list, Answers{Pod: p.pod.proto(), Kind: p.kind, Epoch: p.epoch, Keys: keys})
+		list = append(list, Answers{Pod: p.pod.proto(), Kind: p.kind, Epoch: p.epoch, Keys: keys, Signed: p.signed, Slot: p.slot})
 	}
 	clear(j.unsent)
 	return list
 }
 
-// SignedBlocks returns the latest blocks that this node has signed for pods of shared pools. It drops the blocks of paused pods.
-// Otherwise, blocks that a pod failed to publish would still raise an alarm after the pod was fixed and resumed.
+// SignedBlocks returns the latest blocks that this node has signed for pods of shared pools.
 func (s *Shares) SignedBlocks() []SignedBlock {
-	view := s.cfg.View()
-	j := &s.journal
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.blocks = slices.DeleteFunc(j.blocks, func(b SignedBlock) bool {
-		m := view.PoolPod(&fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.UID})
-		return m != nil && isPodPaused(view, m)
-	})
-	return slices.Clone(j.blocks)
+	s.journal.mu.Lock()
+	defer s.journal.mu.Unlock()
+	return slices.Clone(s.journal.blocks)
 }

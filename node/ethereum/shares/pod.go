@@ -40,12 +40,24 @@ type pod struct {
 	keys          map[validator.PublicKey]*podKey
 	loadedVersion string
 	answer        answer
+
+	results Results
+	// steadyFrom is the epoch since which the pod has worked without a break, through nodes that report all its requests.
+	steadyFrom uint64
+	// blocks has the requests of the last rememberedEpochs, by slot. waitedIn is the last slot in which one could wait for a twin.
+	blocks   map[uint64]askedBlock
+	waitedIn uint64
 }
+
+func (p *pod) isWorking() bool { return p.live && p.signing && p.work != fsmpb.PoolPod_WORK_FAILED }
 
 // podKey is the leader's record of one key of a pod. It exists if the key is or recently was assigned to the pod, or if the pod
 // has loaded it. All numbers are epochs.
 type podKey struct {
 	given, loaded bool
+	// signedVotes has a bit for each epoch in which the pod got the key's attestation signed. The lowest is for its latest request.
+	// unusedEpochs counts the epochs since then in which another pod attested. Both fit into the padding of this struct.
+	signedVotes, unusedEpochs uint8
 	// dueFrom is the first epoch in which the pod must attest with the key. After the key is taken away, allowedUntil is the
 	// first epoch in which the pod may no longer sign with it.
 	dueFrom, allowedUntil uint64
@@ -60,6 +72,32 @@ type podKey struct {
 func (k *podKey) isLoaded() bool              { return k != nil && k.loaded }
 func (k *podKey) attestsIn(epoch uint64) bool { return k.isLoaded() && epoch < k.attestsUntil }
 func (k *podKey) syncsIn(epoch uint64) bool   { return k.isLoaded() && epoch < k.syncsUntil }
+
+// isUnused reports whether the pod leaves the key to others for longer than any client needs to notice an activation.
+func (k *podKey) isUnused() bool { return k.unusedEpochs >= startEpochs }
+
+// voteBit returns the bit of signedVotes for an epoch, or 0 if there is none.
+func (k *podKey) voteBit(epoch uint64) uint8 {
+	if epoch+2 > k.attestsUntil {
+		return 0
+	}
+	return 1 << (k.attestsUntil - epoch - 2)
+}
+
+func (k *podKey) gotVoteSigned(epoch uint64) bool {
+	return k != nil && k.signedVotes&k.voteBit(epoch) != 0
+}
+
+func (k *podKey) attest(epoch uint64, signed bool) {
+	until := max(k.attestsUntil, epoch+2)
+	k.signedVotes <<= until - k.attestsUntil
+	k.attestsUntil = until
+	if signed {
+		k.signedVotes |= k.voteBit(epoch)
+	}
+	k.dueFrom = min(k.dueFrom, epoch+1)
+	k.unusedEpochs = 0
+}
 
 // servesIn reports whether the pod can be expected to attest and to propose with the key.
 func (k *podKey) servesIn(epoch uint64) bool { return k.attestsIn(epoch) && epoch >= k.proposesFrom }
@@ -181,15 +219,22 @@ func (p *pod) hasLoadedAnswer() bool {
 }
 
 // attest records that the remote signer has answered the pod's requests to sign attestations with these keys.
-func (p *pod) attest(keys []validator.PublicKey, epoch uint64) {
+func (p *pod) attest(keys []validator.PublicKey, epoch uint64, signed bool) {
+	p.results.Failed = false
 	p.work = fsmpb.PoolPod_WORK_WORKING
 	p.signing = true
 	p.attestedBefore = max(p.attestedBefore, epoch+1)
 	for _, key := range keys {
 		if k := p.keys[key]; k != nil && k.given {
-			k.attestsUntil = max(k.attestsUntil, epoch+2)
-			k.dueFrom = min(k.dueFrom, epoch+1)
+			k.attest(epoch, signed)
 		}
+	}
+}
+
+// propose records that the remote signer has answered the pod's request to sign a block. A slot has only one proposer.
+func (p *pod) propose(keys []validator.PublicKey, slot uint64, signed bool) {
+	if len(keys) > 0 && !p.blocks[slot].signed {
+		p.blocks[slot] = askedBlock{keys[0], signed}
 	}
 }
 
@@ -204,14 +249,16 @@ func (p *pod) sync(keys []validator.PublicKey, epoch uint64) {
 
 // endEpoch checks whether the pod missed all of its attestations in an epoch that has ended. If so, the pod stops counting as
 // signing. It is also marked as failed if the fault is its own: other pods of its pool did attest, or it has missed a fork.
-func (p *pod) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) {
+func (p *pod) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) (failed bool) {
 	if !p.live || p.attestedBefore > epoch || !p.hasDueKey(view, epoch) {
-		return
+		return false
 	}
 	p.signing = false
-	if othersWorked || p.outdatedBefore > epoch {
+	failed = othersWorked || p.outdatedBefore > epoch
+	if failed {
 		p.work = fsmpb.PoolPod_WORK_FAILED
 	}
+	return failed
 }
 
 func (p *pod) hasDueKey(view *fsm.View, epoch uint64) bool {

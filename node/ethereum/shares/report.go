@@ -42,6 +42,8 @@ type Report struct {
 	// SendsAnswers is set by the node that received the report. It means that this node tells the leader which signing
 	// requests it has answered, so the leader need not rely on the pod's own claims. Older versions do not set it.
 	SendsAnswers bool `json:"sendsAnswers,omitempty"`
+	// SendsBlocks means that those answers include the requests for blocks. Version 0.7.0 does not set it.
+	SendsBlocks bool `json:"sendsBlocks,omitempty"`
 }
 
 // ClientFindings is what a proxy has found out about its validator client, as in openapi.yaml.

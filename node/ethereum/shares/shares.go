@@ -66,7 +66,7 @@ func New(cfg Config) *Shares {
 	epoch := slot * time.Duration(cfg.SlotsPerEpoch)
 	return &Shares{
 		cfg: cfg, slot: slot, epoch: epoch,
-		journal: journal{duties: map[dutyGroup]map[duty]entry{}, unsent: map[dutyGroup][]validator.PublicKey{}},
+		journal: journal{duties: map[dutyGroup]map[duty]entry{}, unsent: map[answerGroup][]validator.PublicKey{}},
 	}
 }
 
@@ -190,6 +190,10 @@ func (s *Shares) Of(m *fsmpb.PoolPod) [][]byte {
 
 func (s *Shares) slotAt(now time.Time) uint64 {
 	return uint64(max(0, now.Sub(s.cfg.GenesisTime)/s.slot))
+}
+
+func (s *Shares) timeOf(slot uint64) time.Time {
+	return s.cfg.GenesisTime.Add(time.Duration(slot) * s.slot) //nolint:gosec // near the present
 }
 
 func (s *Shares) epochOf(slot uint64) uint64 { return slot / uint64(s.cfg.SlotsPerEpoch) } //nolint:gosec // positive

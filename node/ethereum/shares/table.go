@@ -45,6 +45,8 @@ type podID struct{ namespace, name, uid string }
 
 func idOf(p *fsmpb.Pod) podID { return podID{p.GetNamespace(), p.GetName(), p.GetUid()} }
 
+func (id podID) String() string { return id.namespace + "/" + id.name + "/" + id.uid }
+
 func (id podID) proto() *fsmpb.Pod {
 	return &fsmpb.Pod{Namespace: id.namespace, Name: id.name, Uid: id.uid}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/keysteward/keysteward/fsm"
@@ -45,6 +46,9 @@ type tracker struct {
 	counting sync.Mutex
 	coverage map[uint32]countedCoverage
 
+	// goingLast includes all pods that let a twin go first, so that the blocks of the others never wait for mu.
+	goingLast atomic.Pointer[map[podID]bool]
+
 	mu      sync.Mutex
 	checked time.Time
 	// judged is the high-water mark of the check for pods that did not attest in an epoch. Each epoch up to it was either
@@ -57,6 +61,8 @@ type tracker struct {
 	// [Coverage].
 	changes  uint64
 	lendable map[uint32]lendable
+	// chainNext is the first epoch of the chain that is not in the pods' results.
+	chainNext uint64
 }
 
 type poolEpoch struct {
@@ -83,6 +89,7 @@ func (s *Shares) lead(session Session) *tracker {
 	for m := range session.View().AllPoolPods() {
 		t.pod(m, now).inherited = true
 	}
+	t.goingLast.Store(&map[podID]bool{})
 	s.tracker.Store(t)
 	return t
 }
@@ -90,7 +97,10 @@ func (s *Shares) lead(session Session) *tracker {
 func (t *tracker) pod(m *fsmpb.PoolPod, now time.Time) *pod {
 	id := idOf(m.GetPod())
 	if t.pods[id] == nil {
-		t.pods[id] = &pod{lastLive: now, work: m.GetWork(), keys: map[validator.PublicKey]*podKey{}}
+		t.pods[id] = &pod{
+			lastLive: now, work: m.GetWork(), keys: map[validator.PublicKey]*podKey{},
+			results: Results{Since: now, Failed: hasFailed(m)}, blocks: map[uint64]askedBlock{},
+		}
 	}
 	return t.pods[id]
 }
@@ -151,8 +161,11 @@ func (t *tracker) advance(view *fsm.View) (records []*fsmpb.PoolPod) {
 		if state := t.presence(view, m, p, now); state != m.GetState() {
 			records = append(records, &fsmpb.PoolPod{Pool: m.GetPool(), Pod: m.GetPod(), State: state, Work: m.GetWork(), Group: m.GetGroup()})
 		}
+		if stalled || !p.isWorking() {
+			p.steadyFrom = t.firstProposalEpoch(now)
+		}
 		if epochEnded {
-			p.endEpoch(view, t.judged, t.worked[poolEpoch{m.GetPool(), t.judged}])
+			t.endEpoch(view, p, t.judged, t.worked[poolEpoch{m.GetPool(), t.judged}])
 		}
 	}
 	maps.DeleteFunc(t.pods, func(id podID, p *pod) bool { return !known[id] && now.Sub(p.lastLive) > t.silence })
@@ -204,6 +217,9 @@ func (s *Shares) RecordAnswers(list []Answers) error {
 		if a.Kind == SyncMessage {
 			p.sync(a.Keys, a.Epoch)
 		}
+		if a.Kind == Block {
+			p.propose(a.Keys, a.Slot, a.Signed)
+		}
 		if a.Kind == outdatedAttestation {
 			p.outdatedBefore = max(p.outdatedBefore, a.Epoch+1)
 		}
@@ -211,7 +227,7 @@ func (s *Shares) RecordAnswers(list []Answers) error {
 			if !p.signing {
 				t.changes++
 			}
-			p.attest(a.Keys, a.Epoch)
+			p.attest(a.Keys, a.Epoch, a.Signed)
 			t.worked[poolEpoch{m.GetPool(), a.Epoch}] = true
 		}
 	}
@@ -295,12 +311,17 @@ func (t *tracker) note(view *fsm.View, m *fsmpb.PoolPod, r *Report) *fsmpb.PoolP
 		t.changes++
 	}
 	if !r.SendsAnswers && !recordsWork(view) && r.claimsAttestation(p) {
-		p.attest(nil, t.epochAt(now))
+		p.attest(nil, t.epochAt(now), false)
+	}
+	if !r.SendsBlocks {
+		p.steadyFrom = t.firstProposalEpoch(now)
 	}
 	if isPodPaused(view, m) {
+		p.results.Pause(now)
 		p.work = fsmpb.PoolPod_WORK_FAILED
 	} else if p.work == fsmpb.PoolPod_WORK_FAILED && t.keyToLend(view, m.GetPool(), table, now) == nil {
 		p.work = fsmpb.PoolPod_WORK_UNSPECIFIED
+		p.results.Failed = false
 	}
 	if recordsWork(view) {
 		next.Work = p.work

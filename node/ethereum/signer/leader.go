@@ -298,6 +298,7 @@ func (s *Signer) Handlers() map[string]http.Handler {
 			return got, err
 		}),
 		HolderPath: handler(s.leader.holder(shares.OtherMessage)), ProposerPath: handler(s.leader.holder(shares.Block)),
+		orderPath: handler(s.answerOrder),
 		SharePath: handler(s.answerReport), AnswersPath: handler(s.receiveAnswers), OperationPath: handler(s.leader.record),
 		ClockPath: http.HandlerFunc(serveClock),
 	}

@@ -14,7 +14,8 @@ type metrics struct {
 	refused *prometheus.CounterVec
 	byPod   *prometheus.CounterVec
 
-	batchSize prometheus.Histogram
+	batchSize  prometheus.Histogram
+	blockWaits prometheus.Counter
 }
 
 func newMetrics() *metrics {
@@ -29,6 +30,9 @@ func newMetrics() *metrics {
 		byPod: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "keysteward_pod_signatures_refused_total", Help: "The same by pod, until 15 minutes after its last refusal.",
 		}, []string{"pod_namespace", "pod_name", "reason"}),
+		blockWaits: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "keysteward_block_waits_total", Help: "Requests for a block that waited for another pod, because the pod's last block was lost.",
+		}),
 		batchSize: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "keysteward_signature_batch_size", Help: "Attestations that this node has had decided in one command.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 11),
@@ -48,7 +52,8 @@ func (m *metrics) register(r prometheus.Registerer, c *clock) error {
 	offset := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_clock_offset_seconds", Help: "How far this node's wall clock is ahead of the time by which it computes slots.",
 	}, func() float64 { return c.offset().Seconds() })
-	err := errors.Join(r.Register(m.took), r.Register(m.refused), r.Register(m.byPod), r.Register(m.batchSize), r.Register(offset))
+	err := errors.Join(r.Register(m.took), r.Register(m.refused), r.Register(m.byPod), r.Register(m.batchSize), r.Register(offset),
+		r.Register(m.blockWaits))
 	if err != nil {
 		return fmt.Errorf("metrics of the signer: %w", err)
 	}

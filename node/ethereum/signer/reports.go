@@ -34,6 +34,7 @@ func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, err
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	r.SendsAnswers = true
+	r.SendsBlocks = true
 	s.clients.reported(time.Now(), r.Pod, r.Client)
 	r.Client = shares.ClientFindings{}
 	var got shareAnswer

@@ -146,6 +146,8 @@ type Requester struct {
 	Credential string
 	// RepeatsUntil is when the caller gives up, if it repeats a request after [beacon.ErrAskAgain]. Otherwise it is zero.
 	RepeatsUntil time.Time
+	// InBatch is true if the answers to other requests wait for this one.
+	InBatch bool
 }
 
 // Sign signs the message for the pod with one of its keys. Errors wrap [ErrUnknownKey],
@@ -195,6 +197,11 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	}
 	if err := s.confirm(ctx, by, m.Attestation, now); err != nil {
 		return validator.Signature{}, err
+	}
+	if !by.InBatch && s.awaitTwin(ctx, access) {
+		// The wait must not shorten the time for the decision.
+		ctx, cancel = context.WithTimeout(asked, s.timeout)
+		defer cancel()
 	}
 	slot := s.chain.slot(s.clock.now())
 	u := urgencyOf(m, slot)

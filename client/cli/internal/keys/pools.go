@@ -106,6 +106,7 @@ func sharing(g *kit.Grid, p wire.Pool) {
 	for _, pod := range p.Pods {
 		g.Row(pod.Namespace, pod.Pod, pod.Node, pod.State, pod.Share, pod.Loaded, kit.YesNo(pod.Working), pod.Group)
 	}
+	resultRows(g, p.Pods)
 }
 
 func (l *listing) deletePool(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {

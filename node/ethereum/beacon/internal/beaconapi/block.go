@@ -93,9 +93,12 @@ type Attestation struct {
 	// Committees is set from Electra on. Before that, Data.Index names the only committee.
 	Committees Bits `json:"committee_bits"`
 	Data       struct {
-		Slot  Number  `json:"slot"`
-		Index Number  `json:"index"`
-		Head  Bytes32 `json:"beacon_block_root"`
+		Slot   Number  `json:"slot"`
+		Index  Number  `json:"index"`
+		Head   Bytes32 `json:"beacon_block_root"`
+		Target struct {
+			Root Bytes32 `json:"root"`
+		} `json:"target"`
 	} `json:"data"`
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
+	"github.com/keysteward/keysteward/node/ethereum/internal/results"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
@@ -46,11 +47,17 @@ func (w *Watcher) judge(ctx context.Context, c *beaconapi.Client, s keystate.Ses
 	}
 	t := w.newTally(view, r)
 	t.voteless = r.votelessSlots(keys)
+	t.isClear = r.clearSlots(keys)
 	for _, k := range keys {
 		t.addAttestation(k)
 	}
 	t.addSyncMessages(keys)
 	t.addProposals(ctx, c, keys)
+	t.judgeVotes()
+	if w.record != nil {
+		t.shared.Proposals = t.outcomes(keys)
+		w.record(&t.shared)
+	}
 	t.publish(elsewhere)
 	return nil
 }
@@ -66,12 +73,16 @@ type tally struct {
 	// map keys has the new counts, which include this epoch.
 	before, keys map[uint64]KeyDuties
 	pods         map[Holder]*podTally
+	// isClear has the slots whose votes are judged.
+	isClear map[uint64]bool
+	shared  results.Epoch
 }
 
 type podTally struct {
 	Group
 
 	reasons map[string]int
+	votes   results.VoteCounts
 	// unexcused counts the missed attestations for which [isExcused] is false. stopped
 	// counts the same misses, but only for keys that are known to have attested in the past.
 	unexcused, stopped int64
@@ -84,7 +95,7 @@ func (w *Watcher) newTally(view *fsm.View, r *epochRecord) *tally {
 	w.past.forgetBefore(w.clock.StartOf(r.epoch).Add(-SettlingEpochs * w.clock.Epoch()))
 	t := &tally{
 		epochRecord: r, circumstances: circumstances{view: view, clock: w.clock, past: &w.past, unsigned: w.unsigned.take(r.epoch)},
-		w: w, pods: make(map[Holder]*podTally),
+		w: w, pods: make(map[Holder]*podTally), shared: results.Epoch{Number: r.epoch, Votes: make(map[uint32][]results.KeyVote)},
 	}
 	if s := w.Summary(); s != nil {
 		t.outages = s.Outages
@@ -140,7 +151,8 @@ func (t *tally) addAttestation(k *fsmpb.Key) {
 		return
 	}
 	if t.included.Has(index) {
-		t.count(k, slot, Counts{Attested: 1})
+		pod := t.count(k, slot, Counts{Attested: 1})
+		t.addVote(k, slot, pod)
 		return
 	}
 	pod := t.count(k, slot, Counts{MissedAttestations: 1})
@@ -203,7 +215,15 @@ func (t *tally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 			}
 		}
 	}
+	t.judgeSync(unexcused)
+}
+
+// judgeSync marks the keys that missed most of the sync committee messages for which they had no excuse.
+func (t *tally) judgeSync(unexcused map[*fsmpb.Key]Counts) {
 	for k, n := range unexcused {
+		if n.SyncMessages > 0 {
+			t.shared.Synced = append(t.shared.Synced, validator.PublicKey(k.GetPubkey()))
+		}
 		_, settled := t.heldSince(k)
 		heldLongEnough := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && settled
 		served := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || heldLongEnough
@@ -261,7 +281,7 @@ func (w *Watcher) hasStopped(pool string) bool {
 func worstFirst(a, b Group) int {
 	return cmp.Or(
 		cmp.Compare(b.Failing, a.Failing), cmp.Compare(b.FailingSync, a.FailingSync), cmp.Compare(b.MissedProposals, a.MissedProposals),
-		cmp.Compare(b.MissedAttestations, a.MissedAttestations),
+		cmp.Compare(b.WrongVotes.Epochs, a.WrongVotes.Epochs), cmp.Compare(b.MissedAttestations, a.MissedAttestations),
 		cmp.Compare(a.Pool, b.Pool), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Pod, b.Pod),
 	)
 }

@@ -16,7 +16,13 @@ import (
 type Streak struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
+	// Began is the first failure since the pool last recovered. Landed counts the successes since the last failure.
+	Began  time.Time `json:"began,omitzero"`
+	Landed int       `json:"landed,omitempty"`
 }
+
+// recoveryBlocks is the number of successes in a row after which a pool's earlier failures no longer count.
+const recoveryBlocks = 5
 
 // IsFaultOfPod reports whether a failed proposal counts against the validator clients of its pool.
 func (p Proposal) IsFaultOfPod() bool { return !isExcused(p.Why) && p.Why != WhyUnassigned }
@@ -75,17 +81,25 @@ func (t *tally) addBlock(ctx context.Context, c *beaconapi.Client, k *fsmpb.Key,
 	}
 }
 
+func (t *proposalTally) inOrder() []Proposal {
+	all := slices.Concat(t.succeeded, t.missed, t.withoutPayload)
+	slices.SortFunc(all, func(a, b Proposal) int { return cmp.Compare(a.Slot, b.Slot) })
+	return all
+}
+
 // streaksAfter returns the streaks of the pools after this epoch, given those before it.
 func (t *proposalTally) streaksAfter(before map[string]Streak) map[string]Streak {
 	streaks := make(map[string]Streak, len(before))
 	maps.Copy(streaks, before)
-	all := slices.Concat(t.succeeded, t.missed, t.withoutPayload)
-	slices.SortFunc(all, func(a, b Proposal) int { return cmp.Compare(a.Slot, b.Slot) })
-	for _, p := range all {
-		if slices.Contains(t.succeeded, p) {
+	for _, p := range t.inOrder() {
+		streak, failing := streaks[p.Pool]
+		switch succeeded := slices.Contains(t.succeeded, p); {
+		case succeeded && failing && streak.Landed+1 < recoveryBlocks:
+			streaks[p.Pool] = Streak{Last: streak.Last, Began: streak.Began, Landed: streak.Landed + 1}
+		case succeeded:
 			delete(streaks, p.Pool)
-		} else if p.IsFaultOfPod() {
-			streaks[p.Pool] = Streak{streaks[p.Pool].Count + 1, p.At}
+		case p.IsFaultOfPod():
+			streaks[p.Pool] = Streak{Count: streak.Count + 1, Last: p.At, Began: cmp.Or(streak.Began, p.At)}
 		}
 	}
 	for len(streaks) > maxProposals {

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/keysteward/keysteward/node/ethereum/internal/results"
 )
 
 // These limit the size of a [Summary].
@@ -71,6 +73,8 @@ type Group struct {
 	// Stopped is true if a whole pool has stopped attesting. None of its keys attested in this epoch, although several of
 	// them had attested earlier and were still allowed to sign, or although a pod has had startEpochs to attest with one.
 	Stopped bool `json:"stopped,omitempty"`
+	// WrongVotes is set in [Summary.Pods] once the included attestations have been wrong for too long.
+	WrongVotes results.VoteStreak `json:"wrongVotes,omitzero"`
 }
 
 // KeyDuties are the duties of one validator.
@@ -171,7 +175,7 @@ type Summary struct {
 	WithoutPayload []Proposal `json:"withoutPayload,omitempty"`
 	Mispaid        []Proposal `json:"mispaid,omitempty"`
 	Upcoming       []Proposal `json:"upcoming,omitempty"`
-	// Streaks has the pools whose last proposal has failed.
+	// Streaks has the pools that have not recovered from a failed proposal.
 	Streaks map[string]Streak `json:"streaks,omitempty"`
 	// Validators counts the active validators of the whole chain.
 	Validators int     `json:"validators,omitempty"`

@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/keystate"
+	"github.com/keysteward/keysteward/node/ethereum/internal/results"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -27,7 +28,7 @@ import (
 //
 //   - With each block, it records slashings (slashings.go).
 //   - With the first block of an epoch, it reads the epoch's committees and proposers. It judges the epoch before the last, whose
-//     attestations can no longer be included (backlog.go, duties.go), and checks the keys in quarantine (quarantine.go).
+//     attestations can no longer be included (backlog.go, duties.go, results.go), and checks the keys in quarantine (quarantine.go).
 //   - With the second slot of an epoch, it checks an open restore (restore.go).
 //
 // Beside that, it reads the forks, the finality and the queue of deposits once per epoch (outlook.go).
@@ -49,6 +50,8 @@ type Watcher struct {
 	unsigned     unsignedNotes
 	// surveyed is true once this node has tried to read the outlook.
 	surveyed atomic.Bool
+	// record may be nil.
+	record func(*results.Epoch)
 
 	progress
 }
@@ -76,6 +79,8 @@ type progress struct {
 	// slashed has the keys whose slashing is in a block, but not yet in the state.
 	slashed []*fsmpb.Key
 	past    history
+	// wrongVotes has the pods and pools whose latest votes were mostly wrong.
+	wrongVotes map[Holder]results.VoteStreak
 }
 
 // New returns a Watcher for a chain with the given genesis time and slot timing. An error either wraps ErrConfig or comes

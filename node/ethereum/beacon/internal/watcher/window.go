@@ -209,6 +209,8 @@ type votes struct {
 	epoch      uint64
 	committees *beaconapi.Committees
 	included   beaconapi.Bits
+	// These sets divide included by how the votes compare with the canonical chain.
+	right, wrongHead, wrongTarget beaconapi.Bits
 	// voted is the set of validators with an attestation in any block, even in one that a reorg has dropped. active also
 	// contains the validators that proposed a block in the epoch, whether it was dropped or not.
 	voted, active beaconapi.Bits
@@ -228,12 +230,15 @@ func (w *window) votesOf(ctx context.Context, c *beaconapi.Client, epoch uint64)
 			if uint64(a.Data.Slot)/w.perEpoch != epoch {
 				continue
 			}
-			if err := k.AddVoters(&v.included, a); err != nil {
+			if err := k.AddVoters(w.votersLike(a, v), a); err != nil {
 				facts.committees = nil
 				return nil, fmt.Errorf("block %d from beacon node %s: %w", b.Slot, c.Origin, err)
 			}
 		}
 	}
+	v.included.Merge(v.right)
+	v.included.Merge(v.wrongHead)
+	v.included.Merge(v.wrongTarget)
 	v.voted.Merge(v.included)
 	v.voted.Merge(facts.droppedVoters)
 	v.active.Merge(v.voted)

@@ -1,0 +1,122 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/internal/shell"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/format"
+)
+
+const keepTwins = " Do not stop the pool's other pods until then."
+
+// resultsOf returns the leader's record of a pod. It returns nil if there is none, or if the pod is paused, which has its own item.
+func (s *snapshot) resultsOf(view *fsm.View, pool string, m *fsmpb.PoolPod) *shares.Results {
+	i := slices.IndexFunc(s.coverage(), func(c shares.Coverage) bool { return c.Pool == pool })
+	if i < 0 || m == nil || view.FirstPause(fsm.TargetsOfPod(m.GetPod(), pool)) != nil {
+		return nil
+	}
+	return s.coverage()[i].ResultsOf(m.GetPod())
+}
+
+// podItems returns an item for each fault of a pod.
+func (s *snapshot) podItems(view *fsm.View) (items []item) {
+	namesVoter := make(map[string]bool)
+	for _, c := range s.coverage() {
+		for m := range view.PoolPods(view.Pool(c.Pool).GetId()) {
+			items = append(items, s.faultItems(c.Pool, m, s.resultsOf(view, c.Pool, m))...)
+		}
+		for _, r := range c.Results {
+			namesVoter[c.Pool] = namesVoter[c.Pool] || r.WrongVotes.IsFault()
+		}
+	}
+	if s.chain == nil {
+		return items
+	}
+	for _, g := range s.chain.Pods {
+		holds := view.Allocation(g.Namespace, g.Pod).GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+		podUnknown := g.Pod == "" && !namesVoter[g.Pool]
+		if g.WrongVotes.IsFault() && (holds || podUnknown) {
+			items = append(items, wrongVotesItem(g))
+		}
+	}
+	return items
+}
+
+func (s *snapshot) faultItems(pool string, m *fsmpb.PoolPod, r *shares.Results) (items []item) {
+	if r == nil {
+		return nil
+	}
+	holder := beacon.Holder{Pool: pool, Namespace: m.GetPod().GetNamespace(), Pod: m.GetPod().GetName()}
+	add := func(kind *attention.Kind, predicate, text, action string) {
+		it := holderItem(kind, holder, time.Time{}, predicate)
+		it.text = text
+		it.action = action + keepTwins
+		it.command = "keysteward pools get " + shell.Join(pool)
+		items = append(items, it)
+	}
+	if r.Failed && m.GetState() == fsmpb.PoolPod_STATE_READY {
+		add(attention.PodFailed, "has stopped attesting", "Its validator client answers, but had no attestation signed in a whole epoch.",
+			"Check that it reaches a synced beacon node, read its proxy's log, and repair it.")
+	}
+	if r.SkipsBlocks() {
+		add(attention.PodSkipsDuties, "asks for no blocks",
+			fmt.Sprintf("Only other pods asked for the last %d blocks of its keys. Without them, these would be lost.", r.SkippedBlocks),
+			"Check that its beacon node builds blocks and that its validator client supports this fork, and repair it.")
+	}
+	if r.KeysUnused > 0 {
+		add(attention.PodSkipsDuties, "does not use all its keys",
+			"For several epochs, it has not attested with "+format.Plural(r.KeysUnused, "key")+" with which other pods did.",
+			"Read the logs of its validator client and its proxy, and repair or restart it.")
+	}
+	if r.SkipsSync() {
+		add(attention.PodSkipsDuties, "skips sync committee duties",
+			fmt.Sprintf("For %d epochs, only other pods asked for the sync committee messages of some of its keys.", r.SkippedSync),
+			"Read the log of its validator client, and repair or restart it.")
+	}
+	if r.WrongVotes.IsFault() {
+		items = append(items, wrongVotesItem(beacon.Group{Holder: holder, WrongVotes: r.WrongVotes}))
+	}
+	if r.Lost.Count > 0 && s.at.Sub(r.Lost.Last) <= blockMemory {
+		items = append(items, lostBlockItem(m.GetPod(), r))
+	}
+	return items
+}
+
+func wrongVotesItem(g beacon.Group) item {
+	v := g.WrongVotes
+	it := holderItem(attention.VotesWrong, g.Holder, time.Time{}, "votes for the wrong blocks")
+	it.text = fmt.Sprintf("Of %d attestations in %d epochs, %d had a wrong target and %d only a wrong head, while other validators "+
+		"were right. A wrong target is penalized, and a wrong head earns less.", v.All, v.Epochs, v.WrongTarget, v.WrongHead)
+	it.action = "Check that its beacon node and execution client are synced and have peers, and that their clocks are right."
+	return it
+}
+
+func lostBlockItem(p *fsmpb.Pod, r *shares.Results) item {
+	it := podItem(attention.BlockLost, p, r.Lost.First)
+	it.title = it.object + " loses blocks"
+	it.text = fmt.Sprintf("The chain lacks the block or the payload of %s signed for this pod, the last in slot %d.",
+		format.Plural(r.Lost.Count, "proposal"), r.Lost.LastSlot)
+	if r.GoesLast {
+		it.text += " If another pod can propose with the key, that one now goes first."
+	}
+	it.action = "Check that its beacon node is synced and has peers, and that its builder delivers. " +
+		"Pause the pod until then, if the pool's other pods have no fault."
+	it.command = "keysteward pause --pod " + shell.Join(it.object) + " --reason 'loses blocks'"
+	return it
+}
+
+// isInLostBlockItem reports whether the item of a pod includes a missed block of the last hour.
+func (s *snapshot) isInLostBlockItem(view *fsm.View, missed beacon.Proposal) bool {
+	return slices.ContainsFunc(s.signaturesOf(missed.Slot), func(b shares.SignedBlock) bool {
+		m := view.PoolPod(&fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.UID})
+		r := s.resultsOf(view, view.PoolName(m.GetPool()), m)
+		return r != nil && !missed.At.Before(r.Lost.First) && missed.Slot <= r.Lost.LastSlot
+	})
+}

@@ -1,0 +1,126 @@
+package watcher
+
+import (
+	"slices"
+
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
+	"github.com/keysteward/keysteward/node/ethereum/internal/results"
+	"github.com/keysteward/keysteward/node/ethereum/validator"
+)
+
+// SendResultsTo names the function that gets each judged epoch, to attribute it to the pods of shared pools. It must not be called
+// while [Watcher.Run] runs.
+func (w *Watcher) SendResultsTo(record func(*results.Epoch)) { w.record = record }
+
+// rootAt returns the root of the last canonical block up to a slot.
+func (w *window) rootAt(slot uint64) (root beaconapi.Bytes32) {
+	for _, b := range w.blocks {
+		if b.Slot <= slot {
+			root = b.Root
+		}
+	}
+	return root
+}
+
+// votersLike returns the set of validators whose votes are as right as this attestation.
+func (w *window) votersLike(a beaconapi.Attestation, v *votes) *beaconapi.Bits {
+	switch {
+	case a.Data.Target.Root != w.rootAt(v.committees.FirstSlot):
+		return &v.wrongTarget
+	case a.Data.Head != w.rootAt(uint64(a.Data.Slot)):
+		return &v.wrongHead
+	}
+	return &v.right
+}
+
+// clearSlots returns the slots in which at least four fifths of the other validators' votes are right. In any other slot, a
+// late block or a reorg can explain a wrong vote.
+func (v *votes) clearSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
+	others := make(map[uint64]results.VoteCounts)
+	for id, members := range v.committees.Members {
+		counts := others[id.Slot]
+		for _, member := range members {
+			if index := uint64(member); v.included.Has(index) && ours[index] == nil {
+				counts.Add(v.voteOf(index))
+			}
+		}
+		others[id.Slot] = counts
+	}
+	slots := make(map[uint64]bool)
+	for slot, counts := range others {
+		slots[slot] = counts.All > 0 && 5*counts.Wrong() <= counts.All
+	}
+	return slots
+}
+
+func (v *votes) voteOf(index uint64) results.Vote {
+	switch {
+	case v.wrongTarget.Has(index):
+		return results.WrongTarget
+	case v.wrongHead.Has(index):
+		return results.WrongHead
+	}
+	return results.Right
+}
+
+func (t *tally) addVote(k *fsmpb.Key, slot uint64, pod *podTally) {
+	if !t.isClear[slot] {
+		return
+	}
+	vote := t.voteOf(k.GetValidatorIndex())
+	pod.votes.Add(vote)
+	if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
+		pool := fsm.PoolID(k)
+		t.shared.Votes[pool] = append(t.shared.Votes[pool], results.KeyVote{Key: (*validator.PublicKey)(k.GetPubkey()), Vote: vote})
+	}
+}
+
+// judgeVotes continues the streaks of wrong votes, and marks the pods and pools in which they are a fault.
+func (t *tally) judgeVotes() {
+	streaks := make(map[Holder]results.VoteStreak)
+	for holder, pod := range t.pods {
+		streak := t.w.wrongVotes[holder]
+		streak.AddEpoch(pod.votes)
+		if streak.Epochs > 0 {
+			streaks[holder] = streak
+		}
+		if streak.IsFault() {
+			pod.WrongVotes = streak
+		}
+	}
+	t.w.wrongVotes = streaks
+}
+
+// isTroubled reports whether the other validators lost several blocks of the epoch too, and at least a quarter of theirs.
+func (r *epochRecord) isTroubled(ours map[uint64]*fsmpb.Key) bool {
+	var landed, lost int
+	for _, b := range r.blocks {
+		if ours[b.Proposer] == nil {
+			landed++
+		}
+	}
+	for _, d := range r.missedBlocks {
+		if ours[uint64(d.Index)] == nil {
+			lost++
+		}
+	}
+	return lost > 1 && 4*lost >= landed+lost
+}
+
+// outcomes says what became of each of our proposals. A block that a reorg has dropped was published, so its pod is excused.
+func (t *tally) outcomes(ours map[uint64]*fsmpb.Key) (list []results.Proposal) {
+	troubled := t.isTroubled(ours)
+	for _, p := range t.inOrder() {
+		reorged := slices.ContainsFunc(t.dropped, func(b *beaconapi.Block) bool { return b.Slot == p.Slot })
+		outcome := results.Lost
+		if slices.Contains(t.succeeded, p) {
+			outcome = results.Landed
+		} else if troubled || reorged || !p.IsFaultOfPod() || p.Why == WhyBuilder {
+			outcome = results.Excused
+		}
+		list = append(list, results.Proposal{Slot: p.Slot, Key: validator.PublicKey(ours[p.Index].GetPubkey()), Outcome: outcome})
+	}
+	return list
+}

@@ -1,0 +1,50 @@
+package shares
+
+import "time"
+
+const (
+	// twinWait is the longest time for which a request for a block waits for another pod's.
+	twinWait = 500 * time.Millisecond
+	// latestWait is the time into the slot at which all waiting ends. From Gloas on, attesters need the block after 3 seconds.
+	latestWait = 2 * time.Second
+)
+
+// TimeToSpare returns how long a request could wait for the block of another pod. If that is positive, the caller asks
+// [Shares.LetsTwinGoFirst] on the leader. That happens once for each pod and slot, so that no pod can flood the leader.
+func (s *Shares) TimeToSpare(r *Request) time.Duration {
+	if r.Kind != Block {
+		return 0
+	}
+	view := s.cfg.View()
+	m := view.PoolPod(r.Pod)
+	if m == nil || view.PoolByID(m.GetPool()).GetSettings().GetCopies() < 2 {
+		return 0
+	}
+	left := s.timeOf(r.Slot).Add(latestWait).Sub(s.cfg.Now())
+	if left <= 0 || !s.isFirstOfSlot(r) {
+		return 0
+	}
+	return min(left, twinWait)
+}
+
+// LetsTwinGoFirst reports whether a request for a block should wait, because the pod's last block was lost and another pod can be
+// expected to propose. It is true only on the leader, and only once for each pod and slot.
+func (s *Shares) LetsTwinGoFirst(r *Request) bool {
+	t := s.tracker.Load()
+	if t == nil || !(*t.goingLast.Load())[idOf(r.Pod)] {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.pods[idOf(r.Pod)]
+	if p == nil || !p.results.GoesLast || p.waitedIn == r.Slot {
+		return false
+	}
+	p.waitedIn = r.Slot
+	for _, twin := range t.pods {
+		if twin.isWorking() && twin.results.MayGoFirst() && twin.keys[r.Key].servesIn(t.epochOf(r.Slot)) {
+			return true
+		}
+	}
+	return false
+}
