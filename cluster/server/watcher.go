@@ -44,6 +44,7 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
 	c.beaconControllers = append(c.beaconControllers, node.ControllerFunc("watcher", func(ctx context.Context, s *node.Session) error {
+		c.watcher.SendResultsTo(c.signer.Shares().RecordChain)
 		from, to := s.WithoutLeader()
 		return c.watcher.Run(ctx, s, c.overview.Reports.Chain(), beacon.Span{From: from, To: to})
 	}))
