@@ -245,7 +245,7 @@ func (s *simulation) report(ctx context.Context, p *simPod, r wire.PoolPodReport
 	}
 	report := &shares.Report{
 		Pool: r.Pool, Node: r.Node, Group: r.Group, State: string(r.State), ShareVersion: r.ShareVersion, LoadedVersion: r.LoadedVersion,
-		Pod: p.id, MaxKeys: uint32(len(s.keys)), SendsAnswers: true,
+		Pod: p.id, MaxKeys: uint32(len(s.keys)), SendsAnswers: true, SendsBlocks: true,
 	}
 	for _, key := range r.Loaded {
 		report.Loaded = append(report.Loaded, s.parsed[key])
