@@ -23,7 +23,7 @@ var simNetwork = validator.Network{ChainID: 1337}
 
 type jsonObject = map[string]any
 
-// alarmChain is a simulated beacon node without reorgs. Its answers have the fields that Prysm 7.1.6 was recorded with.
+// alarmChain is a simulated beacon node. Its answers have the fields that Prysm 7.1.6 was recorded with.
 type alarmChain struct {
 	mu        sync.Mutex
 	spec      jsonObject
@@ -37,6 +37,8 @@ type alarmChain struct {
 	queue []jsonObject
 	// missHead has a bit for each member of a committee that votes for an older block.
 	missHead uint8
+	// syncSeats has no validator, or eight whose messages are all included.
+	syncSeats []string
 }
 
 // simBlock says how a block is built. An empty builder means a block from before Gloas.
@@ -70,17 +72,19 @@ func (c *alarmChain) vote(slot uint64, ours bool) {
 	if ours {
 		voters = 0xff
 	}
-	add := func(members uint8, head uint64) {
-		data := jsonObject{"slot": decimalOf(slot), "beacon_block_root": simRoot(head)}
-		c.votes = append(c.votes, jsonObject{"aggregation_bits": fmt.Sprintf("0x%02x01", members), "committee_bits": "0x01", "data": data})
-	}
-	add(voters&^c.missHead, c.head)
-	add(voters&c.missHead, 0)
+	target := slot / simSlots * simSlots
+	c.addVotes(slot, voters&^c.missHead, c.head, target)
+	c.addVotes(slot, voters&c.missHead, 0, target)
+}
+
+func (c *alarmChain) addVotes(slot uint64, members uint8, head, target uint64) {
+	data := jsonObject{"slot": decimalOf(slot), "beacon_block_root": simRoot(head), "target": jsonObject{"root": simRoot(target)}}
+	c.votes = append(c.votes, jsonObject{"aggregation_bits": fmt.Sprintf("0x%02x01", members), "committee_bits": "0x01", "data": data})
 }
 
 func (c *alarmChain) propose(slot uint64, b simBlock) {
 	payload := jsonObject{"fee_recipient": fmt.Sprintf("0x%x", b.recipient), "block_hash": simRoot(slot)}
-	body := jsonObject{"attestations": append([]jsonObject{}, c.votes...)}
+	body := jsonObject{"attestations": append([]jsonObject{}, c.votes...), "sync_aggregate": jsonObject{"sync_committee_bits": "0xff"}}
 	if b.builder == selfBuilder {
 		b.recipient = [20]byte{} // Lighthouse writes no address into its own bid.
 	}
@@ -137,7 +141,7 @@ func (c *alarmChain) answer(r *http.Request) any {
 	case last == "pending_deposits":
 		return append([]jsonObject{}, c.queue...)
 	case last == "sync_committees":
-		return jsonObject{"validators": []string{}}
+		return jsonObject{"validators": append([]string{}, c.syncSeats...)}
 	case last == "committees":
 		epoch, _ := strconv.ParseUint(r.URL.Query().Get("epoch"), 10, 64)
 		return simDuties(epoch)

@@ -18,6 +18,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
@@ -43,6 +44,8 @@ type alarmWorld struct {
 	slot       uint64
 	watcher    atomic.Pointer[beacon.Watcher]
 	stopLeader func()
+	// shares is nil unless the leader tracks the pods.
+	shares *shares.Shares
 	// ofSigner and transactions are guarded by the chain's lock.
 	ofSigner     overview.Report
 	transactions []beacon.Transaction
@@ -138,6 +141,10 @@ func (w *alarmWorld) changeLeader() {
 	}
 	ctx, cancel := context.WithCancel(w.Context())
 	var leading sync.WaitGroup
+	if w.shares != nil {
+		next.SendResultsTo(w.shares.RecordChain)
+		leading.Go(func() { _ = w.shares.Run(ctx, w.node.Session()) })
+	}
 	leading.Go(func() { _ = next.Run(ctx, w.node.Session(), earlier, beacon.Span{}) })
 	w.stopLeader = func() {
 		cancel()

@@ -266,6 +266,11 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 			}}}})
 			report.Blocks = append(report.Blocks, shares.SignedBlock{Slot: uint64(slot), Namespace: "ns", Pod: name, UID: name})
 		}
+		results := &shares.Results{}
+		results.Lost.Count = 1
+		results.Lost.Last = time.Now()
+		results.Lost.LastSlot = 1
+		report.Coverage = []shares.Coverage{{Pool: "lido", Results: map[string]*shares.Results{"ns/isolated/isolated": results}}}
 		reports := overview.NewReports(func() overview.Report { return report }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview = overview.Config{Reports: reports} })
 		h.collectReports()
@@ -277,6 +282,6 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 		const path = "/v1/allocations/ns/isolated?fence=0"
 		require.Equal(h, http.StatusNotFound, h.do(access.RoleOperator, http.MethodDelete, path+"&podUid=other", "").Code)
 		require.Equal(h, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, path, "").Code)
-		h.needs("block-missed")
+		require.Contains(h, h.needs("block-missed")[0].Text, "It was signed", "the reason outlasts the pod")
 	})
 }

@@ -343,17 +343,13 @@ func TestOnlyAPodsOwnConflictIsAContradiction(t *testing.T) {
 	require.Equal(t, []SignedBlock{{first.Slot, "ns", "pod-0", "pod-0"}}, w.shares.SignedBlocks())
 }
 
-func TestPauseClearsAPodsSignedBlocks(t *testing.T) {
+func TestPauseKeepsAPodsSignedBlocks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
-	for _, c := range w.pods {
-		w.answer(&Request{Pod: c.pod, Key: c.anyKey(), Kind: Block, Slot: w.shares.slotAt(w.now)})
-	}
-	target := fsm.PodTarget(w.pods[0].pod)
-	w.pause(target)
+	c := w.pods[0]
+	w.answer(&Request{Pod: c.pod, Key: c.anyKey(), Kind: Block, Slot: w.shares.slotAt(w.now)})
+	w.pause(fsm.PodTarget(c.pod))
 	require.Len(t, w.shares.SignedBlocks(), 1)
-	w.Must(&fsmpb.Command{Body: &fsmpb.Command_ResumeSigning{ResumeSigning: &fsmpb.ResumeSigning{Targets: []*fsmpb.PauseTarget{target}}}})
-	require.Equal(t, []SignedBlock{{w.shares.slotAt(w.now), "ns", "pod-1", "pod-1"}}, w.shares.SignedBlocks())
 }
 
 func TestOldAttestationIsNoWork(t *testing.T) {

@@ -197,7 +197,7 @@ func (w *world) report(c *client) {
 	loaded := slices.Collect(maps.Keys(c.from))
 	r := &Report{
 		Pool: "p", Pod: c.pod, State: c.state, Group: c.group, MaxKeys: c.limit, ShareVersion: c.share.ShareVersion,
-		SendsAnswers: !c.usesOldNode, Attested: true, Waiting: make([]byte, len(loaded)/8+1),
+		SendsAnswers: !c.usesOldNode, SendsBlocks: !c.usesOldNode, Attested: true, Waiting: make([]byte, len(loaded)/8+1),
 	}
 	if len(loaded) > 0 {
 		r.LoadedVersion = versionOf(loaded)

@@ -43,6 +43,8 @@ type simChain struct {
 	delay        uint64
 	feeRecipient beaconapi.Address
 	slashings    string
+	// If votesRightly is nil, no vote names a head or a target.
+	votesRightly func(index uint64) bool
 
 	// fault returns a status with which to refuse a request, or 0. spoil changes a response.
 	fault func(path string) int
@@ -90,20 +92,39 @@ func (c *simChain) proposer(slot uint64) uint64 {
 	return c.validators - 1
 }
 
+func (c *simChain) rootAt(slot uint64) (root string) {
+	for _, b := range c.blocks {
+		if b.slot <= slot {
+			root = b.root
+		}
+	}
+	return root
+}
+
 func (c *simChain) attestation(slot uint64) string {
+	if c.votesRightly == nil {
+		return c.aggregate(slot, "", func(uint64) bool { return true })
+	}
+	roots := fmt.Sprintf(`,"beacon_block_root":%q,"target":{"root":%q}`, c.rootAt(slot), c.rootAt(slot-slot%c.perEpoch))
+	wrong := c.aggregate(slot, "", func(index uint64) bool { return !c.votesRightly(index) })
+	return c.aggregate(slot, roots, c.votesRightly) + "," + wrong
+}
+
+func (c *simChain) aggregate(slot uint64, roots string, has func(index uint64) bool) string {
 	var members, committees beaconapi.Bits
 	position := uint64(0)
 	for index := range c.perSlot {
 		committees.Set(index)
 		for _, member := range c.committee(slot, index) {
-			if c.attests(slot/c.perEpoch, member) {
+			if c.attests(slot/c.perEpoch, member) && has(member) {
 				members.Set(position)
 			}
 			position++
 		}
 	}
 	members.Set(position)
-	return fmt.Sprintf(`{"aggregation_bits":"0x%x","data":{"slot":"%d","index":"0"},"committee_bits":"0x%x"}`, members, slot, committees)
+	return fmt.Sprintf(`{"aggregation_bits":"0x%x","data":{"slot":"%d","index":"0"%s},"committee_bits":"0x%x"}`,
+		members, slot, roots, committees)
 }
 
 // produce adds the block of the present slot. Seat i of the sync committee belongs to validator i.

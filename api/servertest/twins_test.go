@@ -1,0 +1,224 @@
+package servertest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api"
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/shares"
+)
+
+func withTwins(t *testing.T, name string, test func(w *twinWorld, first, second *twin)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		withFakeTime(t, func(h *harness) { test(newTwinWorld(h)) })
+	})
+}
+
+func TestEachFaultNamesItsPodUntilItIsRepaired(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		defects     defects
+		epochs      int
+		code, fault string
+		twinsSole   int64
+	}{
+		"no beacon node": {defects{noBeaconNode: true}, 3, "pod-failed", "no-attestations", 4},
+		"no blocks":      {defects{skipsBlocks: true}, 6, "pod-skips-duties", "skips-blocks", 4},
+		"one key":        {defects{skipsKeys: true}, 6, "pod-skips-duties", "skips-keys", 3},
+		"no sync duties": {defects{skipsSync: true}, 6, "pod-skips-duties", "skips-sync", 4},
+		"stale head":     {defects{staleHead: true}, 5, "votes-wrong", "wrong-votes", 4},
+		"wrong target":   {defects{wrongTarget: true}, 5, "votes-wrong", "wrong-votes", 4},
+	} {
+		withTwins(t, name, func(w *twinWorld, first, second *twin) {
+			first.defects = c.defects
+			w.run(c.epochs)
+			require.Equal(w, []string{c.code + " ns/first"}, w.blamed())
+			require.Equal(w, []string{c.fault}, w.resultsOf(first).Faults)
+			require.Equal(w, c.defects.wrongTarget, w.resultsOf(first).WrongTarget > 0)
+			require.Zero(w, w.resultsOf(first).SoleKeys)
+			require.Equal(w, c.twinsSole, w.resultsOf(second).SoleKeys)
+			require.Equal(w, simSlots-*w.resultsOf(first).KeysInUse, w.pool().KeysLackingCopies)
+			require.Empty(w, w.overview(w.limited(access.RoleViewer, []string{"other"}, nil)).Attention.Items)
+			first.defects = defects{}
+			w.run(3)
+			require.Empty(w, w.blamed())
+		})
+	}
+}
+
+func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
+	t.Parallel()
+	afterLoss := func(name string, test func(w *twinWorld, first, second *twin)) {
+		withTwins(t, name, func(w *twinWorld, first, second *twin) {
+			first.losesBlocks = true
+			w.run(4)
+			require.Equal(w, []string{"block-lost ns/first"}, w.blamed())
+			require.True(w, w.resultsOf(first).GoesLast)
+			test(w, first, second)
+		})
+	}
+	afterLoss("blocks return", func(w *twinWorld, _, second *twin) {
+		missed := w.day().MissedProposals
+		w.run(8)
+		require.Equal(w, missed, w.day().MissedProposals)
+		require.EqualValues(w, 8, w.resultsOf(second).BlocksLanded)
+		w.needs("block-lost")
+		require.Regexp(w, `(?s)Lost block.*Sole keys.*goes last.*8 of 8`, w.pageText("/ui/pools", bearing(w.tokens[access.RoleOperator])))
+		w.change(func(c *api.Config) { c.HTTP.Shares = w.shares })
+		metrics := w.get("/metrics").Body.String()
+		require.Contains(w, metrics, `pool_pod_fault{fault="lost-block",pod_name="first",pod_namespace="ns",pool="main"} 1`)
+		require.Contains(w, metrics, `pool_pod_results_total{pod_name="second",pod_namespace="ns",pool="main",result="block-landed"} 8`)
+	})
+	afterLoss("until its own block lands", func(w *twinWorld, first, second *twin) {
+		first.losesBlocks = false
+		second.skipsBlocks = true
+		w.run(3)
+		require.False(w, w.resultsOf(first).GoesLast)
+		require.Empty(w, w.blamed())
+	})
+	afterLoss("until its twin loses one", func(w *twinWorld, first, second *twin) {
+		second.losesBlocks = true
+		w.run(3)
+		require.False(w, w.resultsOf(first).GoesLast)
+		require.True(w, w.resultsOf(second).GoesLast)
+	})
+	afterLoss("until it has a new UID", func(w *twinWorld, first, _ *twin) {
+		first.state = shares.Left
+		next := w.start("first", 1)
+		w.run(1)
+		require.False(w, w.resultsOf(next).GoesLast)
+		require.Empty(w, w.blamed())
+	})
+	for name, broken := range map[string]defects{"skips blocks": {skipsBlocks: true}, "has failed": {noBeaconNode: true}} {
+		afterLoss("unless the twin "+name, func(w *twinWorld, _, second *twin) {
+			second.defects = broken
+			w.run(6)
+			w.waits = 0
+			w.run(2)
+			require.Zero(w, w.waits)
+		})
+	}
+	afterLoss("a pause ends the item and keeps the reason", func(w *twinWorld, first, _ *twin) {
+		targets := []*fsmpb.PauseTarget{fsm.PodTarget(first.Pod)}
+		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_PauseSigning{PauseSigning: &fsmpb.PauseSigning{Targets: targets, Reason: "test"}}})
+		w.run(3)
+		w.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ResumeSigning{ResumeSigning: &fsmpb.ResumeSigning{Targets: targets}}})
+		w.beforeSlot = func() { require.Empty(w, w.blamed()) }
+		w.run(2)
+		require.Contains(w, w.needs("block-missed")[0].Text, "signed for ns/first")
+		require.True(w, w.resultsOf(first).GoesLast)
+	})
+	withTwins(t, "a lost payload counts too", func(w *twinWorld, first, _ *twin) {
+		w.block.builder = selfBuilder
+		first.losesPayloads = true
+		w.run(8)
+		require.Equal(w, []string{"block-lost ns/first"}, w.blamed())
+		require.EqualValues(w, 2, w.day().LostPayloads)
+	})
+}
+
+func TestGoodBlocksEndAnIncident(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newAlarmWorld(h)
+		for range 3 {
+			w.during(&w.publishes, false)
+		}
+		w.needs("proposals-failing block-missed")
+		w.run(5)
+		w.needs("block-missed")
+		w.during(&w.publishes, false)
+		w.needs("block-missed")
+		w.during(&w.publishes, false)
+		w.during(&w.publishes, false)
+		w.needs("proposals-failing block-missed")
+	})
+}
+
+func TestWrongVotesNameThePoolIfNoPodIsKnown(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newAlarmWorld(h)
+		w.chain.change(func() { w.chain.missHead = 1 })
+		w.run(5)
+		require.Equal(w, "main", w.needs("votes-wrong")[0].Object)
+	})
+}
+
+func TestHealthyPodsAreNeverBlamed(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(12) {
+		withTwins(t, fmt.Sprint("seed ", seed), func(w *twinWorld, _, _ *twin) {
+			day := &ordinaryDay{twinWorld: w, random: rand.New(rand.NewPCG(seed, 0))}
+			w.beforeSlot = day.nextSlot
+			w.run(60)
+			require.Zero(w, w.waits)
+			require.Positive(w, min(day.judged.BlocksLanded, day.judged.Votes, day.judged.SyncDue), "the pods were judged")
+		})
+	}
+}
+
+// ordinaryDay lets everything happen that is not the fault of a pod.
+type ordinaryDay struct {
+	*twinWorld
+
+	random *rand.Rand
+	judged wire.PodResults
+}
+
+func (d *ordinaryDay) oneIn(n int) bool { return d.random.IntN(n) == 0 }
+
+func (d *ordinaryDay) nextSlot() {
+	d.check()
+	d.random.Shuffle(len(d.pods), func(i, j int) { d.pods[i], d.pods[j] = d.pods[j], d.pods[i] })
+	startsEpoch := (d.slot+1)%simSlots == 0
+	if startsEpoch && d.oneIn(5) {
+		d.network.badDay = d.oneIn(3)
+	}
+	d.network.lateBlock = d.oneIn(4)
+	d.network.reorg = !d.network.badDay && !d.network.reorg && d.oneIn(6)
+	if d.oneIn(60) {
+		d.changeLeader()
+	}
+	for _, p := range d.pods {
+		p.skipsBlocks = d.oneIn(12)
+		p.staleHead = d.oneIn(30)
+		if d.oneIn(30) {
+			p.usesOldNode = d.oneIn(4)
+		}
+	}
+	d.updatePods()
+}
+
+// updatePods scales and replaces pods, which hands keys over. Clients take one to three epochs to use a key.
+func (d *ordinaryDay) updatePods() {
+	ready := slices.DeleteFunc(slices.Clone(d.pods), func(p *twin) bool { return !p.share.Ready || p.state != shares.Up })
+	if len(ready) > 2 && d.oneIn(12) {
+		ready[0].state = shares.Leaving
+	}
+	if len(d.pods) < 4 && d.oneIn(25) {
+		d.start(fmt.Sprint("pod-", d.slot), 1+d.random.Uint64N(3))
+	}
+}
+
+func (d *ordinaryDay) check() {
+	require.Empty(d, d.blamed(), "slot %d", d.slot)
+	for _, p := range d.pool().Pods {
+		if r := p.Results; r != nil {
+			require.Empty(d, r.Faults, "%s in slot %d", p.Pod, d.slot)
+			d.judged.BlocksLanded += r.BlocksLanded
+			d.judged.Votes += r.Votes
+			d.judged.SyncDue += r.SyncDue
+		}
+	}
+}
