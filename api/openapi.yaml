@@ -4490,6 +4490,7 @@ components:
         hasBuilders: {type: boolean, description: "Its `builder_config` lists a builder."}
         lacksBuilderConfig: {type: boolean, description: "Its keymanager API does not serve `builder_config`, which came with Gloas."}
         buildersError: {type: string, description: "Why the pool's builders cannot be set."}
+        settingsError: {type: string, description: "Why the pool's other settings cannot be set, or a former one cannot be deleted. Absent before 0.8.0."}
         gloasEpoch: {type: integer, format: int64, x-go-type-skip-optional-pointer: false, description: "The epoch of Gloas in the client's own schedule, or 9223372036854775807 if that has none. Absent if the schedule cannot be read, and before 0.8.0."}
 
     PoolShare:

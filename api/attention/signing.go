@@ -91,6 +91,12 @@ var (
 		alert: generalAlert, runbook: "prepare-for-a-fork",
 		when: "for a minute, a pod's validator client has not accepted its pool's [builders](../validators/pools.md#builders)",
 	})
+	SettingRefused = declare(Kind{
+		code: "setting-refused", severity: warning, area: wire.AreaKeys,
+		alert: generalAlert, runbook: byAlert,
+		when: "for a minute, a pod's validator client has refused another " +
+			"[setting of its pool](../validators/shared-pools.md#what-the-proxy-does), or the removal of one",
+	})
 	SigningPaused = declare(Kind{
 		code: "signing-paused", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardSigningPaused", runbook: "signing-is-paused",

@@ -1996,6 +1996,9 @@ type ClientFindings struct {
 
 	// Registers The client has had a registration with builders signed.
 	Registers bool `json:"registers,omitempty,omitzero"`
+
+	// SettingsError Why the pool's other settings cannot be set, or a former one cannot be deleted. Absent before 0.8.0.
+	SettingsError string `json:"settingsError,omitempty,omitzero"`
 }
 
 // CloudAction defines model for CloudAction.
