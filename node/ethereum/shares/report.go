@@ -53,6 +53,7 @@ type ClientFindings struct {
 	HasBuilders        bool    `json:"hasBuilders,omitempty"`
 	LacksBuilderConfig bool    `json:"lacksBuilderConfig,omitempty"`
 	BuildersError      string  `json:"buildersError,omitempty"`
+	SettingsError      string  `json:"settingsError,omitempty"`
 	GloasEpoch         *uint64 `json:"gloasEpoch,omitempty"`
 }
 

@@ -19,6 +19,8 @@ const (
 	findingsLast = 30 * time.Second
 	// maxNotesOfKind limits the pods that are reported for one reason.
 	maxNotesOfKind = 50
+	// maxSettingsError has room for the errors of all settings, in bytes.
+	maxSettingsError = 2048
 )
 
 // ClientNote says what a node knows of a pod's validator client. Members of different versions exchange it.
@@ -33,6 +35,8 @@ type ClientNote struct {
 	LacksBuilderConfig bool `json:"lacksBuilderConfig,omitempty"`
 	// BuildersError says why it does not have its pool's builders.
 	BuildersError string `json:"buildersError,omitempty"`
+	// SettingsError says why its other settings differ from its pool's.
+	SettingsError string `json:"settingsError,omitempty"`
 	// GloasEpoch is the epoch of that fork in the client's own schedule. ScheduleUnread is true if its proxy reports none.
 	GloasEpoch     *uint64 `json:"gloasEpoch,omitempty"`
 	ScheduleUnread bool    `json:"scheduleUnread,omitempty"`
@@ -82,6 +86,7 @@ func (c *clients) namedRecipient(now time.Time, p *fsmpb.Pod, t message.Type) {
 
 func (c *clients) reported(now time.Time, p *fsmpb.Pod, findings shares.ClientFindings) {
 	findings.BuildersError = strings.ToValidUTF8(findings.BuildersError[:min(len(findings.BuildersError), maxDetail)], "")
+	findings.SettingsError = strings.ToValidUTF8(findings.SettingsError[:min(len(findings.SettingsError), maxSettingsError)], "")
 	c.update(p, func(known *client) {
 		known.reported = now
 		known.findings = findings
@@ -99,6 +104,9 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	n.NeedsBuilders = (c.registered || c.findings.Registers) && !c.findings.HasBuilders && !poolHasBuilders
 	n.LacksBuilderConfig = c.findings.LacksBuilderConfig
 	n.BuildersError = c.findings.BuildersError
+	if reports {
+		n.SettingsError = c.findings.SettingsError
+	}
 	n.GloasEpoch = c.findings.GloasEpoch
 	n.ScheduleUnread = reports && n.GloasEpoch == nil
 	if poolHasBuilders && reports && !c.findings.Checked {
@@ -107,24 +115,28 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	return n
 }
 
-// notes returns a note for each pod that serves keys and of which something is to be said. It forgets the pods that have left.
+// notes returns a note for each pod of which something is to be said. It forgets the pods that have left.
 func (c *clients) notes(view *fsm.View, now time.Time) (notes []ClientNote) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, known := range c.pods {
 		pool, serves := shares.PoolOfPod(view, &fsmpb.Pod{Namespace: id[0], Name: id[1], Uid: id[2]})
-		if !serves {
+		n := known.note(now, fsm.BiddingOf(view.Pool(pool)) != nil)
+		if !serves && n.SettingsError == "" {
 			delete(c.pods, id)
 			continue
 		}
-		n := known.note(now, fsm.BiddingOf(view.Pool(pool)) != nil)
-		if n == (ClientNote{}) {
+		n.Pool = pool
+		if !serves {
+			// A pod that refuses its fee recipient counts as down, and is dropped from its pool while it still reports.
+			n = ClientNote{SettingsError: n.SettingsError}
+		}
+		if n == (ClientNote{Pool: pool}) {
 			continue
 		}
 		n.Namespace = id[0]
 		n.Pod = id[1]
 		n.UID = id[2]
-		n.Pool = pool
 		notes = append(notes, n)
 	}
 	return notes
@@ -148,6 +160,7 @@ func mostTelling(notes []ClientNote) []ClientNote {
 			fits(n.NeedsBuilders, "pool "+n.Pool, 1),
 			fits(n.LacksBuilderConfig, "route", maxNotesOfKind),
 			fits(n.BuildersError != "", "error", maxNotesOfKind),
+			fits(n.SettingsError != "", "settings", maxNotesOfKind),
 			fits(!n.NamedRecipient.IsZero(), "recipient", maxNotesOfKind),
 			fits(n.ScheduleUnread, "unread", maxNotesOfKind),
 			// Each date is a kind of its own, so that updated clients cannot displace an outdated one.

@@ -2,11 +2,14 @@ package signer
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -64,4 +67,17 @@ func TestUpdatedClientsHideNoOutdatedOne(t *testing.T) {
 	kept := mostTelling(notes)
 	require.Len(t, kept, maxNotesOfKind+1)
 	require.Contains(t, kept, outdated)
+}
+
+func TestRefusedSettingOfADroppedPodIsNotedWhileItReports(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	view := fsm.New().View()
+	long := strings.Repeat("x", 2*maxSettingsError)
+	var c clients
+	c.reported(now, &fsmpb.Pod{Namespace: "ns", Name: "a", Uid: "1"}, shares.ClientFindings{Registers: true, SettingsError: long})
+	want := ClientNote{Namespace: "ns", Pod: "a", UID: "1", SettingsError: long[:maxSettingsError]}
+	require.Equal(t, []ClientNote{want}, mostTelling(c.notes(view, now)))
+	require.Empty(t, c.notes(view, now.Add(findingsLast)))
+	require.Empty(t, c.pods)
 }
