@@ -5,18 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/keysteward/keysteward/api/access"
 	"github.com/keysteward/keysteward/api/attention"
 	"github.com/keysteward/keysteward/fsm"
-	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 )
-
-// buildersGrace lets a proxy finish its first attempts to set a pool's builders.
-const buildersGrace = time.Minute
 
 // gloasDate returns the latest date of Gloas that this version or a beacon node knows, because a fork is only ever postponed. It
 // is zero if none knows one.
@@ -172,26 +166,4 @@ func (s *snapshot) gloasItems(view *fsm.View) []item {
 		kind: attention.ForkUnprepared, object: s.gloas.Name, title: "Validators are not ready for Gloas",
 		text: strings.Join(texts, " "), action: strings.Join(remedies, " "),
 	}}
-}
-
-// builderItems names the pods that work without their pool's builders.
-func (s *snapshot) builderItems() (items []item) {
-	named := make(map[string]bool)
-	for _, n := range s.clientNotes() {
-		it := podItem(attention.BuildersNotSet, &fsmpb.Pod{Namespace: n.Namespace, Name: n.Pod}, time.Time{})
-		if n.BuildersError == "" || named[it.object] {
-			continue
-		}
-		named[it.object] = true
-		if n.LacksBuilderConfig && s.isGloasNear() {
-			it.summedUpFor = func(c *access.Caller) bool { return !c.Limited() }
-		}
-		it.grace = buildersGrace
-		it.title = it.object + " lacks the builders of pool " + n.Pool
-		it.text = withReason("It keeps signing, but from Gloas on its blocks can earn less", n.BuildersError)
-		it.action = "Update its validator client and its signer-proxy, or change what the client refuses. " +
-			"Lodestar refuses all builders if one has a cap above 0, unless it runs with --allowDangerousTrustedPayments."
-		items = append(items, it)
-	}
-	return items
 }

@@ -144,7 +144,7 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.certificateItems(s.cfg.Gate.ExpiringCertificates(now)), ignoredEntryItems(s.cfg.Gate.IgnoredEntries()),
 		next.mispaidItems(), next.confirmationItems(), next.unjudgedItems(view, s.cfg.Epoch),
 		next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
-		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.builderItems(),
+		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.settingItems(),
 	))
 	next.blameCluster(s.cfg.Epoch)
 	s.last = next

@@ -279,6 +279,15 @@ var alarmScenarios = map[string]struct {
 		w.run(4)
 		require.Contains(w, w.First("builders-not-set").Text, "the cap is too high")
 	}},
+	"a client refuses its gas limit": {"", func(w *alarmWorld) {
+		w.noteClient(signer.ClientNote{SettingsError: "set the gas limit: no builder"})
+		w.Must("setting-refused")
+		w.run(4)
+		require.Equal(w, "ns/a", w.First("setting-refused").Object)
+		require.Contains(w, w.First("setting-refused").Text, "set the gas limit: no builder")
+		w.noteClient(signer.ClientNote{})
+		w.needs("")
+	}},
 	"an unknown fork shortens the slots": {"fork-unknown slot-length", func(w *alarmWorld) {
 		w.configure("ZETA_FORK_EPOCH", epochInDays(13))
 		w.configure("SLOT_DURATION_MS_ZETA", "2000")

@@ -74,12 +74,6 @@ func lacksRoute(err error) bool {
 // client without the route lacks Gloas. One with the route can still lack the date.
 func (c *configurer) examineBuilders(ctx context.Context) {
 	s := &c.states[builders]
-	c.mu.Lock()
-	c.findings.BuildersError = ""
-	if err := s.err(); err != nil && s.want != "" {
-		c.findings.BuildersError = err.Error()
-	}
-	c.mu.Unlock()
 	if len(c.keys) == 0 || len(s.unchecked) > 0 || c.rounds < c.probeAt {
 		return
 	}

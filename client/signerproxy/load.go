@@ -87,6 +87,9 @@ func (l *loader) list(ctx context.Context) error {
 	l.setLoaded(l.own)
 	if err != nil {
 		l.setClientFault(err)
+		// A client that is unreachable refuses nothing.
+		l.findings.BuildersError = ""
+		l.findings.SettingsError = ""
 	}
 	return err
 }

@@ -198,7 +198,7 @@ func (c *configurer) checkAll() {
 }
 
 // configure applies the pool's settings to the next batch of keys, and reports whether it made progress. It returns an error
-// while the fee recipient cannot be set for some key. Failures of the other settings are only logged, because Prysm refuses a
+// while the fee recipient cannot be set for some key. Failures of the other settings are only reported, because Prysm refuses a
 // gas limit unless it uses builders, and older clients have no endpoint for graffiti or builders.
 func (c *configurer) configure(ctx context.Context, share wire.PoolShare) (progress bool, err error) {
 	c.rounds++
@@ -228,9 +228,31 @@ func (c *configurer) configure(ctx context.Context, share wire.PoolShare) (progr
 			s.fault.set(c.log, s.err())
 		}
 	}
+	c.recordFailures()
 	c.examineBuilders(ctx)
 	c.examineSchedule(ctx)
 	return progress, err
+}
+
+// recordFailures records for the pod's reports each setting that cannot be applied.
+func (c *configurer) recordFailures() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.findings.BuildersError = ""
+	var failures []string
+	for i := range c.states {
+		s := &c.states[i]
+		// A client that never accepted a value can refuse its deletion too. Removing it from the pool must end the alarm.
+		nothingToDelete := s.want == "" && len(s.written) == 0
+		switch err := s.err(); {
+		case err == nil, nothingToDelete:
+		case s.setting == builders && s.want != "":
+			c.findings.BuildersError = err.Error()
+		default:
+			failures = append(failures, fmt.Sprintf("%.500s", err))
+		}
+	}
+	c.findings.SettingsError = strings.Join(failures, "; ")
 }
 
 // sampleDiffers reports whether the settings of a sample key differ from the pool's. The keys take turns as the sample. This

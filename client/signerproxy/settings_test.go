@@ -266,3 +266,45 @@ func TestGraffitiIsPaddedUnlessTheClientRejectsThat(t *testing.T) {
 	l.steps(1)
 	require.Equal(t, "bye", l.client.value("0xa", graffiti))
 }
+
+func TestEveryRefusedSettingIsReportedUntilItIsAccepted(t *testing.T) {
+	t.Parallel()
+	for refused := range settingCount {
+		l := newConfiguredLoader(t, "0xa")
+		l.share.BuilderConfig = poolBuilders
+		reported := func() string {
+			findings := l.nextReport().Client
+			return findings.BuildersError + findings.SettingsError
+		}
+		l.client.failCalls(errClientRefuses, refused.String())
+		l.steps(3)
+		require.Equal(t, 1, strings.Count(reported(), "set the "+refused.String()), refused)
+		l.client.fail = nil
+		l.steps(maxRetryRounds)
+		require.Empty(t, reported(), refused)
+	}
+}
+
+func TestRefusalsEndWithTheSettingOrTheClient(t *testing.T) {
+	t.Parallel()
+	l := newConfiguredLoader(t, "0xa")
+	l.client.failCalls(&statusError{http.StatusNotImplemented, "not here"}, "gas limit", "graffiti")
+	l.steps(3)
+	require.Regexp(t, "^set the gas limit.*not here; set the graffiti.*not here$", l.nextReport().Client.SettingsError)
+	l.share.GasLimit = 0
+	l.steps(1)
+	require.Regexp(t, "^set the graffiti", l.nextReport().Client.SettingsError)
+	l.client.failCalls(errClientSilent, "")
+	l.steps(1)
+	require.Empty(t, l.nextReport().Client.SettingsError)
+}
+
+func TestRefusedDeletionIsReported(t *testing.T) {
+	t.Parallel()
+	l := newConfiguredLoader(t, "0xa")
+	l.steps(1)
+	l.share.GasLimit = 0
+	l.client.failCalls(errClientRefuses, "delete")
+	l.steps(1)
+	require.Contains(t, l.nextReport().Client.SettingsError, "delete the gas limit")
+}

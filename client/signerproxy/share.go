@@ -96,7 +96,7 @@ type sharer struct {
 	attested bool
 	// refusedKeys has the loaded keys whose registration was refused, until their settings are queued to be written again.
 	refusedKeys map[string]bool
-	// findings tells the cluster whether the client is ready for Gloas.
+	// findings tells the cluster which settings the client refuses, and whether it is ready for Gloas.
 	findings wire.ClientFindings
 	// reimport is the state of a workaround for Teku, which gives a new key sync committee duties only after a second import.
 	reimport reimport
