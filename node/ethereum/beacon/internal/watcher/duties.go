@@ -231,7 +231,9 @@ func (t *tally) judgeSync(unexcused map[*fsmpb.Key]Counts) {
 		abandoned := k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && fsm.HasExited(k)
 		reported := served || abandoned
 		if reported && n.MissedSyncMessages > max(fewDuties, n.SyncMessages) {
-			t.podOf(k, t.committees.FirstSlot).FailingSync++
+			pod := t.podOf(k, t.committees.FirstSlot)
+			pod.FailingSync++
+			pod.FailingSyncKey = max(pod.FailingSyncKey, validator.PublicKey(k.GetPubkey()).String())
 		}
 	}
 }

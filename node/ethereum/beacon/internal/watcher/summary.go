@@ -68,6 +68,8 @@ type Group struct {
 	Failing int64 `json:"failing,omitempty"`
 	// FailingSync counts the keys that missed most of their sync messages, apart from pauses, restores and outages.
 	FailingSync int64 `json:"failingSync,omitempty"`
+	// FailingSyncKey is one of these keys. It is empty in the sum of a pool, and before version 0.8.0.
+	FailingSyncKey string `json:"failingSyncKey,omitempty"`
 	// Why is the most frequent reason for missed attestations.
 	Why string `json:"why,omitempty"`
 	// Stopped is true if a whole pool has stopped attesting. None of its keys attested in this epoch, although several of

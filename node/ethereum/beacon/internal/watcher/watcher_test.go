@@ -89,6 +89,7 @@ func TestSyncDutyOfAnExitedValidatorWithoutAPodFails(t *testing.T) {
 	w.until(16)
 	pool := w.watcher.Summary().Pools[0]
 	require.Equal(t, []int64{8, 1}, []int64{pool.MissedSyncMessages, pool.FailingSync})
+	require.Equal(t, fmt.Sprintf("%#x", keyAt(0)), w.watcher.Summary().Pods[0].FailingSyncKey)
 }
 
 func TestReorgReplacesTheDutiesOfDroppedBlocks(t *testing.T) {
