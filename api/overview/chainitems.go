@@ -55,22 +55,6 @@ func (s *snapshot) stoppedItem(pool beacon.Group) item {
 	}
 }
 
-func (s *snapshot) syncItem(g beacon.Group) item {
-	it := item{kind: attention.DutiesMissed, object: g.Pool, concerns: hasPool(g.Pool), title: "Pool " + g.Pool}
-	if g.Pod != "" {
-		it = podItem(attention.DutiesMissed, &fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, time.Time{})
-		it.title = it.object
-	}
-	it.title += " misses sync committee duties"
-	it.text = fmt.Sprintf("The chain lacks %d of its %d sync committee messages of epoch %d. Each one is penalized.",
-		g.MissedSyncMessages, g.SyncMessages+g.MissedSyncMessages, s.chain.Epoch)
-	it.action = "Check the validator client's log, and that its beacon node has peers and gets blocks in time."
-	if g.Pod == "" {
-		it.action += " An exited validator needs a pod too, until its key is retired."
-	}
-	return it
-}
-
 func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 	if s.chain == nil {
 		return nil
@@ -94,7 +78,7 @@ func (s *snapshot) dutyItems(view *fsm.View) (items []item) {
 		case g.Pod == "" && stopped[g.Pool]:
 		case g.Pod != "" && view.Allocation(g.Namespace, g.Pod).GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD:
 		case g.Failing == 0 && g.FailingSync > 0:
-			items = append(items, s.syncItem(g))
+			items = append(items, s.syncItem(view, g))
 		case g.Failing == 0, why == wire.MissReasonPaused:
 			// Report nothing if no key is failing, or if signing is paused. The second check is needed because Keysteward version
 			// 9b7ab5f5 counts paused keys as failing.

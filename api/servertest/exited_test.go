@@ -1,0 +1,45 @@
+package servertest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/beacon"
+)
+
+func (h *harness) observeStatus(pubkey []byte, status string) {
+	observed := &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{Pubkey: pubkey, Status: status}}}
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_ObserveValidators{ObserveValidators: observed}})
+}
+
+func TestSyncItemNamesItsKeyAndAsksOnlyForAMissingPod(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		w := newAlarmWorld(h)
+		w.stopLeader()
+		report := h.reporting()
+		key := fmt.Sprintf("%#x", simKey(0))
+		itemWith := func(failing int64) wire.AttentionItem {
+			g := beacon.Group{Holder: beacon.Holder{Pool: "main"}, FailingSync: failing, FailingSyncKey: key}
+			report(overview.Report{Chain: &beacon.Summary{Epoch: 99, Ended: time.Now(), Pods: []beacon.Group{g}}})
+			return h.needs("duties-missed")[0]
+		}
+		require.Regexp(h, key+" missed most of its messages, as did 2 other keys.$", itemWith(3).Text)
+
+		h.observeStatus(simKey(0), "exited_unslashed")
+		exited := itemWith(1)
+		require.Regexp(h, key+".*has exited", exited.Text)
+		require.Equal(h, "keysteward keys show "+key, exited.Command)
+		require.Contains(h, exited.Action, "use another client")
+		require.NotContains(h, exited.Action, "pod")
+
+		w.setPod(w.pod, fsmpb.PoolPod_STATE_SILENT)
+		require.Contains(h, itemWith(1).Action, "Start a pod of the pool.")
+	})
+}
