@@ -10,6 +10,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 )
 
 type keyRow struct {
@@ -50,7 +51,7 @@ func (v *visit) keyRow(k *fsmpb.Key) keyRow {
 	row := keyRow{
 		Pubkey: httpserver.Hex(k.GetPubkey()), Pods: pods, Pool: v.poolLabel(fsm.PoolID(k)),
 		Status:    status{state.shape, stateWord(state.filter)},
-		Detail:    strings.TrimSuffix(k.GetRetiredReason()+": "+k.GetRetiredDetail(), ": "),
+		Detail:    strings.TrimSuffix(conditions.RetiredReason(k)+": "+k.GetRetiredDetail(), ": "),
 		Validator: validatorStatus(k.GetValidatorStatus()), Balance: billions(k.GetEffectiveBalanceGwei()),
 		Signed:    v.epochText(v.signedEpoch(k.GetPubkey())),
 		MayRetire: k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED && v.May("retire"),

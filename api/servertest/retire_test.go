@@ -128,3 +128,17 @@ func TestValidatorStatusIsShownWithTheKey(t *testing.T) {
 	k.Uses = single.Uses // Lists omit them.
 	require.Equal(t, k, single)
 }
+
+func TestKeyIsNotCalledWithdrawnWhileItsValidatorHoldsTheStake(t *testing.T) {
+	t.Parallel()
+	h := seeded(t)
+	key := h.held("web-0", "uid-1", 1).Keys[0]
+	pubkey := unhex(t, key)
+	h.observeStatus(pubkey, "withdrawal_possible")
+	byOlderLeader := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: "withdrawn"}
+	h.node.Must(&fsmpb.Command{Body: &fsmpb.Command_RetireKeys{RetireKeys: byOlderLeader}})
+	require.NotContains(t, h.get("/v1/keys/"+key).Body.String(), "withdrawn")
+	require.Equal(t, "exited", read[wire.Key](t, h.get("/v1/keys/"+key)).RetiredReason)
+	h.observeStatus(pubkey, "withdrawal_done")
+	require.Equal(t, "withdrawn", read[wire.Key](t, h.get("/v1/keys/"+key)).RetiredReason)
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/fsm/refusaltext"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 )
 
 // usesOf asks the state machine's gate what a key may be used for now: by its holder, or else by a pod that would get it.
@@ -21,6 +22,7 @@ func usesOf(view *fsm.View, k *fsmpb.Key) wire.KeyUses {
 			return wire.KeyUse{Allowed: true}
 		}
 		detail := strings.ReplaceAll(refusaltext.Of(refusal.Detail), "key "+httpserver.Hex(k.GetPubkey()), "this key")
+		detail = strings.Replace(detail, "("+k.GetRetiredReason()+")", "("+conditions.RetiredReason(k)+")", 1)
 		return wire.KeyUse{Code: string(refusal.Code), Detail: detail}
 	}
 	return wire.KeyUses{

@@ -8,6 +8,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/ethereum/conditions"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
@@ -67,7 +68,7 @@ func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 		w.Pause = pauseOf(view.Pause(fsm.KeyTarget(k.GetPubkey())))
 	}
 	showImported(&w, k)
-	w.RetiredReason = k.GetRetiredReason()
+	w.RetiredReason = conditions.RetiredReason(k)
 	w.RetiredDetail = k.GetRetiredDetail()
 	w.ValidatorStatus = k.GetValidatorStatus()
 	if w.ValidatorStatus != "" {

@@ -201,9 +201,9 @@ func retireReason(v beaconapi.Validator) string {
 	switch {
 	case *v.Validator.Slashed:
 		return fsm.RetiredSlashed
-	case strings.HasPrefix(v.Status, "withdrawal_"):
+	case v.Status == "withdrawal_done":
 		return fsm.RetiredWithdrawn
-	case strings.HasPrefix(v.Status, "exited_"):
+	case strings.HasPrefix(v.Status, "exited_"), strings.HasPrefix(v.Status, "withdrawal_"):
 		return fsm.RetiredExited
 	}
 	return ""

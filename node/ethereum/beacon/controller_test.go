@@ -74,7 +74,7 @@ func TestRetiredKeys(t *testing.T) {
 		"slashed while active":          {"active_slashed", "active_slashed", true, fsm.RetiredSlashed},
 		"slashed, not yet final":        {"active_slashed", "active_ongoing", true, ""},
 		"slashed and out":               {"exited_slashed", "exited_slashed", true, fsm.RetiredSlashed},
-		"withdrawable":                  {"withdrawal_possible", "withdrawal_possible", false, fsm.RetiredWithdrawn},
+		"withdrawable":                  {"withdrawal_possible", "withdrawal_possible", false, fsm.RetiredExited},
 		"withdrawn":                     {"withdrawal_done", "withdrawal_done", false, fsm.RetiredWithdrawn},
 		"withdrawn after being slashed": {"withdrawal_done", "withdrawal_done", true, fsm.RetiredSlashed},
 		"over in the final state only":  {"active_ongoing", "exited_unslashed", false, ""}, // the head is behind

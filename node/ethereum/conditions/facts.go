@@ -135,7 +135,7 @@ func (f Facts) listState(has report) {
 			has(inKeystore, podName(k.GetHolder()))
 		}
 	case fsmpb.KeyState_KEY_STATE_RETIRED:
-		has(retirementOf(k), k.GetRetiredReason())
+		has(retirementOf(k), RetiredReason(k))
 	}
 	if k.GetImported() && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 		has(imported, "")
@@ -143,6 +143,15 @@ func (f Facts) listState(has report) {
 	if f.Phase != Ending && f.View.SubmittedExit(k.GetPubkey()) != nil {
 		has(exitSubmitted, "")
 	}
+}
+
+// RetiredReason returns the reason to show for a key's retirement. A leader before version 0.8.0 records "withdrawn" once a
+// withdrawal is possible, although a validator with BLS credentials keeps its balance.
+func RetiredReason(k *fsmpb.Key) string {
+	if k.GetRetiredReason() == fsm.RetiredWithdrawn && k.GetValidatorStatus() == "withdrawal_possible" {
+		return fsm.RetiredExited
+	}
+	return k.GetRetiredReason()
 }
 
 func retirementOf(k *fsmpb.Key) condition {

@@ -128,6 +128,10 @@ func stakeRows(g *kit.Grid, key wire.Key) {
 	if hasExited && key.State != wire.KeyStateRetired {
 		g.Row("exit", "done: keep the validator running until its key is retired, because a sync committee can still need it")
 	}
+	holdsStake := hasExited && key.EffectiveBalanceGwei > 0
+	if holdsStake && strings.HasPrefix(key.CurrentCredentials, "0x00") {
+		g.Row("stake", "not paid out until its BLS withdrawal credentials (0x00) are changed to an address: keep the mnemonic")
+	}
 }
 
 var exitStates = map[string]string{
