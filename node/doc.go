@@ -7,6 +7,7 @@
 //
 //	internal/consensus  all that adapts hashicorp/raft
 //	internal/datadir    the data folder: its identity, its format, its free space
+//	internal/wallclock  the comparison of the voters' clocks
 //	raftlog             the Raft log
 //	stablestore         the term and the vote
 //	link                the port on which members talk to each other

@@ -14,7 +14,6 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
-	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -144,7 +143,7 @@ func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 	clusterID := make([]byte, 16)
 	_, _ = rand.Read(clusterID) // Read never fails.
 	entry, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{{
-		Version: fsm.CommandVersion, WallMs: failpoint.Now().UnixMilli(),
+		Version: fsm.CommandVersion, WallMs: n.wallClock.Timestamp().UnixMilli(),
 		Body: &fsmpb.Command_BeginSession{BeginSession: &fsmpb.BeginSession{
 			NodeId: n.ID(), NewClusterId: hex.EncodeToString(clusterID),
 		}},

@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 	"github.com/keysteward/keysteward/node/internal/consensus"
 	"github.com/keysteward/keysteward/node/internal/datadir"
+	"github.com/keysteward/keysteward/node/internal/wallclock"
 	"github.com/keysteward/keysteward/node/link"
 )
 
@@ -30,6 +31,8 @@ type Node struct {
 	raft    *consensus.Raft
 	disk    *Disk
 	metrics *metrics
+
+	wallClock *wallclock.Clock
 
 	session atomic.Pointer[Session]
 	leader  leaderSignal
@@ -85,6 +88,7 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	}
 	n.cfg = cfg
 	n.log = cfg.Logger
+	n.wallClock = wallclock.New(link.Client(time.Minute), n.otherVoters, n.log)
 	n.folder, err = datadir.Open(cfg.DataDir, cfg.Name)
 	if err != nil {
 		return nil, err

@@ -79,7 +79,7 @@ func (s *Session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) 
 func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 	cmd.Version = fsm.CommandVersion
 	cmd.Session = s.term
-	cmd.WallMs = failpoint.Now().UnixMilli()
+	cmd.WallMs = s.node.wallClock.Timestamp().UnixMilli()
 	if refusal, ok := errors.AsType[*fsm.Refusal](s.node.View().Accepts(cmd)); ok {
 		return outcome{err: refused(refusal)}
 	}

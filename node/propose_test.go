@@ -18,6 +18,7 @@ import (
 
 	"github.com/keysteward/keysteward/fsm"
 	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/node/internal/wallclock"
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
@@ -67,7 +68,8 @@ func unprocessedSession(t *testing.T) (s *Session, end context.CancelFunc) {
 	t.Helper()
 	ctx, end := context.WithCancel(t.Context())
 	n := &Node{
-		replica: &replica{machine: fsm.New()}, cfg: Config{TickInterval: 5 * time.Second, CommitTimeout: 20 * time.Second},
+		wallClock: wallclock.New(nil, nil, nil),
+		replica:   &replica{machine: fsm.New()}, cfg: Config{TickInterval: 5 * time.Second, CommitTimeout: 20 * time.Second},
 		log: slog.New(slog.DiscardHandler), metrics: newMetrics(), failed: make(chan error, 1),
 	}
 	n.stop = func() {}

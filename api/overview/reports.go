@@ -41,6 +41,8 @@ type Report struct {
 	CertificateWarning string    `json:"certificateWarning,omitempty"`
 	// CannotDial has the IDs of the members that reach this one, but that it cannot reach. [Reports] fills it in.
 	CannotDial []string `json:"cannotDial,omitempty"`
+	// SuspectClocks has the IDs of the voters whose clocks may be wrong, and how far each is ahead of this member's clock.
+	SuspectClocks map[string]time.Duration `json:"suspectClocks,omitempty"`
 	// HoldsLevel is true if --max-feature-level stops the member from raising the cluster's feature level as far as it could.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// Failing maps the name of each failing readiness check to its detail.

@@ -322,9 +322,7 @@ func (c *components) notes() []node.Check {
 	if c.auditFile != nil {
 		list = append(list, c.auditFile.Check())
 	}
-	if c.signer != nil {
-		list = append(list, c.clockNote())
-	}
+	list = append(list, c.clockNote())
 	if c.pods != nil {
 		list = append(list, c.pods.Check())
 	}

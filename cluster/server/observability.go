@@ -89,6 +89,7 @@ func (c *components) registry() (*prometheus.Registry, error) {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	r.MustRegister(c.hangMetrics()...)
+	r.MustRegister(c.clockMetric())
 	if c.podTokens != nil {
 		r.MustRegister(c.podTokens.Metrics())
 	}

@@ -41,6 +41,7 @@ func (c *components) memberHandlers() map[string]http.Handler {
 	handlers := map[string]http.Handler{
 		overview.ReportPath: c.overview.Reports,
 		node.FreshnessPath:  c.freshness,
+		node.WallClockPath:  c.node.WallClock(),
 		httpserver.ForwardPath: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			// c.api does not exist yet when this handler is created, so it is read at each request.
 			c.api.ServeForwarded(w, r)
@@ -59,6 +60,7 @@ func (c *components) ownReport(version string) overview.Report {
 	}
 	r.DiskFree, r.DiskTotal = c.node.Disk().Space()
 	r.DiskHangs = c.node.DiskHangs() != nil
+	r.SuspectClocks = c.node.WallClock().Suspects()
 	for _, check := range append(c.node.Checks(), c.notes()...) {
 		if !check.OK {
 			r.Failing[check.Name] = check.Detail

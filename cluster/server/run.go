@@ -79,6 +79,7 @@ func (c *components) background() []func(context.Context) error {
 		func(ctx context.Context) error { return c.api.Serve(ctx, c.listener, c.tls) },
 		func(ctx context.Context) error { c.overview.Reports.Run(ctx, c.node.Status); return nil },
 		func(ctx context.Context) error { c.freshness.Run(ctx); return nil },
+		func(ctx context.Context) error { c.node.WallClock().Run(ctx); return nil },
 		c.cluster.Run,
 		c.logUnlockedMemory,
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/keysteward/keysteward/api/validators"
-	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
@@ -146,7 +145,7 @@ func (o *options) newForkVersions(c *components, chain *validators.Chain) (*beac
 }
 
 // unfit returns why this node should not be the leader, or an empty string. The possible reasons are an invalid certificate,
-// a disputed network and a wrong wall clock. The clock matters because the leader sets the timestamps of log entries.
+// a disputed network and a wall clock that differs from the signer's time, even if it is not outvoted.
 func (c *components) unfit() string {
 	if s := c.openedSigner.Load(); s != nil {
 		if err := s.CheckClock(); err != nil {
@@ -157,15 +156,6 @@ func (c *components) unfit() string {
 		}
 	}
 	return c.certificates.unfit()
-}
-
-// clockNote returns the /readyz line that says whether this node's clock agrees with the cluster. The line does not affect
-// readiness, because a node with a wrong clock still signs.
-func (c *components) clockNote() node.Check {
-	if err := c.signer.CheckClock(); err != nil {
-		return node.Check{Name: "clock", Detail: err.Error()}
-	}
-	return node.Check{Name: "clock", OK: true, Detail: "agrees with the cluster"}
 }
 
 // exitDomain returns the function that provides the signing domain of voluntary exits, or nil without --signer-operations.

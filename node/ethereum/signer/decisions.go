@@ -46,7 +46,7 @@ func (s *Signer) permit(ctx context.Context, by Requester, pubkey validator.Publ
 	}
 	if err := s.refuseIfCurrent(ctx, func(view *fsm.View) *fsm.Refusal {
 		length := uint64(s.chain.SlotsPerEpoch) //nolint:gosec // positive
-		return view.RepeatedRefusal(by.Pod, pubkey[:], request, s.chain.slot(s.clock.now()), length)
+		return view.RepeatedRefusal(by.Pod, pubkey[:], request, s.chain.slot(s.clock.Now()), length)
 	}); err != nil {
 		return err
 	}

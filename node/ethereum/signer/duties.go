@@ -198,7 +198,7 @@ func (s *Signer) Failed(f Failure) {
 	if errors.Is(f.Err, beacon.ErrUndecided) && errors.Is(f.Err, context.Canceled) {
 		return
 	}
-	s.proposals.failed(time.Now(), s.chain.slot(s.clock.now()), f)
+	s.proposals.failed(time.Now(), s.chain.slot(s.clock.Now()), f)
 	s.metrics.refused.WithLabelValues(f.Reason).Inc()
 	if sum, due := s.duties.failed(time.Now(), f); due && f.Reason != string(fsm.LostRace) {
 		s.log.Warn("signing request refused", "namespace", sum.Namespace, "pod", sum.Pod, "uid", sum.UID, "reason", f.Reason,

@@ -31,7 +31,7 @@ func (s *Signer) explainLate(ctx context.Context, pubkey validator.PublicKey, m 
 }
 
 func (s *Signer) isPast(m *message.Message) bool {
-	present := s.chain.slot(s.clock.now())
+	present := s.chain.slot(s.clock.Now())
 	if m.Attestation != nil {
 		return m.Attestation.Target < present/uint64(s.chain.SlotsPerEpoch) //nolint:gosec // positive
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
+	"github.com/keysteward/keysteward/node/internal/wallclock"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/sleep"
 )
@@ -47,7 +48,7 @@ type leader struct {
 	chain  Chain
 	http   *http.Client
 	shares *shares.Shares
-	clock  *clock
+	clock  *wallclock.Clock
 
 	maxExitsPerDay uint32
 	// disputedAt is when a member last asked for signatures on another chain, before the state had recorded one.
@@ -115,10 +116,10 @@ func (l *leader) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.Si
 	if err := cmp.Or(l.node.WrongNetwork(), l.checkRoot(root)); err != nil {
 		return nil, err
 	}
-	if err := l.clock.await(ctx); err != nil {
+	if err := awaitClock(ctx, l.clock); err != nil {
 		return nil, err
 	}
-	now := l.clock.now()
+	now := l.clock.Now()
 	c.PresentSlot = l.chain.slot(now)
 	c.SlotsPerEpoch = uint64(l.chain.SlotsPerEpoch) //nolint:gosec // positive
 	early := make(map[int]*fsm.Refusal)
@@ -300,7 +301,7 @@ func (s *Signer) Handlers() map[string]http.Handler {
 		HolderPath: handler(s.leader.holder(shares.OtherMessage)), ProposerPath: handler(s.leader.holder(shares.Block)),
 		orderPath: handler(s.answerOrder),
 		SharePath: handler(s.answerReport), AnswersPath: handler(s.receiveAnswers), OperationPath: handler(s.leader.record),
-		ClockPath: http.HandlerFunc(serveClock),
+		ClockPath: s.clock,
 	}
 }
 

@@ -40,7 +40,7 @@ func newMetrics() *metrics {
 	}
 }
 
-func (m *metrics) register(r prometheus.Registerer, c *clock) error {
+func (m *metrics) register(r prometheus.Registerer) error {
 	if r == nil {
 		return nil
 	}
@@ -49,11 +49,7 @@ func (m *metrics) register(r prometheus.Registerer, c *clock) error {
 	for _, reason := range []fsm.Code{fsm.Slashable, fsm.NotHolder, WrongRecipient, Unconfirmed, SupersededFork} {
 		m.refused.WithLabelValues(string(reason))
 	}
-	offset := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "keysteward_clock_offset_seconds", Help: "How far this node's wall clock is ahead of the time by which it computes slots.",
-	}, func() float64 { return c.offset().Seconds() })
-	err := errors.Join(r.Register(m.took), r.Register(m.refused), r.Register(m.byPod), r.Register(m.batchSize), r.Register(offset),
-		r.Register(m.blockWaits))
+	err := errors.Join(r.Register(m.took), r.Register(m.refused), r.Register(m.byPod), r.Register(m.batchSize), r.Register(m.blockWaits))
 	if err != nil {
 		return fmt.Errorf("metrics of the signer: %w", err)
 	}

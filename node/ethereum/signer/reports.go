@@ -85,7 +85,7 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 }
 
 func (s *Signer) awaitReportTurn(ctx context.Context, p *fsmpb.Pod) (leave func(), err error) {
-	return s.turns.enter(ctx, nameOf(p), later, s.chain.slot(s.clock.now()))
+	return s.turns.enter(ctx, nameOf(p), later, s.chain.slot(s.clock.Now()))
 }
 
 // TrackPods records which pods of shared pools work, until the leadership session ends. The leader must run it.

@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 	"github.com/keysteward/keysteward/node/ethereum/validator"
-	"github.com/keysteward/keysteward/node/failpoint"
+	"github.com/keysteward/keysteward/node/internal/wallclock"
 	"github.com/keysteward/keysteward/node/link"
 	"github.com/keysteward/keysteward/node/ratelimit"
 	"github.com/keysteward/keysteward/node/sleep"
@@ -56,7 +56,7 @@ type Signer struct {
 	secrets *secrets
 	shares  *shares.Shares
 	leader  *leader
-	clock   *clock
+	clock   *wallclock.Clock
 	// confirmer and forkVersions may be nil.
 	confirmer    *beacon.Confirmer
 	forkVersions *beacon.ForkVersions
@@ -88,10 +88,10 @@ func New(cfg Config) (*Signer, error) {
 		leader: &leader{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout), maxExitsPerDay: cfg.MaxExitsPerDay},
 		turns:  newTurns(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
-	s.clock = newClock(failpoint.Now, s.readClocks, s.log)
+	s.clock = cfg.Node.WallClock()
 	s.shares = shares.New(shares.Config{
 		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
-		Now: s.clock.now, AwaitTurn: s.awaitReportTurn,
+		Now: s.clock.Now, AwaitTurn: s.awaitReportTurn,
 	})
 	s.repeats = newRepeats(cfg.Chain)
 	s.proposals.log.Since = time.Now()
@@ -108,7 +108,7 @@ func New(cfg Config) (*Signer, error) {
 	s.blockChecks = s.leader.accessRounds(ProposerPath, shares.Block)
 	s.reporting = ratelimit.NewSlots(1)
 	s.changes = ratelimit.NewPods(changesPerSecond, changesBurst, changingPods)
-	return s, s.metrics.register(cfg.Registry, s.clock)
+	return s, s.metrics.register(cfg.Registry)
 }
 
 // Shares returns the component that divides the keys of shared pools among pods, or nil if s is nil.
@@ -126,10 +126,10 @@ func (s *Signer) Run(ctx context.Context) error {
 	var sending sync.WaitGroup
 	sending.Go(func() { s.blocks.run(ctx) })
 	sending.Go(func() { s.votes.run(ctx) })
-	sending.Go(func() { s.clock.run(ctx) })
+	sending.Go(func() { s.clock.Run(ctx) })
 	sending.Go(func() { s.sendAnswers(ctx) })
 	if s.confirmer != nil {
-		sending.Go(func() { s.confirmer.Run(ctx, s.clock.now) })
+		sending.Go(func() { s.confirmer.Run(ctx, s.clock.Now) })
 	}
 	if s.forkVersions != nil {
 		sending.Go(func() { s.forkVersions.Run(ctx) })
@@ -180,10 +180,10 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	if err := s.Ready(); err != nil {
 		return validator.Signature{}, err
 	}
-	if err := s.clock.await(ctx); err != nil {
+	if err := awaitClock(ctx, s.clock); err != nil {
 		return validator.Signature{}, err
 	}
-	now := s.clock.now()
+	now := s.clock.Now()
 	if err := s.chain.check(m, now); err != nil {
 		return validator.Signature{}, err
 	}
@@ -203,7 +203,7 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 		ctx, cancel = context.WithTimeout(asked, s.timeout)
 		defer cancel()
 	}
-	slot := s.chain.slot(s.clock.now())
+	slot := s.chain.slot(s.clock.Now())
 	u := urgencyOf(m, slot)
 	if u.bulk() == 0 {
 		s.turns.beginDuty(slot)
@@ -224,7 +224,7 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 		ctx, cancel = context.WithTimeout(asked, laterWithin)
 		defer cancel()
 	}
-	leave, err := s.turns.enter(ctx, nameOf(p), u, s.chain.slot(s.clock.now()))
+	leave, err := s.turns.enter(ctx, nameOf(p), u, s.chain.slot(s.clock.Now()))
 	if err != nil {
 		return validator.Signature{}, fmt.Errorf("%w: too many signatures are waiting: %w", ErrUnavailable, err)
 	}

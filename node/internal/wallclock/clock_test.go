@@ -1,4 +1,4 @@
-package signer
+package wallclock
 
 import (
 	"context"
@@ -77,13 +77,13 @@ func TestSlotsFollowTheClocksOfTheMajority(t *testing.T) {
 			timetest.Run(t, func(t *testing.T) {
 				walls := &wallClocks{offsets: c.start}
 				clock := newClock(walls.own, walls.others, slog.New(slog.DiscardHandler))
-				go clock.run(t.Context())
-				require.NoError(t, clock.await(t.Context()))
+				go clock.Run(t.Context())
+				require.NoError(t, clock.Await(t.Context()))
 				walls.set(c.then)
 				<-time.After(c.after)
 				synctest.Wait()
-				require.Equal(t, c.want, time.Until(clock.now()))
-				require.Equal(t, c.wrong, clock.check() != nil)
+				require.Equal(t, c.want, time.Until(clock.Now()))
+				require.Equal(t, c.wrong, clock.Check() != nil)
 			})
 		})
 	}
@@ -94,10 +94,10 @@ func TestClockIsNotTrustedBeforeAMajorityIsRead(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		walls := &wallClocks{offsets: []time.Duration{time.Hour, down, down}}
 		clock := newClock(walls.own, walls.others, slog.New(slog.DiscardHandler))
-		go clock.run(t.Context())
+		go clock.Run(t.Context())
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		require.ErrorIs(t, clock.await(ctx), ErrUnavailable)
+		require.ErrorIs(t, clock.Await(ctx), errNotCompared)
 	})
 }
 
@@ -106,7 +106,7 @@ func TestClockOfAMemberWithoutThePathIsRead(t *testing.T) {
 	older := httptest.NewServer(http.NotFoundHandler())
 	defer older.Close()
 	require.Eventually(t, func() bool {
-		showed, at := readClock(t.Context(), older.Client(), older.Listener.Addr().String())
-		return !at.IsZero() && agree(showed, at)
+		r := readClock(t.Context(), older.Client(), older.Listener.Addr().String())
+		return !r.at.IsZero() && agree(r.showed, r.at)
 	}, time.Minute, time.Millisecond)
 }
