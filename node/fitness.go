@@ -56,6 +56,9 @@ func (n *Node) unfitReason() string {
 	if err := n.WrongNetwork(); err != nil {
 		return err.Error()
 	}
+	if err := n.wallClock.Outvoted(); err != nil {
+		return err.Error()
+	}
 	if n.cfg.Unfit != nil {
 		return n.cfg.Unfit()
 	}
