@@ -70,6 +70,11 @@ var (
 		alert: "KeystewardProcessorStarved", runbook: "nodes-lack-processor-time",
 		when: "a member has waited for a processor over a quarter of the time for 30 seconds",
 	})
+	MemberClock = declare(Kind{
+		code: "member-clock", severity: warning, area: wire.AreaCluster,
+		alert: generalAlert, runbook: "a-clock-is-wrong",
+		when: "a member's [clock](../validators/validators.md#clocks) has differed by more than 3 seconds for 30 seconds",
+	})
 	MemberLagging = declare(Kind{
 		code: "member-lagging", severity: warning, area: wire.AreaCluster,
 		alert: generalAlert, runbook: byAlert,

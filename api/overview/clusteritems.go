@@ -71,6 +71,7 @@ func (s *snapshot) memberItems() (items []item) {
 		if m.Lag > maxLag {
 			items = append(items, laggingItem(m, fmt.Sprintf("It lacks %d log entries and cannot lead until it has caught up.", m.Lag)))
 		}
+		items = append(items, s.clockItems(m)...)
 		r := s.reports[m.ID]
 		if r.CertificateWarning != "" {
 			items = append(items, item{
@@ -81,7 +82,7 @@ func (s *snapshot) memberItems() (items []item) {
 		}
 		for name, detail := range r.Failing {
 			followsFromNoLeader := s.cluster.Leader == "" && slices.Contains([]string{"leader", "caught-up", "cluster"}, name)
-			reportedElsewhere := name == node.CommitsCheck || strings.HasPrefix(name, "tls-")
+			reportedElsewhere := name == node.CommitsCheck || name == clockCheck || strings.HasPrefix(name, "tls-")
 			if !followsFromNoLeader && !reportedElsewhere {
 				items = append(items, checkItem(m, name, detail))
 			}

@@ -18,6 +18,7 @@ const (
 	unsealedCheck  = "unsealed"
 	diskCheck      = "disk"
 	diskSpeedCheck = "disk-speed"
+	clockCheck     = "clock"
 	processorCheck = "processor"
 )
 

@@ -1,0 +1,37 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/attention"
+	"github.com/keysteward/keysteward/api/wire"
+)
+
+// clockItems also uses what other members see, because an older member without the signer does not check its own clock.
+func (s *snapshot) clockItems(m wire.MemberFigures) []item {
+	var differences []string
+	for _, other := range s.cluster.Members {
+		r := s.reports[other.ID]
+		offset, suspected := r.SuspectClocks[m.ID]
+		if !suspected || r.unreachable {
+			continue
+		}
+		direction := "ahead of"
+		if offset < 0 {
+			direction = "behind"
+		}
+		differences = append(differences, fmt.Sprintf("it is %v %s %s", offset.Abs().Round(time.Second), direction, other.Name))
+	}
+	detail := cmp.Or(strings.Join(differences, "; "), s.reports[m.ID].Failing[clockCheck])
+	if detail == "" {
+		return nil
+	}
+	return []item{{
+		kind: attention.MemberClock, object: m.ID, title: "The clock of " + m.Name + " differs", grace: memberGrace,
+		text:   withReason("It may be wrong", detail) + " A node with a wrong clock misjudges when tokens and certificates expire.",
+		action: "Compare the clocks of all members' machines with a time server, and correct the wrong one. The node needs no restart.",
+	}}
+}

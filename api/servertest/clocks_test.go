@@ -1,0 +1,29 @@
+package servertest
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/overview"
+)
+
+func TestWrongClockIsNamedByItsMemberOrByAnother(t *testing.T) {
+	t.Parallel()
+	for want, own := range map[string]overview.Report{
+		"clock of node-a .* by 2h":                {Failing: map[string]string{"clock": "differs by 2h"}},
+		"clock of node-b .* 1h0m0s behind node-a": {SuspectClocks: map[string]time.Duration{"node-b": -time.Hour}},
+	} {
+		withFakeTime(t, func(h *harness) {
+			_, exchange := h.withReports(own, http.NotFound)
+			exchange()
+			h.needs("")
+			h.pass(time.Minute)
+			items := h.needs("member-clock")
+			require.Len(h, items, 1)
+			require.Regexp(h, want, items[0].Title+" "+items[0].Text)
+		})
+	}
+}
