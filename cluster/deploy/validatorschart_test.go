@@ -229,6 +229,21 @@ func TestValidatorsChartNeedsNoNewValues(t *testing.T) {
 	require.Equal(t, validatorPod(t, "client=nimbus"), validatorPod(t, "client=nimbus", missing))
 }
 
+func TestLifetimeOfThePodTokenIsAValue(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]int64{
+		"client=prysm": 86400, "keysteward.tokenExpirationSeconds=null": 86400, "keysteward.tokenExpirationSeconds=600": 600,
+	} {
+		var lifetimes []int64
+		for _, volume := range validatorPod(t, value).Volumes {
+			if volume.Name == "token" {
+				lifetimes = append(lifetimes, *volume.Projected.Sources[0].ServiceAccountToken.ExpirationSeconds)
+			}
+		}
+		require.Equal(t, []int64{want}, lifetimes, value)
+	}
+}
+
 func TestValidatorsNotesSayWhatWasNeverRun(t *testing.T) {
 	t.Parallel()
 	for client, want := range validatorClients {

@@ -122,6 +122,6 @@ spec:
         - name: token
           projected:
             sources:
-              - serviceAccountToken: {audience: keysteward, expirationSeconds: 3600, path: token}
+              - serviceAccountToken: {audience: keysteward, expirationSeconds: 86400, path: token}
         - name: ca
           configMap: {name: keysteward-ca}

@@ -75,6 +75,9 @@ keysteward:
   # NAMESPACE/SECRET from which helm install and helm upgrade copy ca.crt, in place of caConfigMap. helm template cannot.
   caFrom: ""
   tokenAudience: keysteward
+  # Lifetime of a pod's token, 600 or more. Pods keep signing for at least a fifth of it while the Kubernetes API is down.
+  # A stolen token works for as long as it lasts, unless its pod is deleted: see SECURITY.md.
+  tokenExpirationSeconds: 86400
   resources:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {memory: 256Mi}

@@ -173,7 +173,11 @@ spec:
         - name: token
           projected:
             sources:
-              - serviceAccountToken: {audience: {{ .Values.keysteward.tokenAudience | quote }}, expirationSeconds: 3600, path: token}
+              - serviceAccountToken:
+                  audience: {{ .Values.keysteward.tokenAudience | quote }}
+                  {{- /* The value is absent after `helm upgrade --reuse-values` from an earlier chart. */}}
+                  expirationSeconds: {{ .Values.keysteward.tokenExpirationSeconds | default 86400 | int64 }}
+                  path: token
         - name: ca
           configMap: {name: {{ $ca | quote }}}
         {{- range .Values.extraVolumes }}
