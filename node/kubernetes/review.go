@@ -19,6 +19,7 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
+	"github.com/keysteward/keysteward/node/kubernetes/apierror"
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 	"github.com/keysteward/keysteward/node/outside"
@@ -159,7 +160,12 @@ func errorText(err error) string {
 	if reason := apierrors.ReasonForError(err); reason != metav1.StatusReasonUnknown {
 		return string(reason)
 	}
+	var status apierrors.APIStatus
 	switch {
+	case errors.As(err, &status):
+		return fmt.Sprintf("HTTP status %d", status.Status().Code)
+	case apierror.Explain(err).Untrusted:
+		return "no trusted TLS connection: check the API server's certificate and CA"
 	case errors.Is(err, context.DeadlineExceeded):
 		return "timed out"
 	default:

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"crypto/x509"
 	"encoding/pem"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	authentication "k8s.io/api/authentication/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
@@ -134,4 +137,10 @@ func TestConfigFollowsItsFiles(t *testing.T) {
 	require.Eventually(t, sends("second"), 20*time.Second, 50*time.Millisecond)
 	write("token", "\ufeffthird\r\n")
 	require.Eventually(t, sends("third"), 20*time.Second, 50*time.Millisecond)
+}
+
+func TestServerThatAnswersIsNotCalledUnreachable(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "HTTP status 500", errorText(&apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusInternalServerError}}))
+	require.Contains(t, errorText(x509.UnknownAuthorityError{}), "certificate")
 }

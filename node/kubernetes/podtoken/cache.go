@@ -48,6 +48,7 @@ type Cache struct {
 	results  map[[sha256.Size]byte]*result
 	order    [][sha256.Size]byte // order has the keys of results, oldest first.
 	accepted map[[sha256.Size]byte]acceptedPod
+	health   health
 }
 
 // acceptedPod is the pod of an accepted token.
@@ -55,6 +56,8 @@ type acceptedPod struct {
 	pod     Pod
 	expires time.Time
 	refresh time.Time // refresh is when the next review is due.
+	// used is when the token's last review ended, even without an answer. Every token in use is reviewed regularly.
+	used time.Time
 	// rejected is true if Kubernetes has rejected the token although its signature is valid. Without this mark,
 	// [Cache.Presume] would accept the token on its signature alone while Kubernetes is unreachable.
 	rejected bool
@@ -95,6 +98,10 @@ func (c *Cache) updateAccepted(token string, r *result, expires time.Time) {
 		delete(c.accepted, key)
 	case r.err == nil:
 		c.remember(key, acceptedPod{pod: r.pod, expires: expires, refresh: failpoint.Now().Add(KeepAccepted)})
+	default:
+		if entry, known := c.accepted[key]; known {
+			c.remember(key, entry)
+		}
 	}
 }
 
@@ -103,6 +110,7 @@ func (c *Cache) remember(key [sha256.Size]byte, entry acceptedPod) {
 	if len(c.accepted) >= maxCached {
 		c.shrinkAccepted()
 	}
+	entry.used = failpoint.Now()
 	c.accepted[key] = entry
 }
 
@@ -269,6 +277,7 @@ func (c *Cache) review(ctx context.Context, token string) (Pod, error) {
 		return Pod{}, fmt.Errorf("%w: too many concurrent requests", ErrUnavailable)
 	}
 	pod, err := c.reviewer.Review(ctx, token)
+	c.noteReview(err)
 	if err != nil {
 		return Pod{}, err
 	}
