@@ -50,6 +50,11 @@ var (
 		alert: generalAlert, runbook: "a-member-has-another-network",
 		when: "a member's flags name another network than the one to which the data belongs",
 	})
+	TokenReviewsFail = declare(Kind{
+		code: "token-reviews-fail", severity: critical, area: wire.AreaCluster,
+		alert: "KeystewardTokenReviewsFail", runbook: "kubernetes-does-not-review-tokens",
+		when: "most of a member's requests to Kubernetes to review [pod tokens](access.md#pods) have failed for 45 seconds",
+	})
 	MemberUnreachable = declare(Kind{
 		code: "member-unreachable", severity: warning, area: wire.AreaCluster,
 		alert: generalAlert, runbook: "a-node-is-down",
@@ -84,6 +89,11 @@ var (
 		code: "member-sealed", severity: warning, area: wire.AreaCluster,
 		alert: "KeystewardSealed", runbook: "nodes-are-sealed",
 		when: "a member has been sealed for 5 seconds",
+	})
+	MemberKEK = declare(Kind{
+		code: "member-kek", severity: warning, area: wire.AreaCluster,
+		alert: "KeystewardSealed", runbook: "nodes-are-sealed",
+		when: "for 30 seconds, an unsealed member has had an unavailable key-encryption key, or none that would unseal it again",
 	})
 	MemberDisk = declare(Kind{
 		code: "member-disk", severity: warning, area: wire.AreaCluster,
