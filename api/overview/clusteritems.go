@@ -82,13 +82,25 @@ func (s *snapshot) memberItems() (items []item) {
 		}
 		for name, detail := range r.Failing {
 			followsFromNoLeader := s.cluster.Leader == "" && slices.Contains([]string{"leader", "caught-up", "cluster"}, name)
-			reportedElsewhere := name == node.CommitsCheck || name == clockCheck || strings.HasPrefix(name, "tls-")
-			if !followsFromNoLeader && !reportedElsewhere {
+			if !followsFromNoLeader && !r.reportedElsewhere(name) {
 				items = append(items, checkItem(m, name, detail))
 			}
 		}
 	}
 	return items
+}
+
+// reportedElsewhere reports whether a failing check is part of another item than that of [checkItem].
+func (r received) reportedElsewhere(check string) bool {
+	switch check {
+	case node.CommitsCheck, clockCheck:
+		return true
+	case podsCheck:
+		return r.reviewsFail()
+	case keysCheck:
+		return r.Failing[unsealedCheck] != ""
+	}
+	return strings.HasPrefix(check, "tls-")
 }
 
 func (s *snapshot) unreachableItem(m wire.MemberFigures) item {
@@ -119,6 +131,12 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 			kind: attention.MemberSealed, object: m.ID, title: m.Name + " is sealed", grace: electionGrace,
 			text:   withReason("It cannot lead or sign", detail),
 			action: "Make one of its key-encryption keys available.", command: "keysteward seal verify",
+		}
+	case keysCheck:
+		return item{
+			kind: attention.MemberKEK, object: m.ID, title: m.Name + " cannot use a key-encryption key", grace: memberGrace,
+			text:   withReason("It works, but needs a usable key when it restarts", detail),
+			action: "Make the key available again. Until then, restart no node and change no key.", command: "keysteward seal verify",
 		}
 	case AuthoritiesCheck:
 		return item{

@@ -19,6 +19,8 @@ const (
 	diskCheck      = "disk"
 	diskSpeedCheck = "disk-speed"
 	clockCheck     = "clock"
+	podsCheck      = "pods"
+	keysCheck      = "key-encryption-keys"
 	processorCheck = "processor"
 )
 

@@ -140,13 +140,14 @@ func (s *Service) snapshot(maxAge time.Duration) *snapshot {
 		next.poolItems(view, s.cfg.Epoch), slashedItems(view), next.beaconItems(),
 		watched, next.dutyItems(view), next.contradictedItems(view), pauseItems(view),
 		overdueExitItems(view, now, s.cfg.Epoch), next.blsDepositItems(view, s.cfg),
-		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(),
+		s.ownerItems(view, now), next.refusedExitItems(), next.tokenItems(), next.reviewItems(),
 		next.certificateItems(s.cfg.Gate.ExpiringCertificates(now)), ignoredEntryItems(s.cfg.Gate.IgnoredEntries()),
 		next.mispaidItems(), next.confirmationItems(), next.unjudgedItems(view, s.cfg.Epoch),
 		next.proposalItems(view), next.outlookItems(s.cfg.Epoch),
 		next.outdatedItems(view, s.cfg.Epoch), next.gloasItems(view), next.settingItems(),
 	))
 	next.blameCluster(s.cfg.Epoch)
+	next.blameKubernetes()
 	s.last = next
 	return next
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 	"github.com/keysteward/keysteward/node/ethereum/signer"
+	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
@@ -72,6 +73,8 @@ type Report struct {
 	// Confirmation describes how the member checks attestations against beacon nodes before signing. It is zero if that check
 	// is off.
 	Confirmation beacon.ConfirmReport `json:"confirmation,omitzero"`
+	// TokenReviews is nil while Kubernetes reviews the tokens of pods for this member.
+	TokenReviews *podtoken.Outage `json:"tokenReviews,omitempty"`
 	// Uses lists the recently used credentials that may need an expiry warning. [Reports] fills it in.
 	Uses access.Uses `json:"uses,omitzero"`
 }

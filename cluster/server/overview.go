@@ -11,9 +11,11 @@ import (
 	"github.com/keysteward/keysteward/api/overview"
 	"github.com/keysteward/keysteward/api/wire"
 	"github.com/keysteward/keysteward/fsm"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
 	"github.com/keysteward/keysteward/node"
 	execution "github.com/keysteward/keysteward/node/ethereum/chain"
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
+	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
 // addOverview configures the cluster overview, including the status reports that the members exchange for it.
@@ -79,6 +81,9 @@ func (c *components) ownReport(version string) overview.Report {
 	if status := c.backupStatus(); status != nil {
 		r.Backups = operation.BackupsOf(r.ID, status())
 	}
+	if c.podTokens != nil {
+		r.TokenReviews = c.podTokens.Outage(c.signsWithToken)
+	}
 	c.reportBeacon(&r)
 	for _, refused := range c.refusedExits.Recent(c.node.View(), time.Now()) {
 		r.RefusedExits = append(r.RefusedExits, overview.RefusedExit(refused))
@@ -93,6 +98,17 @@ func (c *components) ownReport(version string) overview.Report {
 		c.reportDuties(&r)
 	}
 	return r
+}
+
+// signsWithToken reports whether a pod stops signing without a valid token: it uses the remote signer, or renews a lease.
+func (c *components) signsWithToken(p podtoken.Pod) bool {
+	view := c.node.View()
+	if view.PoolPod(&fsmpb.Pod{Namespace: p.Namespace, Name: p.Name, Uid: p.UID}) != nil {
+		return true
+	}
+	a := view.Allocation(p.Namespace, p.Name)
+	holds := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && a.GetPod().GetUid() == p.UID
+	return holds && (a.GetRemote() || a.GetLeaseUntilMs() > 0)
 }
 
 func (c *components) reportDuties(r *overview.Report) {

@@ -88,6 +88,7 @@ func (c *components) background() []func(context.Context) error {
 	}
 	if c.podTokens != nil {
 		list = append(list, func(ctx context.Context) error { c.podTokens.FollowKeys(ctx, c.reviewer.PublicKeys, c.log); return nil })
+		list = append(list, func(ctx context.Context) error { c.podTokens.Probe(ctx); return nil })
 	}
 	if c.pods != nil {
 		list = append(list, c.pods.Run)

@@ -1,0 +1,104 @@
+package overview
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/keysteward/keysteward/api/attention"
+)
+
+// reviewGrace lets an API server restart without raising an item.
+const reviewGrace = 45 * time.Second
+
+// reviewOutage sums up the members for which Kubernetes does not review the tokens of pods.
+type reviewOutage struct {
+	// failures has one text for each such member.
+	failures    []string
+	withoutKeys []string
+	reachable   int
+	lasted      time.Duration
+	firstExpiry time.Time
+}
+
+func (r received) reviewsFail() bool {
+	return r.TokenReviews != nil && r.TokenReviews.Lasted >= reviewGrace
+}
+
+func (s *snapshot) reviewOutage() (o reviewOutage) {
+	for _, m := range s.cluster.Members {
+		r := s.reports[m.ID]
+		if r.unreachable {
+			continue
+		}
+		o.reachable++
+		own := r.TokenReviews
+		if own == nil {
+			continue
+		}
+		o.failures = append(o.failures, m.Name+" ("+own.Reason+")")
+		o.lasted = max(o.lasted, own.Lasted)
+		if own.NoKeys {
+			o.withoutKeys = append(o.withoutKeys, m.Name)
+		}
+		if !own.FirstExpiry.IsZero() && (o.firstExpiry.IsZero() || own.FirstExpiry.Before(o.firstExpiry)) {
+			o.firstExpiry = own.FirstExpiry
+		}
+	}
+	return o
+}
+
+func (o reviewOutage) hasExpired(now time.Time) bool {
+	return !o.firstExpiry.IsZero() && !now.Before(o.firstExpiry)
+}
+
+// consequence has a condition, because a member cannot see whether kubelets still reach the API server.
+func (o reviewOutage) consequence(now time.Time) string {
+	const condition = "If Kubernetes cannot renew tokens either, "
+	switch {
+	case o.firstExpiry.IsZero():
+		return condition + "pods that use the remote signer or leases stop signing when theirs expire."
+	case o.hasExpired(now):
+		return condition + "pods already miss their duties: the first token expired at " + timeText(o.firstExpiry) + "."
+	}
+	return condition + "the first pod stops signing at " + timeText(o.firstExpiry) + ", when its token expires."
+}
+
+// reviewItems names no pod, because all callers see the item.
+func (s *snapshot) reviewItems() []item {
+	o := s.reviewOutage()
+	if o.lasted < reviewGrace {
+		return nil
+	}
+	text := o.consequence(s.at) + " New pods get no keys from " + strings.Join(o.failures, ", ") + "."
+	if len(o.withoutKeys) > 0 {
+		text += " Tokens that were not reviewed earlier already get no signatures from " + strings.Join(o.withoutKeys, ", ") +
+			", for lack of the public keys of Kubernetes."
+	}
+	if len(o.failures) < o.reachable {
+		text += " The other members report no failure."
+	}
+	return []item{{
+		kind: attention.TokenReviewsFail, title: "Kubernetes does not review the tokens of pods", concerns: everybody, age: o.lasted, text: text,
+		action: "Repair the Kubernetes API server, or the members' connection, credential and permission to create tokenreviews. " +
+			"Until then, restart no member and no pod.",
+	}}
+}
+
+// blameKubernetes corrects the advice of the items that would blame validator clients while an outage locks pods out.
+func (s *snapshot) blameKubernetes() {
+	o := s.reviewOutage()
+	locksOut := o.hasExpired(s.at) || len(o.withoutKeys) == o.reachable
+	if o.lasted < reviewGrace || !locksOut {
+		return
+	}
+	effects := []*attention.Kind{attention.DutiesMissed, attention.PoolStopped, attention.KeysUnserved, attention.KeysLackCopies}
+	for i := range s.items {
+		it := &s.items[i]
+		unauthenticated := it.kind == attention.SigningFailed && strings.HasSuffix(it.title, ": unauthenticated")
+		if unauthenticated || slices.Contains(effects, it.kind) {
+			it.action = "Repair Kubernetes first: it does not review the tokens of pods, so working validator clients are refused too."
+			it.command = ""
+		}
+	}
+}

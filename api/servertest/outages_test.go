@@ -1,0 +1,70 @@
+package servertest
+
+import (
+	"encoding/json"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/api/overview"
+	"github.com/keysteward/keysteward/api/wire"
+	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
+)
+
+func TestFailingTokenReviewsAreOneItem(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		expiry := time.Now().Add(time.Hour).UTC()
+		b := overview.Report{ID: "node-b", Failing: map[string]string{"pods": "unreachable"}}
+		b.TokenReviews = &podtoken.Outage{Reason: "Forbidden", FirstExpiry: expiry}
+		c := overview.Report{ID: "node-c", TokenReviews: &podtoken.Outage{Reason: "timed out", NoKeys: true}}
+		_, exchange := h.withReports(overview.Report{}, func(w http.ResponseWriter, r *http.Request) {
+			_ = json.NewEncoder(w).Encode(map[string]overview.Report{"b:7500": b, "c:7500": c}[r.Host])
+		})
+		exchange()
+		h.needs("")
+
+		b.TokenReviews.Lasted = time.Minute
+		h.pass(time.Minute)
+		exchange()
+		items := h.needs("token-reviews-fail")
+		require.Len(h, items, 1)
+		for _, want := range []string{
+			"stops signing at " + expiry.Format(time.RFC3339), "node-b (Forbidden), node-c (timed out)", "no signatures from node-c,",
+			"other members report no failure",
+		} {
+			require.Contains(h, items[0].Text, want)
+		}
+		h.needs("token-reviews-fail", h.limited(access.RoleViewer, []string{"team"}, nil))
+
+		h.pass(2 * time.Hour)
+		b.Refusals = []wire.SigningRefusals{{Reason: "unauthenticated", Count: 9, First: expiry, Last: time.Now()}}
+		exchange()
+		items = h.needs("token-reviews-fail signing-failed")
+		require.Contains(h, items[0].Text, "already miss their duties")
+		require.Contains(h, items[1].Action, "Repair Kubernetes first")
+
+		b = overview.Report{ID: "node-b"}
+		c.TokenReviews = nil
+		exchange()
+		h.needs("")
+	})
+}
+
+func TestUnavailableKeyEncryptionKeyWarnsOfRestarts(t *testing.T) {
+	t.Parallel()
+	withFakeTime(t, func(h *harness) {
+		failing := map[string]string{"key-encryption-keys": "0 of 1 can decrypt the secrets"}
+		_, exchange := h.withReports(overview.Report{Failing: failing}, http.NotFound)
+		exchange()
+		h.pass(time.Minute)
+		require.Contains(h, h.needs("member-kek")[0].Action, "restart no node")
+		failing["unsealed"] = "no key"
+		exchange()
+		h.pass(time.Minute)
+		h.needs("member-sealed")
+	})
+}
